@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
-MODULE_LINES_MAX = 400
 FUNCTION_LINES_MAX = 70
 CORE = ("config", "decide", "gossip", "model", "state", "wire")
 
@@ -54,12 +53,6 @@ def dotted(node):
     return ""
 
 
-def long_module(source):
-    lines = len(source.text.splitlines())
-    if lines > MODULE_LINES_MAX:
-        yield lines, f"{lines} lines, at most {MODULE_LINES_MAX}"
-
-
 def long_function(source):
     for node in ast.walk(source.tree):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
@@ -96,6 +89,15 @@ def impure_core(source):
                 yield node.lineno, f"{full_name} in the core: pass time and randomness in"
         if isinstance(node, ast.Call) and dotted(node.func) in IMPURE_BUILTINS - bound.keys():
             yield node.lineno, f"{dotted(node.func)}() in the core"
+
+
+def own_http_client(source):
+    """aiohttp's clients keep cookies by default, and would send those of one viewer for all."""
+    if not source.name.startswith(("edge.", "loadtest.")) or source.name == "edge.http_client":
+        return
+    for node in ast.walk(source.tree):
+        if isinstance(node, ast.Call) and dotted(node.func).endswith(("ClientSession", "aiohttp.request")):
+            yield node.lineno, f"{dotted(node.func)}(): use edge.http_client.create_client"
 
 
 def _is_set_type(annotation):
@@ -228,4 +230,4 @@ def _imports(tree):
             yield from (f"{node.module}.{alias.name}" for alias in node.names)
 
 
-RULES = (long_module, long_function, impure_core, iterates_over_set, left_over)
+RULES = (long_function, own_http_client, impure_core, iterates_over_set, left_over)

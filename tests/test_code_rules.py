@@ -29,7 +29,7 @@ def test_source_code_follows_the_rule(rule):
 
 
 VIOLATIONS = [
-    (rules.long_module, "pass\n" * 401),
+    (rules.own_http_client, "import aiohttp\naiohttp.ClientSession()"),
     (rules.long_function, "def f():\n" + "    pass\n" * 70),
     (rules.impure_core, "import random\nrandom.random()"),
     (rules.impure_core, "import random as r\nchoose = r.choice"),

@@ -9,6 +9,7 @@ import aiohttp
 import click
 import orjson
 
+from edge.http_client import create_client
 from edge.model import Address, ConfigError
 from edge.net.text_files import read_text
 
@@ -142,7 +143,7 @@ def open_session(token_file: str | None, timeout: aiohttp.ClientTimeout) -> aioh
     token = _read_token(token_file)
     headers = {"Authorization": f"Bearer {token}"} if token else {}
     connector = aiohttp.TCPConnector(ssl=_tls_context())
-    return aiohttp.ClientSession(timeout=timeout, headers=headers, connector=connector)
+    return create_client(timeout=timeout, headers=headers, connector=connector)
 
 
 def _tls_context() -> ssl.SSLContext | bool:

@@ -10,6 +10,7 @@ import orjson
 
 from edge.demo.cluster import fetch
 from edge.demo.viewers import Viewer, ViewerContext, ViewerCounts, ViewerSettings
+from edge.http_client import create_client
 from edge.model import ConfigError
 
 REPORT_EVERY_S = 2.0
@@ -78,7 +79,7 @@ async def run_viewers(
     counts = ViewerCounts()
     connector = aiohttp.TCPConnector(limit=_CONNECTIONS)
     async with (
-        aiohttp.ClientSession(connector=connector, timeout=_TIMEOUT) as session,
+        create_client(connector=connector, timeout=_TIMEOUT) as session,
         asyncio.TaskGroup() as group,
     ):
         audience = Audience(ViewerContext(settings, session, counts), group)

@@ -9,6 +9,7 @@ import orjson
 
 from edge.demo.cities import City
 from edge.demo.ports import HOST, CityPorts
+from edge.http_client import create_client
 
 ANSWER_MAX_BYTES = 4 * 1024 * 1024
 _TIMEOUT = aiohttp.ClientTimeout(total=1)
@@ -53,7 +54,7 @@ class HttpResult(NamedTuple):
 
 def http_session() -> aiohttp.ClientSession:
     """An HTTP session with a timeout of one second."""
-    return aiohttp.ClientSession(timeout=_TIMEOUT)
+    return create_client(timeout=_TIMEOUT)
 
 
 async def fetch(session: aiohttp.ClientSession, url: str) -> HttpResult:

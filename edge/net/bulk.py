@@ -26,6 +26,7 @@ from edge.cache.fills.upstream import PeerTls
 from edge.gossip import GossipNode
 from edge.gossip.bulk import IDLE_S, TIMEOUT_S, BulkFetch
 from edge.gossip.bulk_server import RETRY_AFTER_S, Answer, Verdict
+from edge.http_client import create_client
 from edge.wire.bulk import FRAME_MAX_BYTES, LENGTH
 from edge.wire.frame import DATAGRAM_MAX_BYTES
 
@@ -83,7 +84,7 @@ class BulkClient:
         bulk, headers = self._node.bulk, {"Authorization": _credential(fetch.request)}
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=IDLE_S, sock_read=IDLE_S)
         async with (
-            aiohttp.ClientSession(timeout=timeout, auto_decompress=False) as http,
+            create_client(timeout=timeout, auto_decompress=False) as http,
             http.get(
                 fetch.url,
                 headers=headers,

@@ -9,6 +9,7 @@ import asyncio
 import aiohttp
 from yarl import URL
 
+from edge.http_client import create_client
 from edge.nginx.cache_index import NginxCacheIndex
 
 WAIT_S = 0.2  # a playlist is delayed by at most this time
@@ -38,8 +39,8 @@ class Prefetcher:
 
     def start(self) -> None:
         """Open the connection pool."""
-        self._http = aiohttp.ClientSession(
-            self._url,
+        self._http = create_client(
+            base_url=self._url,
             connector=aiohttp.TCPConnector(limit=_CONNECTIONS_MAX, ssl=False),
             timeout=aiohttp.ClientTimeout(total=_FETCH_MAX_S),
             headers={"User-Agent": self.user_agent},
@@ -65,7 +66,8 @@ class Prefetcher:
 
     async def _fetch(self, http: aiohttp.ClientSession, path: str) -> None:
         try:
-            async with http.get(URL(path, encoded=True)) as response:
+            # The User-Agent replaces a token, so it must not reach the host of a redirect.
+            async with http.get(URL(path, encoded=True), allow_redirects=False) as response:
                 async for _ in response.content.iter_chunked(_PIECE_BYTES):
                     pass
                 self.fetched += response.status == 200

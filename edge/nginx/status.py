@@ -5,6 +5,8 @@ import re
 
 import aiohttp
 
+from edge.http_client import create_client
+
 PATH = "/status"
 SERVICES_HEADER = "Edge-Services"
 POLL_INTERVAL_S = 1.0
@@ -28,7 +30,7 @@ class StubStatus:
     async def run(self) -> None:
         """Update the status until cancelled."""
         timeout = aiohttp.ClientTimeout(total=_TIMEOUT_S)
-        async with aiohttp.ClientSession(timeout=timeout) as http:
+        async with create_client(timeout=timeout) as http:
             while True:
                 await self._update(http)
                 await asyncio.sleep(POLL_INTERVAL_S)

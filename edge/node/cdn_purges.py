@@ -14,6 +14,7 @@ from edge.cache.backend import Purges
 from edge.cache.purge import Purge, split_prefix
 from edge.config.cdns import Cdn
 from edge.config.services import ServiceTable
+from edge.http_client import create_client
 from edge.model import ConfigError
 from edge.net.text_files import read_text
 from edge.node.cdns import Cdns
@@ -100,7 +101,7 @@ class CdnPurges:
     async def run(self) -> None:
         """Send purges to the CDNs until cancelled."""
         timeout = aiohttp.ClientTimeout(total=TIMEOUT_S)
-        async with aiohttp.ClientSession(timeout=timeout) as http, asyncio.TaskGroup() as tasks:
+        async with create_client(timeout=timeout) as http, asyncio.TaskGroup() as tasks:
             while True:
                 tasks.create_task(self._purge_at(http, *await self._waiting.get()))
 

@@ -14,6 +14,7 @@ from yarl import URL
 from edge.config.cdns import Cdn, parse_cdns
 from edge.config.services import ServiceTable
 from edge.decide.cdns import CdnSelector, CdnState
+from edge.http_client import create_client
 from edge.model import GossipEvent, UrgentEvent
 from edge.net.file_watcher import CHECK_EVERY_S, FileWatcher
 
@@ -80,7 +81,7 @@ class Cdns:
         due: dict[str, float] = {}
         # A new connection for each check: an open one may lead to a server that has left this address.
         connector = aiohttp.TCPConnector(force_close=True)
-        async with aiohttp.ClientSession(connector=connector) as http, asyncio.TaskGroup() as tasks:
+        async with create_client(connector=connector) as http, asyncio.TaskGroup() as tasks:
             while True:
                 now = time.monotonic()
                 for state in self.selector.states:

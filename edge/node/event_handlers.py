@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 import aiohttp
 from yarl import URL
 
+from edge.http_client import create_client
 from edge.model import ConfigError, Durable, EventKind, is_http_url
 from edge.node.events import DurableEvents
 
@@ -64,7 +65,7 @@ class EventHandlers:
         """Handle events until cancelled."""
         if self._handlers:
             async with (
-                aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as http,
+                create_client() as http,
                 asyncio.TaskGroup() as tasks,
             ):
                 for handler in self._handlers:

@@ -12,6 +12,7 @@ from yarl import URL
 from edge.cache.fills.upstream import PeerTls
 from edge.gossip import GossipNode
 from edge.gossip.trust.peer_monitor import VISITS
+from edge.http_client import create_client
 
 log = logging.getLogger(__name__)
 
@@ -49,7 +50,7 @@ class LoadVisitor:
             return
         try:
             url = URL(f"{node.member.public}{path.rpartition('/')[0]}/{_SEGMENT}", encoded=True)
-            async with aiohttp.ClientSession(timeout=_TIMEOUT, cookie_jar=aiohttp.DummyCookieJar()) as http:
+            async with create_client(timeout=_TIMEOUT) as http:
                 await asyncio.gather(*(self._request(http, name, url) for _ in range(VISITS)))
         except (aiohttp.ClientError, TimeoutError, ValueError) as error:
             log.info("%s reports fewer viewers than were sent there, and cannot be checked: %s", name, error)

@@ -16,6 +16,7 @@ from yarl import URL
 from edge.cache.fills.service_upstreams import ServiceUpstreams
 from edge.config import OriginConfig
 from edge.decide.origins import OriginPool, OriginState
+from edge.http_client import create_client
 from edge.model import GossipEvent, UrgentEvent
 
 REPORT_EVERY_S = 0.5
@@ -82,7 +83,7 @@ class OriginMonitor:
         # A new connection for each check: an open one may lead to a server that has left this address.
         connector = aiohttp.TCPConnector(force_close=True)
         async with (
-            aiohttp.ClientSession(timeout=timeout, connector=connector) as http,
+            create_client(timeout=timeout, connector=connector) as http,
             asyncio.TaskGroup() as group,
         ):
             checks: dict[OriginState, asyncio.Task[None]] = {}

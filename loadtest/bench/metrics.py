@@ -12,12 +12,12 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from typing import NamedTuple
 
-import aiohttp
 from msgspec.structs import replace
 
 from edge.app import Node
 from edge.config import Source, load
 from edge.decide.scheduled import ScheduledEvent
+from edge.http_client import create_client
 from edge.metrics.collector import exposition
 from edge.model import HotSegment, Member, PlaceQuality, first_version
 from edge.state.quality import Sample
@@ -67,7 +67,7 @@ def scrape() -> Iterator[Row]:
 async def scrape_busy_node(members: int, count: int) -> Scrapes:
     """Scrape a busy node of a cluster of `members` several times."""
     cpu_s, response_s, text = [], [], ""
-    async with _busy_node(members) as node, aiohttp.ClientSession() as session:
+    async with _busy_node(members) as node, create_client() as session:
         for _ in range(count):
             start = time.thread_time()
             exposition(node._collector)

@@ -12,6 +12,7 @@ from typing import Any
 
 import aiohttp
 
+from edge.http_client import create_client
 from loadtest.nodes.cluster import Node
 
 _JOIN_S = 60.0
@@ -22,10 +23,9 @@ def http_client(
     total_s: float = 5.0, connect_s: float = 1.0, source: tuple[str, int] | None = None
 ) -> aiohttp.ClientSession:
     """A session without a limit of connections and without cookies, as many separate viewers would be."""
-    return aiohttp.ClientSession(
+    return create_client(
         connector=aiohttp.TCPConnector(limit=0, local_addr=source),
         timeout=aiohttp.ClientTimeout(total=total_s, sock_connect=connect_s),
-        cookie_jar=aiohttp.DummyCookieJar(),
     )
 
 

@@ -31,6 +31,7 @@ from edge.cache.settings import CacheSettings
 from edge.cache.variants import split_variant
 from edge.config.origins import OriginServer
 from edge.decide.origins import OriginPool, OriginState
+from edge.http_client import create_client
 from edge.state.token_bucket import TokenBucket
 
 _TRIES = 3  # requests to origins for one fill
@@ -118,7 +119,7 @@ class Upstream:
             limit_per_host=per_host,
             ttl_dns_cache=_DNS_TTL_S,
         )
-        self._session = aiohttp.ClientSession(
+        self._session = create_client(
             connector=connector,
             auto_decompress=False,
             trace_configs=self.trace_configs,
