@@ -32,8 +32,8 @@ from edge.cache.respond import (
 from edge.cache.services import SERVICE_HEADER
 from edge.cache.settings import CacheSettings, StalePolicy
 from edge.cache.tiers import Tier, TieredStore
-from edge.cache.variants import split_variant, variant_key
-from edge.config.services import ServiceTable
+from edge.cache.variants import fits_request, split_variant, variant_key
+from edge.config.services import SCOPE, ServiceTable
 
 # An object of which a range is missing may have grown; this is checked at most so often.
 _GROWTH_CHECK_S = 1.0
@@ -176,9 +176,14 @@ class EdgeCache:
         return count
 
     def update_services(self, table: ServiceTable) -> None:
-        """Use these services from now on, and revalidate what is stored for paths that have changed hands."""
+        """Use these services from now on, and revalidate what is stored for paths that have changed hands.
+
+        The objects in the scope of a removed service are dropped, because no rule protects them any longer.
+        """
+        scopes = tuple(f"{one.scope}/" for one in table.services if one.hosts)
         for prefix in self.services.update(table):
-            self._filler.on_restart(Purge("prefix", prefix, soft=True))
+            is_removed = prefix.startswith(SCOPE) and not prefix.startswith(scopes)
+            self._filler.on_restart(Purge("prefix", prefix, soft=not is_removed))
 
     def on_restart(self, purge: Callable[[Purge], object]) -> None:
         """Call `purge` when a live stream starts again under the same names, to make its old objects stale."""
@@ -204,6 +209,7 @@ class EdgeCache:
         stored = self._store.peek(key) or await self._store.load(key)
         if stored and stored.ttl_s(self._clock()) > 0:
             return PrewarmResult(stored)
+        self.services.forward(key, {})
         outcome = await self._filler.fill_completely(key, stored)
         if isinstance(outcome, FillFailure):
             return PrewarmResult(None, reason=outcome.reason)
@@ -224,8 +230,10 @@ class EdgeCache:
             self._filler.watched.on_viewer_request(request.path, self._clock())
         target = self._target(request) if request.query else request.path
         stored = self._store.get(target)
-        if stored and stored.varies and "Accept-Language" in request.headers:
-            return None
+        if stored and (stored.digest or stored.status != 200 or "Vary" in stored.headers):
+            self.services.forward(request.path, request.headers)
+            if not fits_request(stored) or (stored.varies and "Accept-Language" in request.headers):
+                return None
         return self._serve_fresh(request, stored)
 
     def _target(self, request: CacheRequest) -> str:
@@ -250,8 +258,10 @@ class EdgeCache:
             return self._refuse(request, text_response(error.status, f"{error}\n"))
         stored = self._store.get(key) if key != target else self._store.peek(key)
         from_disk = stored is None and (stored := await self._store.load(key)) is not None
-        if stored and stored.varies and (variant := variant_key(key, request.headers)) != key:
+        self.services.forward(key, request.headers)
+        if stored and (variant := variant_key(key, stored, request.headers)) != key:
             key, stored = variant, self._store.get(variant) or await self._store.load(variant)
+        stored = stored if stored and fits_request(stored) else None
         if hit := self._serve_fresh(request, stored):
             self.counters.disk_hits += from_disk
             return hit
@@ -287,7 +297,6 @@ class EdgeCache:
         """Serve a stale response if that is allowed; otherwise wait for a fill."""
         if request.from_peer and (refusal := self._refuse_peer(request, key, loop)):
             return self._count_response(request, text_response(504, refusal))
-        self.services.forward(request.path, request.headers)
         cdn_loop = CdnLoop.of(loop, from_peer=request.from_peer)
         stale_s = -stored.ttl_s(self._clock()) if stored else 0.0
         is_stale = stale_s >= 0  # otherwise, a range of it is missing
@@ -303,9 +312,12 @@ class EdgeCache:
         outcome = await self._fill(key, stored, cdn_loop, bytes_needed(request))
         if isinstance(outcome, FillFailure):
             return await self._on_fill_failure(request, key, outcome, f"{status}; detail={outcome.reason}")
-        variant = variant_key(key, request.headers) if outcome.response.varies else key
+        variant = variant_key(key, outcome.response, request.headers)
         if variant != key:  # this was the first response, which says that there are variants
-            return await self._handle_miss(request, self._store.get(variant), variant, loop)
+            stored = self._store.get(variant)
+            return await self._handle_miss(
+                request, stored if stored and fits_request(stored) else None, variant, loop
+            )
         await self._filler.wait_for_newest(key)
         status += f"; fwd-status={outcome.origin_status}"
         status += "; stored" if outcome.stored else ""
@@ -357,7 +369,7 @@ class EdgeCache:
         """
         stored = self._store.peek(key) or await self._store.load(key)
         waited_s = self.stale_policy.patience_s if failure.reason == "slow" else 0.0
-        if stored and self._usable_on_error(stored, waited_s):
+        if stored and fits_request(stored) and self._usable_on_error(stored, waited_s):
             return self._serve_stale(request, stored, status)
         headers = {"Retry-After": "1", "Cache-Control": "no-store", "Cache-Status": status}
         problem = "this node is too busy" if failure.status == 503 else "the origin did not answer"

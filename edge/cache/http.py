@@ -114,6 +114,7 @@ async def sendable_response(
             return response
         try:
             if isinstance(body, LargeSpan) and request.method != "HEAD":
+                cache.services.forward(cache_request.path, request.headers)  # for the fills of slices
                 await body.begin(loop if loop.isascii() and loop.isprintable() else "")
             elif body.size is None and request.version < HttpVersion11:
                 return replace(response, body=await body.read())

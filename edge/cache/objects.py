@@ -56,6 +56,7 @@ class StoredResponse(Struct, frozen=True, eq=False, gc=False):
     stale_from: float = math.inf  # the cache's clock; set by a soft purge. Nothing else ever changes.
     changed_at: float = 0.0  # the cache's clock, when the body changed last
     varies: bool = False  # there are variants for other languages
+    digest: str = ""  # of the forwarded fields that it is for, see `forwarded_digest`
     personal: bool = False  # only for the request that caused it; never stored
 
     @property
@@ -98,4 +99,4 @@ class CacheResponse(Struct, frozen=True, eq=False, gc=False):
     status: int
     headers: Mapping[str, str]
     body: bytes | memoryview | FileSpan | StreamingSpan = b""
-    stored: StoredResponse | None = None  # what it was created from, for nginx in front of this node
+    stored: StoredResponse | None = None  # what it was created from; only for nginx, and in a 304

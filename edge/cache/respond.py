@@ -69,7 +69,9 @@ def respond(request: CacheRequest, stored: StoredResponse, status: str, now: flo
         return CacheResponse(stored.status, headers, _whole(stored.body))
     if _not_modified(fields, stored):
         stored_fields = {name: value for name, value in headers.items() if name in _FIELDS_OF_304}
-        return CacheResponse(304, stored_fields | CORS | {"Age": headers["Age"], "Cache-Status": status})
+        return CacheResponse(
+            304, stored_fields | CORS | {"Age": headers["Age"], "Cache-Status": status}, stored=stored
+        )
     size = len(stored.body)  # of a body that is still arriving: its Content-Length, else what has arrived
     try:
         span = _requested_range(request, stored) if request.method == "GET" else None

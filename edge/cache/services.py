@@ -11,11 +11,12 @@ from edge.cache.fills.streaming_body import StreamingSpan
 from edge.cache.objects import CacheRequest, CacheResponse, Lifetime
 from edge.config.services import QueryRule, Service, ServiceTable
 
-# Fields of the viewer's request that the origin gets. A fill has those of the request that caused it.
-forwarded_fields = ContextVar[Mapping[str, str]]("forwarded_fields", default={})  # noqa: B039  # never changed
+# Fields that the service forwards to the origin, with the viewer's values; None: the viewer did not send it. A fill has
+# those of the request that caused it.
+forwarded_fields = ContextVar[Mapping[str, str | None]]("forwarded_fields", default={})  # noqa: B039  # never changed
 # In responses between nodes: the service of the object. Nodes may not know a new service yet.
 SERVICE_HEADER = "Edge-Service"
-_CREDENTIALS = frozenset({"authorization", "cookie"})
+CREDENTIALS = ("Authorization", "Cookie")
 _REMEMBERED_MAX = 4096  # paths whose service is remembered, as most hits are for few paths
 _REMEMBERED_LENGTH_MAX = 256
 _ALL = QueryRule.parse("all")
@@ -119,7 +120,7 @@ class CacheServices:
         names = service.forward_headers if service else ()
         # Without bytes that are not UTF-8, which could not be sent.
         fields = {name: headers[name].encode(errors="ignore").decode() for name in names if name in headers}
-        forwarded_fields.set({name.title(): value for name, value in fields.items()})
+        forwarded_fields.set({name.title(): fields.get(name) for name in names})
 
     def bound(self, key: str, status: int, life: Lifetime, max_s: float) -> Lifetime:
         """A lifetime within the limits of the service.
@@ -141,6 +142,11 @@ def _prefixes(table: ServiceTable) -> set[tuple[str, str]]:
     return {(one.name, one.scope + path) for one in table.services for path in one.paths or ("/",)}
 
 
+def fields_for_origin() -> dict[str, str]:
+    """The forwarded fields that the viewer of the current request has sent."""
+    return {name: value for name, value in forwarded_fields.get().items() if value is not None}
+
+
 def forwards_credentials() -> bool:
     """Whether the origin got credentials of the viewer, so that its response may be only for this viewer."""
-    return any(name.lower() in _CREDENTIALS for name in forwarded_fields.get())
+    return any(name in CREDENTIALS for name in fields_for_origin())

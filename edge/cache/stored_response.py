@@ -35,7 +35,7 @@ from edge.cache.playlists.parse import Playlist, looks_like_playlist, parse_play
 from edge.cache.purge import has_tags, parse_tags
 from edge.cache.respond import CORS
 from edge.cache.settings import CacheSettings
-from edge.cache.variants import varies_by_language
+from edge.cache.variants import forwarded_digest, varies_by_language
 
 _CACHE_STATUS_MAX = 512  # characters
 # Fields that the cache reads, under the names that it uses.
@@ -115,7 +115,10 @@ class ResponseBuilder:
         before = renewed or replaced
         playlist = playlist_of(key, body, before)
         life = lifetime(key, status, response.headers, playlist, self._settings)
+        received = response.headers
         if renewed and not has_lifetime(response.headers):
+            if life is None:  # the 304 confirms the body for all viewers, but its fields may be about one
+                received = {"Date": received.get("Date", "")}
             life = replace(
                 renewed.lifetime, fresh_s=max(renewed.lifetime.fresh_s, life.fresh_s if life else 0.0)
             )
@@ -128,7 +131,7 @@ class ResponseBuilder:
         if life:
             max_s = playlist_lifetime_max_s(playlist) if listed else math.inf
             life = self._settings.services.bound(key, status, life, max_s)
-        headers = viewer_headers(response.headers, renewed, personal=personal)
+        headers = viewer_headers(received, renewed, personal=personal)
         if life and listed:
             headers["Cache-Control"] = viewer_cache_control(headers.get("Cache-Control", ""), life)
         stored_response = StoredResponse(
@@ -145,6 +148,7 @@ class ResponseBuilder:
             playlist=playlist,
             changed_at=before.changed_at if before and body == before.body else self._clock(),
             varies=varies_by_language(headers),
+            digest=forwarded_digest(status, headers.get("Vary", "")),
             personal=personal,
         )
         return NewResponse(stored_response, life is not None)

@@ -23,4 +23,9 @@ def viewer_name(address: str | None, agent: str, query: str, session: str) -> st
     raw = unquote(query) if query else session
     if "sid=" in raw:
         return raw.partition("sid=")[2].partition(",")[0].strip('"')[:VIEWER_MAX]
+    return client_name(address, agent)
+
+
+def client_name(address: str | None, agent: str) -> str:
+    """Address and User-Agent. Unlike a session id, they stay the same when a viewer reloads the page."""
     return f"{address} {agent}"[:VIEWER_MAX]

@@ -6,14 +6,14 @@ before this process started are skipped.
 
 import asyncio
 import os
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable
 from pathlib import Path
 
 import msgspec
 
 from edge.cache.lifetime import Kind, kind_of
-from edge.cache.viewer_name import viewer_name
+from edge.cache.viewer_name import client_name, viewer_name
 from edge.nginx.keys import encode_path
 from edge.state.traffic import Batch
 
@@ -151,10 +151,13 @@ class AccessLogReader:
             return
         objects = Counter([(line.path, line.query) for line in served if line.status in _MEDIA_SENT])
         viewers, received_bytes = dict[str, str](), Counter[str]()
+        clients = defaultdict[tuple[str, str], set[str]](set)
         for line in served:
             viewer = viewer_name(line.address, line.user_agent, line.cmcd, line.cmcd_session)
             viewers[viewer] = line.address
             received_bytes[line.address] += line.size_bytes
+            if line.query and line.status in _MEDIA_SENT:
+                clients[line.path, line.query].add(client_name(line.address, line.user_agent))
         batch = Batch(
             requests=len(served),
             size_bytes=received_bytes.total(),
@@ -165,6 +168,7 @@ class AccessLogReader:
                 for (path, query), count in objects.items()
                 if kind_of(path) is Kind.SEGMENT
             },
+            clients={f"{encode_path(path)}?{query}": names for (path, query), names in clients.items()},
         )
         self._on_requests(batch)
         self._count_hits([line for line in served if line.service and line.cache_status in _HITS])

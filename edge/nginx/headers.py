@@ -71,7 +71,7 @@ def reason_not_storable(response: CacheResponse, key: str, now: float) -> str:
         return "personal"
     if stored.key != key or not is_unambiguous(path_of(key)):
         return "key"
-    if stored.varies:
+    if stored.varies or stored.digest:
         return "vary"
     lifetime = stored.lifetime
     may_be_stale = lifetime.stale_if_error_s > 0 or lifetime.stale_while_revalidate_s > 0

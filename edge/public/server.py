@@ -25,6 +25,7 @@ from edge.cache.keys import object_target
 from edge.cache.lifetime import Kind, kind_of
 from edge.cache.objects import CacheRequest, CacheResponse
 from edge.cache.playlists.parse import looks_like_playlist
+from edge.cache.viewer_name import client_name
 from edge.decide.routing import Place
 from edge.net.connections import SERVER
 from edge.nginx.steering import STEERING_PREFIX as STEERING
@@ -203,7 +204,10 @@ class PublicServer:
         if kind is Kind.SEGMENT and response.status in (200, 206):
             segment = object_target(path, self._cache.services.kept_query(path, query)) if query else path
         viewer, has_cmcd = identify_viewer(request, address)
-        self._traffic.record(viewer, segment, size_bytes, time.monotonic(), address)
+        client = (
+            client_name(address, request.headers.get("User-Agent", "")) if segment and "?" in segment else ""
+        )
+        self._traffic.record(viewer, segment, size_bytes, time.monotonic(), address, client=client)
         if has_cmcd and segment and self._audience:  # reports without media cost nothing to invent
             self._audience.on_cmcd_request(request)
         return response

@@ -107,10 +107,8 @@ class Sessions:
         playlist from an earlier one.
         """
         target = _playlist_target(request, path)
-        body = (
-            found.body if found.status == 200 else self.ladders.body(target) if found.status == 304 else b""
-        )
-        if is_multivariant(body):
+        body = found.stored.body if found.status == 304 and found.stored else found.body
+        if found.status in (200, 304) and is_multivariant(body):
             self.ladders.learn(target, body)
             return self._redirect_or_refuse(request, path) or self._without_capped(request, found, body)
         if path.endswith(".mpd") and found.status in (200, 304):

@@ -1,7 +1,9 @@
 """Traffic of this node: viewers, request rates and the most requested segments."""
 
 import heapq
+from collections.abc import Iterable
 from dataclasses import dataclass, field
+from itertools import islice
 
 from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, HotSegment, Load, TopSegments
 from edge.state.decaying_sum import RATE_TAU_S, DecayingSum
@@ -9,6 +11,7 @@ from edge.state.viewers import Viewers
 
 SEGMENTS_MAX = 1024
 _LAG_STEPS_MS = (0, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000)
+CLIENTS_MIN = 3  # a query that fewer clients use may be the token of one viewer, and is not reported
 MIN_RATE = 0.05  # segments with less than one request in 20 s are not reported
 
 
@@ -26,19 +29,32 @@ class HotSegments:
         self._capacity = capacity
         self._sums: dict[str, DecayingSum] = {}
         self._floor = DecayingSum()
+        self._few_clients: dict[
+            str, set[str]
+        ] = {}  # by path with a query, while they are below `CLIENTS_MIN`
 
-    def add(self, path: str, now: float, count: int = 1) -> None:
-        """Count requests for `path`."""
+    def add(self, path: str, now: float, count: int = 1, clients: Iterable[str] = ()) -> None:
+        """Count requests for `path`; `clients` are the different ones that sent them, needed if it has a query."""
         if (requests := self._sums.get(path)) is None:
             if len(self._sums) >= 2 * self._capacity:
                 self._shrink(now)
             requests = self._sums[path] = DecayingSum()
             requests.add(self._floor.rate(now) * RATE_TAU_S, now)
+            if "?" in path:
+                self._few_clients[path] = set()
         requests.add(float(count), now)
+        if (known := self._few_clients.get(path)) is not None:
+            known.update(islice(clients, CLIENTS_MIN))
+            if len(known) >= CLIENTS_MIN:
+                del self._few_clients[path]
 
     def top(self, now: float, count: int = TOP_SEGMENTS) -> TopSegments:
         """Return the `count` paths with the highest rates, rounded to one decimal. Equal rates are in order of path."""
-        rates = ((round(requests.rate(now), 1), path) for path, requests in self._sums.items())
+        rates = (
+            (round(requests.rate(now), 1), path)
+            for path, requests in self._sums.items()
+            if path not in self._few_clients
+        )
         highest = heapq.nsmallest(count, rates, key=lambda pair: (-pair[0], pair[1]))
         return tuple(HotSegment(path, rate) for rate, path in highest if rate >= MIN_RATE)
 
@@ -51,6 +67,7 @@ class HotSegments:
     def _shrink(self, now: float) -> None:
         by_rate = sorted(self._sums.items(), key=lambda item: (-item[1].rate(now), item[0]))
         self._sums = dict(by_rate[: self._capacity])
+        self._few_clients = {path: known for path, known in self._few_clients.items() if path in self._sums}
         self._floor = by_rate[self._capacity][1]
 
 
@@ -85,6 +102,7 @@ class Batch:
     viewers: dict[str, str] = field(default_factory=dict)  # addresses by name
     received_bytes: dict[str, int] = field(default_factory=dict)  # by address
     segments: dict[str, int] = field(default_factory=dict)  # requests by path
+    clients: dict[str, set[str]] = field(default_factory=dict)  # by path with a query
 
 
 class Traffic:
@@ -98,8 +116,15 @@ class Traffic:
         self.requests_total = 0
         self.bytes_total = 0
 
-    def record(
-        self, viewer: str, segment: str | None, size_bytes: int, now: float, address: str = ""
+    def record(  # noqa: PLR0913
+        self,
+        viewer: str,
+        segment: str | None,
+        size_bytes: int,
+        now: float,
+        address: str = "",
+        *,
+        client: str = "",
     ) -> None:
         """Count one answered request.
 
@@ -109,6 +134,7 @@ class Traffic:
             size_bytes: of the response, without what `add_bytes` counts.
             now: the time.
             address: of the viewer, if it is known.
+            client: its address and User-Agent; needed if the segment has a query.
         """
         self._viewers.record(viewer, now, address, size_bytes)
         self._requests.add(1, now)
@@ -116,7 +142,7 @@ class Traffic:
         self.requests_total += 1
         self.bytes_total += size_bytes
         if segment is not None and len(segment.encode()) <= PATH_MAX_BYTES:
-            self._segments.add(segment, now)
+            self._segments.add(segment, now, 1, (client,))
 
     def record_batch(self, batch: Batch, now: float) -> None:
         """Count all requests of a batch."""
@@ -130,7 +156,7 @@ class Traffic:
         self.bytes_total += batch.size_bytes
         for segment, count in batch.segments.items():
             if len(segment.encode()) <= PATH_MAX_BYTES:
-                self._segments.add(segment, now, count)
+                self._segments.add(segment, now, count, batch.clients.get(segment, ()))
 
     def add_bytes(self, size_bytes: int, now: float, address: str = "") -> None:
         """Count bytes that `record` does not: sent to another node, or a part of a body that is still streaming.

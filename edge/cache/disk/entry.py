@@ -11,7 +11,7 @@ from edge.cache.disk.layout import Meta
 from edge.cache.index import IndexedStore
 from edge.cache.objects import StoredResponse
 from edge.cache.settings import CacheSettings
-from edge.cache.variants import varies_by_language
+from edge.cache.variants import digest_of, varies_by_language
 
 _NEVER = float("inf")
 
@@ -109,5 +109,6 @@ def to_stored_response(
         lifetime=meta.lifetime,
         tags=meta.tags,
         varies=varies_by_language(meta.headers),
+        digest=digest_of(meta.key),
         stale_from=clocks.to_cache(header.stale_from),
     )

@@ -45,6 +45,7 @@ from edge.cache.purge import Purge, path_of
 from edge.cache.settings import CacheSettings
 from edge.cache.stored_response import NewResponse, ResponseBuilder, conditions, upstream_cache_status
 from edge.cache.tiers import TieredStore
+from edge.cache.variants import fits_request, variant_key
 
 log = logging.getLogger(__name__)
 
@@ -138,6 +139,7 @@ class Filler:
             reason = "closing" if self._closed else "too_many_fills"
             self._counters.fill_failed(reason)
             return FillFailure(503, reason)
+        stale = stale if stale and fits_request(stale) else None  # a 304 would confirm the wrong variant
         fill = self._fills.start(key, lambda fill: self._run(fill, stale), joinable=shared)
         fill.needed, fill.loop = needed, loop  # the task begins later
         return fill
@@ -172,11 +174,12 @@ class Filler:
             outcome = await fill.outcome(needed)
         is_circular = isinstance(outcome, FillFailure) and outcome.reason == CIRCULAR
         if (is_circular and not loop.from_peer) or (joins and not _applies_to(outcome, fill.loop, loop)):
+            joins = self.in_flight(key)
             fill = self.start_fill(key, stale, loop, needed)
             if isinstance(fill, FillFailure):
                 return fill
             outcome = await fill.outcome(needed)
-        if joins and isinstance(outcome, FillResult) and outcome.response.personal:
+        if joins and isinstance(outcome, FillResult) and _is_for_another_viewer(outcome.response):
             own = self.start_fill(key, stale, loop, needed, shared=False)
             return own if isinstance(own, FillFailure) else await own.outcome(needed)
         return outcome
@@ -376,6 +379,13 @@ class Filler:
         """Wait a moment for the fill of the newest segment in the live playlist of `key`."""
         if fill := self._fills.joinable(self.windows.newest(key)):
             await asyncio.wait((fill.task,), timeout=self._settings.edge_wait_s)
+
+
+def _is_for_another_viewer(response: StoredResponse) -> bool:
+    """Whether a request that has joined a fill needs one of its own. It does not if it can go on to its variant's key."""
+    if response.personal:
+        return True
+    return not fits_request(response) and variant_key(response.key, response, {}) == response.key
 
 
 def _applies_to(outcome: FillOutcome, cause: CdnLoop, other: CdnLoop) -> bool:

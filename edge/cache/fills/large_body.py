@@ -4,6 +4,7 @@ import weakref
 from collections.abc import AsyncGenerator
 from typing import Protocol
 
+from edge.cache.fills.slice_keys import Slice
 from edge.cache.fills.streaming_body import StreamingSpan
 
 LARGE_BYTES = 8 * 1024 * 1024  # of a larger object, ranges are fetched without the rest
@@ -39,10 +40,12 @@ class LargeBody:
         reader: reads the body. It is referenced weakly, because stored responses must not be part of cycles.
     """
 
-    __slots__ = ("_reader", "has_ranges", "key", "size", "validator")
+    __slots__ = ("_reader", "has_ranges", "key", "personal", "size", "slices_of", "validator")
 
     def __init__(self, key: str, size: int, validator: str, reader: LargeBodyReader) -> None:
         self.key = key
+        self.slices_of = key  # what the keys of its slices begin with
+        self.personal = False  # whether it is for one request only
         self.size = size
         self.validator = validator
         self.has_ranges = validator != ""  # whether the origin sends single slices, as far as is known
@@ -50,6 +53,10 @@ class LargeBody:
 
     def __len__(self) -> int:
         return self.size
+
+    def slice_key(self, number: int) -> str:
+        """The cache key of one of its slices."""
+        return Slice(self.slices_of, number, self.size, self.validator).key
 
     def span(self, first: int, size: int | None) -> "LargeSpan":
         """A range of the body, for one viewer; without `size`, up to the end."""

@@ -15,7 +15,7 @@ from edge.cache.fills.streaming_body import StreamingBody
 from edge.cache.fills.upstream import PeerTls, Upstream
 from edge.cache.fills.upstream_response import REDIRECTS, UpstreamError, UpstreamResponse
 from edge.cache.playlists.service_uris import ServiceUris
-from edge.cache.services import OriginHeaders, forwarded_fields
+from edge.cache.services import OriginHeaders, fields_for_origin
 from edge.cache.settings import CacheSettings
 from edge.config.services import Service, service_origins
 
@@ -119,7 +119,7 @@ class ServiceUpstream(Upstream):
 
     def _with_fields(self, headers: Mapping[str, str]) -> dict[str, str]:
         """The fields of a request: those of the cache, of the viewer and of the service, which count most."""
-        return {**headers, **forwarded_fields.get(), **self.service_fields}
+        return {**headers, **fields_for_origin(), **self.service_fields}
 
     async def _send(
         self, url: URL, headers: Mapping[str, str], timeout: aiohttp.ClientTimeout, tls: PeerTls

@@ -9,7 +9,7 @@ from edge.cache.fills.service_upstream import ServiceUpstream
 from edge.cache.fills.streaming_body import StreamingBody
 from edge.cache.fills.upstream import PeerTls, Upstream
 from edge.cache.fills.upstream_response import UpstreamError, UpstreamResponse
-from edge.cache.services import SERVICE_HEADER, forwarded_fields
+from edge.cache.services import SERVICE_HEADER, fields_for_origin
 from edge.cache.settings import CacheSettings
 from edge.config.services import ServiceTable
 from edge.decide.origins import OriginPool
@@ -72,7 +72,7 @@ class ServiceUpstreams(Upstream):
         service = self._services.of(target)
         if service is None:
             return await super().fetch_from(server, target, fields, loop)
-        response = await super().fetch_from(server, target, {**forwarded_fields.get(), **fields}, loop)
+        response = await super().fetch_from(server, target, {**fields_for_origin(), **fields}, loop)
         if response.headers.get(SERVICE_HEADER) != service.name:
             if isinstance(response.body, StreamingBody):
                 response.body.cancel()

@@ -5,6 +5,7 @@ A range then costs the origin about that range.
 
 import asyncio
 import math
+import secrets
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from dataclasses import replace
 
@@ -16,9 +17,10 @@ from edge.cache.fills.slice_keys import SLICE_BYTES, Slice, is_slice, parse_slic
 from edge.cache.fills.streaming_body import ChangedBodyError, StreamingBody
 from edge.cache.fills.upstream import Fetcher, fetch_variant
 from edge.cache.fills.upstream_response import UpstreamError, UpstreamResponse, parse_content_range
-from edge.cache.lifetime import Kind, kind_of
+from edge.cache.lifetime import Kind, is_personal, joined_field, kind_of
 from edge.cache.settings import CacheSettings
 from edge.cache.tiers import TieredStore
+from edge.cache.variants import forwarded_digest, with_digest
 
 _FIRST_SLICES_MAX = 16
 _SIZE_REQUEST_BYTES = 2  # players request so many bytes to learn the size
@@ -134,12 +136,13 @@ class LargeObjects:
         first, last, size = parse_content_range(response.headers) or (0, -1, 0)
         if (first, last) == (0, size - 1):
             return replace(response, status=200)
-        if size > LARGE_BYTES and (validator := validator_of(response.headers)):
+        if size > LARGE_BYTES and validator_of(response.headers):
+            body = self._body(key, size, response.headers)
             if is_first_slice:
-                self._first_slices[Slice(key, 0, size, validator).key] = response
+                self._first_slices[body.slice_key(0)] = response
                 if len(self._first_slices) > _FIRST_SLICES_MAX:
                     _cancel(self._first_slices.pop(next(iter(self._first_slices))))
-            return replace(response, status=200, body=self._body(key, size, response.headers))
+            return replace(response, status=200, body=body)
         _cancel(response)
         return None
 
@@ -176,6 +179,12 @@ class LargeObjects:
         """The body of a large object. The slices of another version are removed."""
         body = LargeBody(key, size, validator_of(headers), self)
         body.has_ranges = body.has_ranges and headers.get("Accept-Ranges", "").lower() != "none"
+        body.personal = is_personal(200, headers)
+        # The copies of different viewers may have the same size and validator.
+        digest = (
+            secrets.token_hex(16) if body.personal else forwarded_digest(200, joined_field(headers, "Vary"))
+        )
+        body.slices_of = with_digest(key, digest)
         stored = self._store.peek(key)
         if stored and isinstance(stored.body, LargeBody) and stored.body.validator != body.validator:
             self._drop_slices(stored.body)
@@ -217,7 +226,7 @@ class LargeObjects:
         Raises:
             BrokenBodyError: the request failed.
         """
-        key = Slice(body.key, number, body.size, body.validator).key
+        key = body.slice_key(number)
         if stored := self._store.get(key) or await self._store.load(key):
             return self._readable(key, stored.body)
         outcome = await self._fill(key, loop)
@@ -237,7 +246,9 @@ class LargeObjects:
 
     def _read_ahead(self, body: LargeBody, number: int, loop: str) -> None:
         """Request the next slice while a viewer still receives this one."""
-        key = Slice(body.key, number, body.size, body.validator).key
+        if body.personal:  # it would not be stored
+            return
+        key = body.slice_key(number)
         if key not in self._ahead and len(self._ahead) < _AHEAD_MAX and not self._store.holds(key):
             task = self._ahead[key] = asyncio.ensure_future(self._fill(key, loop))
             task.add_done_callback(lambda _: self._ahead.pop(key))
@@ -279,7 +290,7 @@ class LargeObjects:
     def _drop_slices(self, body: LargeBody) -> None:
         count = -(-body.size // SLICE_BYTES)
         for number in range(min(count, _DROPPED_MAX)):
-            self._store.drop(Slice(body.key, number, body.size, body.validator).key)
+            self._store.drop(body.slice_key(number))
 
 
 async def _pieces(

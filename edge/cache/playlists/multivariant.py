@@ -102,10 +102,6 @@ class VariantIndex:
         """Whether a raw path is a known multivariant playlist or a variant of one."""
         return path in self._playlists or path in self._bitrates
 
-    def body(self, path: str) -> bytes:
-        """The last version of a multivariant playlist; empty if it is not known."""
-        return self._playlists.get(path, (b"", {}))[0]
-
     def first_variant(self, path: str) -> str:
         """The path of the first variant of a multivariant playlist; empty if it is not known."""
         return next(iter(self._playlists.get(path, (b"", {}))[1]), "")
