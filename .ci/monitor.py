@@ -13,6 +13,7 @@ ROOT = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(ROOT), str(ROOT / "tests")]
 
 from edge.demo.ports import HOST, PAGE_PORT  # noqa: E402
+from edge.http_client import create_client  # noqa: E402
 from edge.model import ConfigError  # noqa: E402
 from monitoring.boards import PLACE  # noqa: E402
 from monitoring.prometheus import PORT, Seen, Settings, port_for, seen_by, started  # noqa: E402
@@ -46,7 +47,7 @@ async def run(admin: str, port: int, every_s: int) -> None:
     timeout = aiohttp.ClientTimeout(total=3)
     with tempfile.TemporaryDirectory(prefix="edge-monitoring-") as name:
         settings = Settings(Path(name), port_for(port), every_s)
-        async with aiohttp.ClientSession(timeout=timeout) as http:
+        async with create_client(timeout=timeout) as http:
             seen = await seen_by(http, admin)
             async with started(http, seen, settings) as (prometheus, process):
                 print(_banner(prometheus.url, seen, settings.folder, every_s), flush=True)

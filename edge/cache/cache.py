@@ -114,6 +114,15 @@ class EdgeCache:
         """Whether the object at a raw path and query is live, DVR or VOD, as far as playlists have said."""
         return self._filler.windows.content(self.services.kept_target(target))
 
+    def is_in_running_stream(self, path: str) -> bool:
+        """Whether a live playlist leads to the folder of a raw path, or viewers get segments from it.
+
+        Whole folders count, because a viewer may have a newer playlist from another node.
+        """
+        return self._filler.windows.has_live_folder(path) or self._filler.watched.is_watched(
+            path, self._clock()
+        )
+
     def on_viewer_request(self, path: str) -> None:
         """A cache in front of this one has served a raw path to a viewer."""
         self._filler.watched.on_viewer_request(path, self._clock())

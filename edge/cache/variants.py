@@ -29,7 +29,7 @@ def varies_by_language(headers: Mapping[str, str]) -> bool:
 def forwarded_digest(status: int, vary: str) -> str:
     """A digest of those forwarded fields of the current request on which a response depends; "" if there are none.
 
-    Origins seldom send `Vary` with errors. So a redirect or 404 also depends on credentials, and a refusal on all fields.
+    Origins seldom send `Vary` with errors. So a redirect or 404 also depends on credentials, and a refusal on all.
 
     Args:
         status: of the response.

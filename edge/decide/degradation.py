@@ -16,7 +16,7 @@ _RETRY_AFTER_S = 5
 REFUSALS = {
     "recorded": "this node serves only live streams at the moment",
     "session": "this node accepts no new viewers at the moment",
-    "uncached": "this node serves only cached segments at the moment",
+    "uncached": "this node serves only running live streams and cached objects at the moment",
 }
 
 
@@ -35,7 +35,7 @@ class DegradationPolicy:
     backup_channel: bool = False  # send urgent messages over the backup network too
     shed_recorded: bool = False  # reject DVR and VOD requests
     session_load_max: float | None = None  # load from which new viewers are rejected
-    cached_only: bool = False  # reject everything except live playlists and cached live segments
+    cached_only: bool = False  # reject everything except playlists, cached objects and running live streams
     retry_after_s: int = 0  # `Retry-After` of rejected requests
 
     @property
@@ -53,6 +53,7 @@ class RequestInfo:
     cached: bool
     watching: bool  # whether the viewer already has a session on this node
     load: float  # viewers over capacity of this node
+    running: bool = False  # whether it belongs to a live stream that this node serves already
     admitted: bool = False  # whether admission control decides about this viewer instead
 
 
@@ -97,6 +98,6 @@ def refusal_reason(policy: DegradationPolicy, request: RequestInfo) -> str:
     new_viewer = request.playlist and not (request.watching or request.admitted)
     if policy.session_load_max is not None and new_viewer and request.load >= policy.session_load_max:
         return "session"
-    if policy.cached_only and not (request.playlist or request.cached):
+    if policy.cached_only and not (request.playlist or request.cached or request.running):
         return "uncached"
     return ""

@@ -1,12 +1,12 @@
 """Reads nginx's access log, because this process does not see the requests that nginx answers from its cache.
 
-Each line is a JSON array. The file is truncated when it has been read to its end, so that it stays small. Lines from
+Each line is a JSON array. A file that has become large is read to its end and truncated at once. Lines from
 before this process started are skipped.
 """
 
 import asyncio
 import os
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable
 from pathlib import Path
 
@@ -23,7 +23,7 @@ LOG_FORMAT = (
     '"$http_cmcd_object","$http_cmcd_request","$http_cmcd_status","$edge_query","$edge_service"]'
 )
 POLL_INTERVAL_S = 0.1
-TRUNCATE_BYTES = 4 * 1024 * 1024  # a file of at least this size is truncated when it has been read
+TRUNCATE_BYTES = 4 * 1024 * 1024  # a file of at least this size is truncated
 BACKLOG_MAX_BYTES = 64 * 1024 * 1024  # a longer backlog is skipped: it would delay current data too much
 _READ_BYTES = 256 * 1024  # about 1,000 lines, which take some milliseconds
 _MEDIA_SENT = frozenset({200, 206})
@@ -85,6 +85,7 @@ class AccessLogReader:
         self._on_hits = on_hits
         self._fd = -1
         self._offset = 0
+        self._backlog = deque[bytes]()  # read from the file, but not counted yet
         self._incomplete_line = b""
         self.lines = 0
         self.malformed_lines = 0
@@ -115,24 +116,28 @@ class AccessLogReader:
 
     def read_chunk(self) -> bool:
         """Read and count some lines. Return whether there may be more."""
+        if not self._backlog:
+            self._read_file()
+        if self._backlog:
+            *lines, self._incomplete_line = (self._incomplete_line + self._backlog.popleft()).split(b"\n")
+            self._count(lines)
+        return bool(self._backlog)
+
+    def _read_file(self) -> None:
+        """Move all new lines to the backlog. Counting them first would give nginx the time to write more."""
         size = os.fstat(self._fd).st_size
         if size < self._offset:  # another process truncated the file
             self._offset, self._incomplete_line = 0, b""
         if size - self._offset > BACKLOG_MAX_BYTES:
             self.skipped_bytes += size - self._offset
             self._offset, self._incomplete_line = size, b""
-        chunk = os.pread(self._fd, _READ_BYTES, self._offset)
-        self._offset += len(chunk)
-        if chunk:
-            *lines, self._incomplete_line = (self._incomplete_line + chunk).split(b"\n")
-            self._count(lines)
-        elif self._offset >= TRUNCATE_BYTES and not self._incomplete_line:
-            self._truncate()
-        return len(chunk) == _READ_BYTES
-
-    def _truncate(self) -> None:
-        # A line that nginx writes between these two calls is lost, so nothing else may happen between them.
-        if os.fstat(self._fd).st_size == self._offset:
+        end = self._offset + BACKLOG_MAX_BYTES
+        while self._offset < end and (chunk := os.pread(self._fd, _READ_BYTES, self._offset)):
+            self._offset += len(chunk)
+            self._backlog.append(chunk)
+        if self._offset >= TRUNCATE_BYTES:
+            # What nginx writes between these two calls is lost, so nothing else may happen between them.
+            self.skipped_bytes += max(0, os.fstat(self._fd).st_size - self._offset)
             os.ftruncate(self._fd, 0)
             self._offset = 0
 

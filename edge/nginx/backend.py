@@ -305,7 +305,7 @@ class NginxBackend:
             try:
                 policy = self._parts.policy()
                 self._flags.set(flags.RECORDED, policy.shed_recorded)
-                self._flags.set(flags.CACHED_ONLY, policy.cached_only)
+                self._flags.set(flags.CACHED_ONLY, False)
                 self.services.write(self._parts.clock())
                 if self.status.is_up:
                     self.services.warn_if_unread(self.status.services, self._parts.clock())

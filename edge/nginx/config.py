@@ -218,7 +218,6 @@ def _public_server(config: Config, folder: SharedFolder) -> list[str]:
         "open_file_cache_valid 1s;",
         "open_file_cache_errors on;",
         "set $edge_upstream edge;",
-        f"if (-f {folder.flags}/{flags.CACHED_ONLY}) {{ set $edge_upstream unavailable; }}",
         "if ($edge_elsewhere) { set $edge_upstream unavailable; }",
         "if ($request_method = OPTIONS) { return 418; }",
         "if ($request_method = PURGE) { return 419; }",

@@ -3,7 +3,7 @@
 from edge.nginx.shared_folder import SharedFolder
 
 RECORDED = "recorded"  # from level 3: nginx refuses paths below `nginx.recorded`
-CACHED_ONLY = "cached-only"  # at level 4: nginx forwards only requests for playlists
+CACHED_ONLY = "cached-only"  # only ever removed: with it, configurations of earlier versions fill no segments
 
 
 class FlagFiles:

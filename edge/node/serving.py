@@ -112,6 +112,7 @@ def create_serving(
     )
     audience = Audience(parts, config, rng)
     backend = create_backend(config, BackendParts(cache, traffic, load_shedder, audience, gossip.view))
+    load_shedder.holds = backend.holds
     features = PublicFeatures(
         backend=backend,
         fill_sources=fill_sources,

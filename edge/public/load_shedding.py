@@ -2,6 +2,7 @@
 
 import random
 import time
+from collections.abc import Callable
 
 from aiohttp import web
 
@@ -43,6 +44,7 @@ class LoadShedder:
         self._cache = cache
         self._traffic = traffic
         self.capacity = capacity  # lowered to the safe load while the node runs
+        self.holds: Callable[[str], bool] = cache.holds  # that of the backend, which may store more
         self.policy = DegradationPolicy()
         self.cdns: CdnRedirects | None = None
         self.quality_kbps: int | None = None  # bitrate cap for this node's zone
@@ -59,7 +61,8 @@ class LoadShedder:
             playlist=kind_of(path) is Kind.PLAYLIST,
             admitted=self.ladders.knows(without_directives(target)),
             live=self._cache.content(target) is Content.LIVE,
-            cached=self._cache.holds(target),
+            cached=self.holds(target),
+            running=policy.cached_only and self._cache.is_in_running_stream(path),
             watching=self._traffic.is_watching(viewer_of(request), now),
             load=self._traffic.viewer_count(now) / self.capacity if self.capacity else 0.0,
         )

@@ -102,13 +102,22 @@ def test_log_that_another_process_truncated_is_read_from_its_start(log):
     assert log.reader.lines == 4
 
 
-def test_log_is_truncated_only_when_it_was_read_to_its_end(log, monkeypatch):
+def test_line_that_truncation_divides_is_counted(log, monkeypatch):
     monkeypatch.setattr(access_log, "TRUNCATE_BYTES", 1)
     log.write(line() + line()[:10])
-    log.reader.read_chunk()
-    assert log.path.stat().st_size > 0
-    log.write(line()[10:])
-    log.reader.read_chunk()
     assert log.path.stat().st_size == 0
-    log.write(line())
-    assert log.reader.lines == 3
+    log.write(line()[10:] + line())
+    assert (log.reader.lines, log.reader.malformed_lines) == (3, 0)
+
+
+@pytest.mark.parametrize("lines", [500, 3300], ids=["reader keeps up", "reader lags"])
+def test_log_stays_small_although_nginx_never_pauses(log, monkeypatch, lines):
+    monkeypatch.setattr(access_log, "TRUNCATE_BYTES", 100_000)
+    for _ in range(100):
+        with log.path.open("ab") as file:
+            file.write(lines * line())
+        log.reader.read_chunk()
+        assert log.path.stat().st_size < 20 * lines * len(line())
+    log.write(b"")  # the backlog
+    log.write(b"")  # the rest of the file
+    assert (log.requests, log.reader.skipped_bytes) == (100 * lines, 0)

@@ -111,25 +111,12 @@ async def force_level(node, level):
     await until(lambda: node.monsoon.level == level)
 
 
-async def test_at_level_4_nginx_forwards_only_playlists(site, running, origin):
-    origin.serve("/live/v240/8.m4s", b"later", MEDIA)
-    node = await site.start_node(running)
-    await site.get(SEGMENT)
-    await force_level(node, 4)
-    await until((site.folder / "flags" / "cached-only").exists)
-    assert (await site.get(SEGMENT)).cache == "hit"
-    assert (await site.get(PLAYLIST)).status == 200
-    async with asyncio.timeout(5):  # nginx checks the flag file once a second
-        while (refused := await site.get("/live/v240/8.m4s")).headers["Retry-After"] != "1":
-            assert refused.status == 503
-            await asyncio.sleep(0.05)
-    forwarded = node.cache.counters.requests
-    assert (await site.get("/live/v240/8.m4s")).status == 503
-    assert node.cache.counters.requests == forwarded
-    await force_level(node, 0)
-    async with asyncio.timeout(5):
-        while (await site.get("/live/v240/8.m4s")).status != 200:
-            await asyncio.sleep(0.05)
+async def test_flag_that_blocked_all_fills_in_earlier_versions_is_removed(site, running):
+    flag = site.folder / "flags" / "cached-only"
+    flag.parent.mkdir(exist_ok=True)
+    flag.touch()
+    await site.start_node(running)
+    await until(lambda: not flag.exists())
 
 
 async def test_at_level_3_nginx_refuses_recorded_paths(origin, http, running, tmp_path):

@@ -192,20 +192,22 @@ async def test_level_3_refuses_recordings_and_new_sessions(running, http):
     assert 'edge_monsoon_refused_total{reason="session"} 2.0' in await metric_lines(http, pune)
 
 
-async def test_level_4_serves_only_live_playlists_and_cached_objects(running, http):
+async def test_level_4_serves_only_running_streams_and_cached_objects(running, http):
     pune = await running.start("pune")
     media = pune.member.public + "/live/v240/"
     assert (await get(http, media + "7.m4s"))[0] == 200
     await edge(pune, "on", "--level", "4")
     assert (await get(http, media + "7.m4s"))[0] == 200
     assert (await get(http, media + "playlist.m3u8"))[0] == 200
-    status, _, headers = await get(http, media + "9.m4s")
+    assert (await get(http, media + "9.m4s"))[0] == 200
+    other = pune.member.public + "/other/9.m4s"
+    status, _, headers = await get(http, other)
     assert status == 503
     assert 10 <= int(headers["Retry-After"]) <= 20
-    async with http.options(media + "9.m4s") as preflight:
+    async with http.options(other) as preflight:
         assert preflight.status == 204
     await edge(pune, "off")
-    assert (await get(http, media + "9.m4s"))[0] == 200
+    assert (await get(http, other))[0] == 404
 
 
 async def test_responses_suggest_the_bitrate_cap(running, http):

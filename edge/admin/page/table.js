@@ -11,7 +11,7 @@ const LEVELS = [
   "asks players for lower bitrates",
   "serves stale objects, and keeps popular ones longer",
   "refuses DVR and VOD, and new viewers near its capacity",
-  "serves only live playlists and cached live segments",
+  "serves only running live streams and cached objects",
 ];
 
 export class NodeTable {

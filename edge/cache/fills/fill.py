@@ -382,7 +382,7 @@ class Filler:
 
 
 def _is_for_another_viewer(response: StoredResponse) -> bool:
-    """Whether a request that has joined a fill needs one of its own. It does not if it can go on to its variant's key."""
+    """Whether a request that has joined a fill needs one of its own, rather than the shared one of its variant."""
     if response.personal:
         return True
     return not fits_request(response) and variant_key(response.key, response, {}) == response.key

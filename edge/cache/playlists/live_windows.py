@@ -9,11 +9,12 @@ for partial segments as well, whose names have no pattern and which leave the pl
 import math
 import re
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from enum import Enum
 
 from edge.cache.keys import linked_target, without_directives
 from edge.cache.lifetime import Kind, kind_of
+from edge.cache.playlists.dash import Mpd
 from edge.cache.playlists.hls import MediaPlaylist
 from edge.cache.playlists.parse import Playlist
 
@@ -55,9 +56,12 @@ class LiveWindows:
         ]()  # target duration of live playlists by folder of their media
         self._upcoming_s = dict[str, float]()  # target duration by path of an upcoming segment
         self._peer_upcoming_s = OrderedDict[str, float]()  # the same, as other nodes said in their requests
+        self._live_folders = OrderedDict[str, None]()  # with the media of live playlists, or with live MPDs
 
     def learn(self, key: str, playlist: Playlist | None) -> None:
-        """Take over what a new version of a playlist says. Only HLS media playlists count."""
+        """Take over what a new version of a playlist says."""
+        if isinstance(playlist, Mpd) and playlist.live:
+            self._add_live_folders([key])
         if not isinstance(playlist, MediaPlaylist):
             return
         path = without_directives(key)
@@ -67,6 +71,7 @@ class LiveWindows:
             return
         self._live_from.pop(path, None)
         self._set_live_from(_live_part(path, playlist))
+        self._add_live_folders(linked_target(path, uri) for uri in _latest_uris(playlist))
         if playlist.segments:
             newest = self._kept_target(linked_target(path, playlist.segments[-1].uri))
             self._newest[path] = newest
@@ -95,6 +100,13 @@ class LiveWindows:
             return Content.VOD
         return Content.LIVE if number >= live_from else Content.DVR
 
+    def has_live_folder(self, path: str) -> bool:
+        """Whether a raw path is in or below a folder with live media. MPDs often have a subfolder for each bitrate."""
+        while path:
+            if (path := _folder_of(path)) in self._live_folders:
+                return True
+        return False
+
     def newest(self, key: str) -> str:
         """The path of the last segment in the live playlist of `key`; empty if none is known."""
         return self._newest.get(without_directives(key), "")
@@ -121,6 +133,13 @@ class LiveWindows:
     def __len__(self) -> int:
         return len(self._live_from)
 
+    def _add_live_folders(self, targets: Iterable[str]) -> None:
+        for folder in map(_folder_of, targets):
+            self._live_folders[folder] = None
+            self._live_folders.move_to_end(folder)
+        while len(self._live_folders) > PATTERNS_MAX:
+            self._live_folders.popitem(last=False)
+
     def _set_target(self, path: str, playlist: MediaPlaylist) -> None:
         uris = [playlist.segments[-1].uri, *(section.uri for section in playlist.init_sections[-1:])]
         for folder in {_folder_of(linked_target(path, uri)) for uri in uris}:
@@ -144,6 +163,12 @@ class LiveWindows:
 
 def _folder_of(target: str) -> str:
     return target.partition("?")[0].rpartition("/")[0]
+
+
+def _latest_uris(playlist: MediaPlaylist) -> list[str]:
+    """The URIs of what a new viewer begins with: the last segments, part, initialization section and keys."""
+    media = [one.uri for one in playlist.segments[-3:] + playlist.parts[-1:] + playlist.init_sections[-1:]]
+    return media + [one.text("URI") for one in playlist.keys[-3:] + playlist.preload_hints[-1:]]
 
 
 def _live_part(path: str, playlist: MediaPlaylist) -> dict[str, float]:
