@@ -74,7 +74,7 @@ image-test: $(VENV)/.installed-dev  ## build the image twice, compare, and run i
 	@$(BIN)/python -m pytest tests/image/built $(ARGS)
 
 backend-test: $(VENV)/.installed-dev  ## a real nginx in front of a node, and one suite over both backends; needs nginx
-	@$(BIN)/python -m pytest tests/nginx tests/conformance $(ARGS)
+	@$(BIN)/python -m pytest tests/nginx tests/conformance tests/leaks $(ARGS)
 
 players-test: $(VENV)/.installed-dev  ## real streams through the cache, with hls.js, Shaka Player, dash.js and ffmpeg; needs npm
 	@$(BIN)/python -m pytest tests/players $(ARGS)

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable
 from contextlib import AsyncExitStack, ExitStack
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from edge.admin.app import AdminApi, AdminSources
@@ -22,6 +23,7 @@ from edge.admin.services import service_totals, services_json
 from edge.admin.view_json import served_json, view_json
 from edge.cache.fills.upstream import PeerTls
 from edge.config import Config
+from edge.config.protection import Protection
 from edge.gossip import GossipNode
 from edge.kubernetes.platform import AttachedNode, Kubernetes
 from edge.metrics.collector import MetricSources, NodeCollector, exposition
@@ -89,7 +91,7 @@ class Node:
         self._tasks = TaskSupervisor()
         self._history = EventHistory()
         self._name_conflict = asyncio.Event()
-        self.services = Services(config.cache.services_file)
+        self.services = Services(config.cache.services_file, partial(Protection.of, config))
         with ExitStack() as undo:
             self._sockets = bind_sockets(config, undo)
             self.member = create_member(config, self._sockets)

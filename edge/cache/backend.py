@@ -12,7 +12,7 @@ from aiohttp import web
 from edge.cache.objects import CacheResponse
 from edge.cache.purge import Purge
 from edge.cache.tiers import Tier
-from edge.config.services import ServiceTable
+from edge.config.protection import Protection
 
 Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 Personalize = Callable[[web.BaseRequest, str, CacheResponse], Awaitable[CacheResponse]]  # with the raw path
@@ -73,8 +73,8 @@ class Backend(Purges, Protocol):
     async def close(self) -> None:
         """Close files and connections."""
 
-    def update_services(self, services: ServiceTable) -> None:
-        """Select these services for viewers' requests from now on."""
+    def update_services(self, protection: Protection) -> None:
+        """Select these services, and require these tokens, for viewers' requests from now on."""
 
     def holds(self, path: str) -> bool:
         """Whether an object is stored under a raw path, fresh or stale."""
@@ -90,9 +90,6 @@ class Backend(Purges, Protocol):
 
     def is_cache_fill(self, request: web.BaseRequest) -> bool:
         """Whether a cache in front of this process asks for a response to store."""
-
-    def has_checked_token(self, request: web.BaseRequest) -> bool:
-        """Whether that cache has checked the viewer's token. It may not know yet that the service needs one."""
 
     def accepts_gzip(self, request: web.BaseRequest) -> bool:
         """Whether that cache decompresses what it stores for viewers who do not accept gzip."""

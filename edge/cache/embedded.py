@@ -7,7 +7,7 @@ from aiohttp import web
 from edge.cache.backend import Figures, Handler, Mark, Personalize
 from edge.cache.cache import EdgeCache
 from edge.cache.purge import Purge
-from edge.config.services import ServiceTable
+from edge.config.protection import Protection
 
 
 class EmbeddedBackend:
@@ -46,7 +46,7 @@ class EmbeddedBackend:
         """Close the cache."""
         await self._cache.close()
 
-    def update_services(self, _services: ServiceTable) -> None:
+    def update_services(self, _protection: Protection) -> None:
         """Do nothing: the public port selects the service of each request."""
 
     def holds(self, path: str) -> bool:
@@ -66,10 +66,6 @@ class EmbeddedBackend:
 
     def is_cache_fill(self, _request: web.BaseRequest) -> bool:
         """Never: all requests are from viewers or other nodes."""
-        return False
-
-    def has_checked_token(self, _request: web.BaseRequest) -> bool:
-        """Never: this process checks the tokens."""
         return False
 
     def accepts_gzip(self, _request: web.BaseRequest) -> bool:

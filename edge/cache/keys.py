@@ -102,7 +102,7 @@ def normal_path(path: str) -> str:
         plain = unquote(path, errors="replace")
     if _CONTROL.search(plain):
         raise BadTargetError(400, "the path must not have control characters or backslashes")
-    if not {".", ".."}.isdisjoint(plain.split("/")):
+    if not {".", ".."}.isdisjoint(segment.partition(";")[0] for segment in plain.split("/")):
         raise BadTargetError(400, "the path must not have dot segments")
     return path
 

@@ -139,7 +139,7 @@ class CacheServices:
 
 def _prefixes(table: ServiceTable) -> set[tuple[str, str]]:
     """The name of each service with the prefixes of its paths inside the cluster."""
-    return {(one.name, one.scope + path) for one in table.services for path in one.paths or ("/",)}
+    return {(one.name, one.scope + path) for one in table.services for path in one.prefixes}
 
 
 def fields_for_origin() -> dict[str, str]:

@@ -10,6 +10,7 @@ from edge.cli.output import make_console, plain_table, print_json
 from edge.cli.settings import load_settings, setting_sources, settings_options
 from edge.config import field_types, load, places_of_settings
 from edge.config.cdns import parse_cdns
+from edge.config.protection import Protection
 from edge.config.services import parse_services
 from edge.config.urls import without_password
 from edge.config.values import FieldType, format_value
@@ -61,8 +62,11 @@ def check(file: str) -> None:
     parse_networks(settings.routing.trusted_proxies, "routing.trusted_proxies")
     tables = settings.cache.services_file or file
     text = read_text(tables, "cache.services_file")
-    services = parse_services(text, tables).services
+    table = parse_services(text, tables)
+    services = table.services
     cdns = parse_cdns(text, tables, frozenset(one.name for one in services))
+    for warning in Protection.of(settings, table).warnings():
+        click.echo(f"warning: {warning}", err=True)
     click.echo(f"{file} is valid; services: {len(services)}, other CDNs: {len(cdns)}")
 
 

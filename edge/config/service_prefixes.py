@@ -13,7 +13,7 @@ def service_prefixes(table: ServiceTable, service: Service, within: str = "/") -
     others = [f"{one.scope}/" for one in table.services if one.hosts]
     others += [path for one in table.services if one is not service and not one.hosts for path in one.paths]
     found: dict[str, tuple[str, ...]] = {}
-    for start in sorted({_longer(path, within) for path in service.paths or ("/",)}):
+    for start in sorted({_longer(path, within) for path in service.prefixes}):
         is_covered = any(start.startswith(one) and not start.startswith(rest) for one, rest in found.items())
         if start and not is_covered and table.of_path(start) is service:
             found[start] = tuple(sorted(path for path in others if path.startswith(start)))

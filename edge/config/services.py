@@ -115,8 +115,8 @@ class Service:
     forward_headers: Annotated[
         tuple[str, ...],
         setting(
-            "Header fields of the viewer's request that the origin gets. They do not name the object, so only "
-            "those of the first viewer are sent.",
+            "Header fields of the viewer's request that the origin gets. Viewers share a response unless it "
+            "is private or names them in Vary.",
             max_length=16,
             examples=["X-Playback-Session-Id"],
         ),
@@ -134,7 +134,11 @@ class Service:
         setting("Longest lifetime of a response, whatever the origin says, seconds.", ge=0, le=31_536_000),
     ] = 31_536_000
     signing: Annotated[
-        bool, setting("Whether viewers need a token in the URL (true or false). Requires signing_keys_file.")
+        bool,
+        setting(
+            "Whether viewers need a token in the URL (true or false). Requires signing_keys_file. Only an "
+            "explicit false opens paths that needed a token before, or that need one in another service."
+        ),
     ] = False
     signing_keys_file: Annotated[
         str,
@@ -151,6 +155,11 @@ class Service:
     prewarm: Annotated[
         bool, setting("Whether its popular objects are prefetched, if prewarm.enabled (true or false).")
     ] = True
+
+    @property
+    def prefixes(self) -> tuple[str, ...]:
+        """Its `paths`, or the prefix of all paths."""
+        return self.paths or ("/",)
 
     @property
     def scope(self) -> str:
@@ -196,6 +205,7 @@ class ServiceTable:
 
     services: tuple[Service, ...] = ()
     default_origins: tuple[OriginServer, ...] = ()  # in place of those of section cache; empty: as configured
+    unsigned: frozenset[str] = frozenset()  # names of the services that say `signing = false` explicitly
     _by_name: Mapping[str, Service] = field(init=False)
     _by_prefix: tuple[tuple[str, Service], ...] = field(
         init=False
@@ -207,7 +217,7 @@ class ServiceTable:
             has_wildcard = any(host.startswith("*") for host in service.hosts)
             return -len(prefix), not service.hosts, has_wildcard, service.name
 
-        pairs = [(prefix, one) for one in self.services for prefix in one.paths or ("/",)]
+        pairs = [(prefix, one) for one in self.services for prefix in one.prefixes]
         object.__setattr__(self, "_by_name", {one.name: one for one in self.services})
         object.__setattr__(self, "_by_prefix", tuple(sorted(pairs, key=order)))
 
@@ -223,13 +233,18 @@ class ServiceTable:
             return Resolved(service, path)
         name = host.lower().rpartition(":")[0] if _has_port(host) else host.lower()
         for prefix, service in self._by_prefix:
-            if path.startswith(prefix) and _answers(service, name):
+            if path.startswith(prefix) and answers_host(service, name):
                 return Resolved(service, service.scope + path)
         return Resolved(None, path)
 
     def of_host(self, name: str) -> list[tuple[str, Service]]:
         """The path prefixes of the services that answer a host name, in the order in which `resolve` compares them."""
-        return [(prefix, service) for prefix, service in self._by_prefix if _answers(service, name)]
+        return [(prefix, service) for prefix, service in self._by_prefix if answers_host(service, name)]
+
+    def publishes(self, path: str) -> bool:
+        """Whether a path inside the cluster may be served. A scope leads only to the `paths` of its service."""
+        service = self.of_path(path) if path.startswith(SCOPE) else None
+        return service is None or path.removeprefix(service.scope).startswith(service.prefixes)
 
     def of_path(self, path: str) -> Service | None:
         """The service of a path inside the cluster, such as a cache key."""
@@ -243,7 +258,8 @@ class ServiceTable:
         )
 
 
-def _answers(service: Service, host: str) -> bool:
+def answers_host(service: Service, host: str) -> bool:
+    """Whether a service answers requests for a host name without port."""
     return not service.hosts or any(matches_host(pattern, host) for pattern in service.hosts)
 
 
@@ -264,11 +280,14 @@ def parse_services(text: str, where: str) -> ServiceTable:
         ConfigError: the text is not TOML, or a service is invalid. The message has the line.
     """
     services: list[Service] = []
+    unsigned = set()
     for values, place in read_tables(text, where, "services", SERVICES_MAX):
         service = Service(**convert_table(service_fields(), values, place))
         _check(service, services, place)
         services.append(service)
-    return ServiceTable(tuple(services))
+        if "signing" in values and not service.signing:
+            unsigned.add(service.name)
+    return ServiceTable(tuple(services), unsigned=frozenset(unsigned))
 
 
 def service_origins(service: Service, default: tuple[OriginServer, ...]) -> tuple[OriginServer, ...]:
@@ -304,7 +323,7 @@ def _check(service: Service, earlier: list[Service], place: Place) -> None:
     for other in earlier:
         if not _overlap(service.hosts, other.hosts):
             continue
-        if same := sorted(set(service.paths or ("/",)) & set(other.paths or ("/",))):
+        if same := sorted(set(service.prefixes) & set(other.prefixes)):
             problem = f"{other.name} has the same hosts and the path {same[0]}"
             raise ConfigError(place("paths"), problem, "change one of them")
 

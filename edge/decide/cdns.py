@@ -9,7 +9,7 @@ best source comes after the others, and gets no fixed share.
 """
 
 import math
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from enum import Enum
 from typing import NamedTuple
 
@@ -47,6 +47,7 @@ class CdnQuery(NamedTuple):
 
     viewer: str
     service: str = ""  # empty: no service has its path
+    may_use: Callable[[Cdn], bool] = lambda _: True  # whether the viewer's token allows a CDN
 
 
 class Membership(NamedTuple):
@@ -81,6 +82,7 @@ class CdnState:
         self.failed_in_row = 0
         self.sent = dict.fromkeys(Need, 0)  # viewers that this node sent there
         self.full = 0  # viewers who did not get it, because this node's part of the bound is used up
+        self.denied = 0  # viewers who did not get it, because they may not have its token
         self.reports = ThroughputReports()
         self.kbps: int | None = None  # median of the players; None: too few have reported
         self.slow = False  # whether players get much less there than elsewhere
@@ -151,7 +153,9 @@ class CdnSelector:
         else:
             candidates = [state for role in _ROLES[need] for state in fitting if state.cdn.role == role]
         for state in sorted(candidates, key=_is_slow):
-            if state.healthy and state.add(query.viewer, node, now):
+            if state.healthy and not query.may_use(state.cdn):
+                state.denied += 1
+            elif state.healthy and state.add(query.viewer, node, now):
                 state.sent[need] += 1
                 return state.cdn
         return None

@@ -123,7 +123,7 @@ def change_table(
             if used != configured:
                 service = replace(service, origins=tuple(map(_format, used)))  # noqa: PLW2901
         services.append(service)
-    return ServiceTable(tuple(services), default_used if default_used != default else ())
+    return ServiceTable(tuple(services), default_used if default_used != default else (), table.unsigned)
 
 
 def _format(server: OriginServer) -> str:

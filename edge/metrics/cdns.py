@@ -45,6 +45,12 @@ def cdn_metrics(cdns: Cdns, purges: CdnPurges) -> Iterator[Metric]:
         "cdn",
     )
     yield counter(
+        "edge_cdn_denied",
+        "New sessions that did not get another CDN, because their token does not allow what they would get there.",
+        {name: state.denied for name, state in states.items()},
+        "cdn",
+    )
+    yield counter(
         "edge_cdn_checks",
         "Health checks of another CDN, by outcome.",
         {

@@ -10,12 +10,14 @@ that is like its own but asks this process. So other requests cost no more.
 
 from edge.config import PACKAGE, Config
 from edge.nginx.http3 import HOST
+from edge.nginx.keys import CHECKED
 from edge.nginx.shared_folder import SharedFolder
 
 ANSWER_CACHED_S = 60
 AUTHORIZE_PATH = "/v1/authorize"
 # Headers of the authorization request, and of its response.
 URI_HEADER = "Edge-Uri"
+SCOPE_HEADER = "Edge-Scope"  # of the service that nginx has selected, with a slash after it
 TOKEN_HEADER = "Edge-Token"  # noqa: S105  (the name of a header; it has the tokens in query and cookie)
 REFUSAL_HEADER = "Edge-Refusal"
 COOKIE_HEADER = "Edge-Cookie"
@@ -70,6 +72,7 @@ def server_directives(config: Config) -> list[str]:
     request_headers = (
         f"proxy_set_header {URI_HEADER} $request_uri;",
         f"proxy_set_header {TOKEN_HEADER} $edge_checked_token;",
+        f"proxy_set_header {SCOPE_HEADER} $edge_checked_scope;",
         f"proxy_set_header Host {HOST};",
         'proxy_set_header Connection "";',
         'proxy_set_header Content-Length "";',
@@ -113,7 +116,9 @@ def request_directives() -> list[str]:
     return [
         # The authorization request has its own URI and query, but shares variables that are set here.
         f'set $edge_checked_token "$arg_{_ARGUMENT} $cookie_{PACKAGE}";',
-        f'set $edge_authorization_key "$edge_signature|$scheme://{HOST}|$edge_service|$edge_folder";',
+        f'set $edge_authorization_key "$edge_signature|$scheme://{HOST}|$edge_service|$edge_services|$edge_folder";',
+        'set $edge_checked_scope "$edge_scope/";',
+        f'set $edge_checked "{CHECKED}";',
         f"auth_request {_INTERNAL_PATH};",
         *(
             f"auth_request_set {variable} $upstream_http_{header.lower().replace('-', '_')};"

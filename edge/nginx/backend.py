@@ -18,7 +18,7 @@ from edge.cache.keys import BadTargetError, normal_target
 from edge.cache.purge import Purge
 from edge.cache.tiers import Tier
 from edge.config import NginxConfig
-from edge.config.services import ServiceTable
+from edge.config.protection import Protection
 from edge.decide.degradation import DegradationPolicy
 from edge.nginx import flags
 from edge.nginx.access_log import AccessLogReader, OnCmcd
@@ -29,7 +29,6 @@ from edge.nginx.cache_state import NginxCacheState
 from edge.nginx.fill_responder import FillResponder
 from edge.nginx.headers import CACHE_FILL, VIEWER_ADDRESS
 from edge.nginx.heartbeat import Heartbeat
-from edge.nginx.keys import Fill
 from edge.nginx.prefetch import Prefetcher
 from edge.nginx.purger import Purger
 from edge.nginx.scanner import Scanner
@@ -154,16 +153,14 @@ class NginxBackend:
         own = self._parts.cache.purge(purge, ident, issued_s)
         return max(own, self._purger.start(purge, issued_s))  # most objects are in both caches
 
-    def update_services(self, services: ServiceTable) -> None:
+    def update_services(self, protection: Protection) -> None:
         """Let nginx store nothing until it knows these services, and forget what needs a token only now."""
-        former = {one.name: one.signing for one in self.services.table.services}
-        self.services.update(services)
+        former = self.services.protection
+        self.services.update(protection)
         if self._lock_fd < 0:  # at start, nginx has the services of the last run
             return
-        for service in services.services:
-            if service.signing and not former.get(service.name):
-                for path in service.paths or ("/",):
-                    self._purger.start(Purge("prefix", service.scope + path))
+        for prefix in protection.closed_since(former):
+            self._purger.start(Purge("prefix", prefix))
 
     def _on_restart(self, purge: Purge) -> None:
         """Purge the old objects of a live stream that has started again.
@@ -235,11 +232,6 @@ class NginxBackend:
     def is_cache_fill(self, request: web.BaseRequest) -> bool:
         """Whether nginx wants to store the response. Its access log counts such requests; others it only forwards."""
         return CACHE_FILL in request.headers
-
-    def has_checked_token(self, request: web.BaseRequest) -> bool:
-        """Whether nginx knows the current services, and so whether a cache fill needs a token."""
-        fill = Fill.parse(request.headers.get(CACHE_FILL, ""), request.rel_url.raw_path)
-        return fill.services == self.services.version
 
     def accepts_gzip(self, request: web.BaseRequest) -> bool:
         """Whether nginx can decompress it. As earlier versions configured it, it cannot, and sends no `?`."""

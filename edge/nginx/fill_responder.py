@@ -10,6 +10,7 @@ from edge.cache.http import payload, sendable_response
 from edge.cache.keys import BadTargetError, normal_target
 from edge.cache.lifetime import Kind, kind_of
 from edge.cache.objects import CacheRequest, CacheResponse
+from edge.cache.purge import path_of
 from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState, PendingWrite, send_to_nginx
 from edge.nginx.headers import (
     ASK_NODE,
@@ -114,6 +115,8 @@ class FillResponder:
         reason = reason_not_storable(response, fill.key, now)
         if reason in ("", "key") and fill.services != self._services.version:
             reason = "services"  # nginx knows former ones, with which other requests may lead to the same key
+        if not (reason or fill.checked) and self._services.protection.requirement(path_of(fill.key)):
+            reason = "unchecked"  # nginx would serve it without a token, e.g. with an outdated configuration
         if stored and not reason and self._cache.is_growing(stored.key):
             reason = "growing"  # nginx would not notice that a range exists by now
         if stored and not reason and self._cache.purges.purged_since(stored.key, stored.tags, started_at):

@@ -14,7 +14,8 @@ from edge.cache.keys import IGNORED_FIELD, BadTargetError, normal_path, normal_t
 from edge.config.services import QueryRule
 
 CACHE_KEY = "$edge_scope$uri$edge_key_end"
-FILL = "$edge_services$edge_scope?$edge_query"  # never empty, because nginx does not send empty headers
+CHECKED = "!"  # value of $edge_checked once nginx has asked this process about the token
+FILL = "$edge_checked$edge_services$edge_scope?$edge_query"  # never empty, because nginx does not send empty headers
 _WITHOUT_QUERY = b"|||"
 _EARLIER_FILL = "||"  # from nginx as earlier versions configured it, for an object without a query
 _BEFORE_QUERY = b"\t"  # no stored path contains a tab
@@ -54,6 +55,7 @@ def query_map(variable: str, rule: QueryRule) -> list[str]:
 
 
 KEY_MAPS = (
+    'map "" $edge_checked { default ""; }',
     *query_map("edge_query", QueryRule.parse("all")),
     "map $edge_query $edge_key_end {",
     r'    default "\t$edge_query";',
@@ -77,18 +79,20 @@ class Fill(NamedTuple):
 
     services: str  # version of the services that nginx knows
     key: str  # this process's key; empty if no object has such a key
+    checked: bool = False  # whether nginx checks the tokens of requests for it
 
     @classmethod
     def parse(cls, value: str, path: str) -> "Fill":
         """Parse what nginx sends as `FILL` with its request for a raw path."""
         if value == _EARLIER_FILL:
             value = "?"
-        selected, _, query = value.partition("?")
+        selected, _, query = value.removeprefix(CHECKED).partition("?")
         services, slash, scope = selected.partition("/")
         try:
-            return cls(services, normal_path(slash + scope + path) + (f"?{query}" if query else ""))
+            key = normal_path(slash + scope + path) + (f"?{query}" if query else "")
         except BadTargetError:
-            return cls(services, "")
+            key = ""
+        return cls(services, key, value.startswith(CHECKED))
 
 
 def nginx_key(key: str) -> bytes:

@@ -13,8 +13,8 @@ import math
 import re
 from collections.abc import Iterator, Mapping
 
+from edge.config.protection import Protection
 from edge.config.services import QueryRule, ServiceTable
-from edge.config.signed_paths import signed_within
 from edge.nginx.keys import query_map
 from edge.nginx.shared_folder import SharedFolder
 
@@ -46,12 +46,14 @@ class ServicesFile:
         self._text = self._written = ""
         self._warn_at = math.inf
         self.version = ""  # of the maps; empty without services
-        self.update(ServiceTable())
+        self.update(Protection(ServiceTable()))
 
-    def update(self, table: ServiceTable) -> None:
+    def update(self, protection: Protection) -> None:
         """Use these services; `write` has to follow."""
-        self.table = table
-        maps = [*_service_maps(table), *_rule_maps(table)] if table.services else []
+        self.protection, table = protection, protection.table
+        maps = (
+            [*_service_maps(table), *_rule_maps(table), *_signed_maps(protection)] if table.services else []
+        )
         self.version = (
             hashlib.md5("\n".join(maps).encode(), usedforsecurity=False).hexdigest() if maps else ""
         )
@@ -134,13 +136,6 @@ def _rule_maps(table: ServiceTable) -> Iterator[str]:
     scopes = {one.name: one.scope for one in services if one.hosts}
     yield from _map("$edge_service", "$edge_scope", "", scopes)
     by_value = {value: one for one in services for value in (one.name, f"@{one.name}")}
-    # This process decides about paths within a scope.
-    signed = [
-        value
-        for value, one in by_value.items()
-        if one.signing or (value.startswith("@") and signed_within(table, one))
-    ]
-    yield from _map("$edge_service", "$edge_signed", "", dict.fromkeys(signed, "1"))
     rules = [_ALL, *sorted({one.query for one in services} - {_ALL})]
     for number, rule in enumerate(rules):
         yield from query_map(f"edge_query_{number}", QueryRule.parse(rule))
@@ -148,6 +143,28 @@ def _rule_maps(table: ServiceTable) -> Iterator[str]:
         value: f"$edge_query_{rules.index(one.query)}" for value, one in by_value.items() if one.query != _ALL
     }
     yield from _map("$edge_service", "$edge_query", "$edge_query_0", queries)
+
+
+def _signed_maps(protection: Protection) -> Iterator[str]:
+    """`$edge_signed`: whether a request needs a token. Most services need one for all paths or for none."""
+    signed: dict[str, str] = {}
+    for number, (name, rules) in enumerate(protection.rules.items()):
+        if not any(rules.values()):
+            continue
+        value = "1"
+        if not all(rules.values()):
+            value = f"$edge_signed_{number}"
+            paths = {
+                f"~^(?:/@{name})?{_literal(prefix)}": "1" if one else "" for prefix, one in rules.items()
+            }
+            yield from _map("$uri", value, "1", paths)
+        signed |= dict.fromkeys((name, f"@{name}") if name else (NO_SERVICE,), value)
+    yield from _map("$edge_service", "$edge_signed", "", signed)
+
+
+def _literal(path: str) -> str:
+    """A regular expression for a decoded path, without characters that are special to nginx."""
+    return re.sub("[^A-Za-z0-9/_-]", lambda match: rf"\x{ord(match[0]):02x}", path)
 
 
 def _map(

@@ -8,6 +8,7 @@ from functools import partial
 
 from edge.cache.services import OriginHeaders
 from edge.config.origin_headers import parse_origin_headers
+from edge.config.protection import Protection
 from edge.config.services import ServiceTable, parse_services
 from edge.net.file_watcher import CHECK_EVERY_S, FileWatcher
 from edge.net.text_files import read_text
@@ -26,13 +27,16 @@ class Services:
 
     Args:
         file: TOML file with `[[services]]`; empty: there are none.
+        protect: finds out which paths of the services need a token.
 
     Raises:
         ConfigError: a file cannot be read, or a service is invalid.
     """
 
-    def __init__(self, file: str = "") -> None:
-        self.configured = self.table = ServiceTable()
+    def __init__(self, file: str = "", protect: Callable[[ServiceTable], Protection] = Protection) -> None:
+        self.table = ServiceTable()
+        self._latest = protect(self.table)  # of the file as it was last read, in another thread
+        self._protect = protect
         # Changes by operators (`edge.node.origin_registry`).
         self.overlay: Callable[[ServiceTable], ServiceTable] = lambda table: table
         self.check: Subscriber = lambda _: None  # raises a ConfigError if new services cannot be used
@@ -45,7 +49,12 @@ class Services:
         self._read_also: Reader = lambda _text, _where, _table: None
         self._asked = asyncio.Event()
         self.files.add([file], self._read)
-        self.table = self.configured
+        self.table, self.protection = self.configured, self._latest  # these two change together
+
+    @property
+    def configured(self) -> ServiceTable:
+        """The services in the file, without the changes of operators."""
+        return self._latest.table
 
     def read_also(self, reader: Reader) -> None:
         """Let `reader` read the other tables of the file, now and whenever it changes.
@@ -85,6 +94,8 @@ class Services:
     def _read(self) -> None:
         text = read_text(self._file, "cache.services_file")
         table = parse_services(text, self._file)
+        protection = self._protect(table)
+        protection.check_change(self._latest, self._file)
         self.check(table)
         files, headers = FileWatcher(), dict[str, OriginHeaders]()
         files.reloads, files.failures = self.header_files.reloads, self.header_files.failures
@@ -92,17 +103,20 @@ class Services:
             headers[file] = self._origin_headers.get(file, OriginHeaders())
             files.add([file], partial(_read_headers, headers[file], file))
         self._read_also(text, self._file, table)  # last, so that all of the file is used or nothing
-        self.configured, self.header_files, self._origin_headers = table, files, headers
-        self._text = text
+        for warning in protection.warnings():
+            log.warning("%s", warning)
+        self.header_files, self._origin_headers = files, headers
+        self._text, self._latest = text, protection
 
     def refresh(self) -> None:
         """Apply the services as they are configured and changed now. Tell the subscribers if they are others."""
-        table = self.overlay(self.configured)
-        if table == self.table:
+        protection = self._latest
+        table = self.overlay(protection.table)
+        if (table, protection.table) == (self.table, self.protection.table):
             return
         if table.services != self.table.services:
             log.info("the services are now: %s", ", ".join(one.name for one in table.services) or "none")
-        self.table = table
+        self.table, self.protection = table, protection
         for subscriber in self._subscribers:
             subscriber(self.table)
 

@@ -11,6 +11,7 @@ from edge.cache.cache import EdgeCache
 from edge.cache.fills.service_upstreams import ServiceUpstreams
 from edge.cache.fills.upstream import PeerTls
 from edge.config import Config
+from edge.config.services import ServiceTable
 from edge.decide.popularity import Popularity
 from edge.gossip import GossipNode
 from edge.model import GossipEvent
@@ -60,13 +61,17 @@ class Serving:
         self.cache.services.origin_headers = services.origin_headers
         self.cache.services.update(services.table)
         services.subscribe(self.cache.update_services)
-        updates = [self.routes.services.update, self.backend.update_services]
         if signing := self.features.signing:
             services.check = signing.prepare_services
-            updates.append(signing.update_services)
-        for update in updates:
-            update(services.table)
-            services.subscribe(update)
+
+        def update(table: ServiceTable) -> None:
+            self.routes.services.update(table)
+            self.backend.update_services(services.protection)
+            if signing:
+                signing.update_services(services.protection)
+
+        update(services.table)
+        services.subscribe(update)
 
 
 def create_serving(
@@ -125,7 +130,7 @@ def create_serving(
     if features.steering:
         features.steering.cdns = redirects
     if features.signing:
-        redirects.refusal = features.signing.refusal
+        redirects.guard = features.signing
     return Serving(
         cache=cache,
         upstreams=upstreams,

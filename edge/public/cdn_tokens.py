@@ -10,11 +10,13 @@
 import base64
 import functools
 import hmac
+import math
 import pathlib
 from collections.abc import Callable
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+import orjson
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
@@ -34,7 +36,7 @@ EXPIRES_STEP_S = (
 CACHED_TOKENS = 4096
 _TO_CLOUDFRONT = str.maketrans("+=/", "-_~")
 # Wildcards and separators in policies and access lists. A viewer's path must not widen what the token allows.
-_SPECIAL = {ord(character): f"%{ord(character):02X}" for character in "*?!~"}
+_SPECIAL = {ord(character): f"%{ord(character):02X}" for character in '*?!~"\\'}
 
 Sign = Callable[[str, int], str]  # folder's URL and Unix time of expiry → fields for the query
 
@@ -45,11 +47,11 @@ class CdnSigner(NamedTuple):
     sign: Sign
     ttl_s: int
 
-    def query(self, url: str, now: float) -> str:
-        """The fields for the query of a URL without one; `now` is the Unix time."""
+    def query(self, url: str, now: float, expires_max: float = math.inf) -> str:
+        """The fields for the query of a URL without one; `now` and `expires_max` are Unix times."""
         steps = int(now + self.ttl_s) // EXPIRES_STEP_S + 1
         folder = url[: url.rfind("/") + 1].translate(_SPECIAL)
-        return self.sign(folder, steps * EXPIRES_STEP_S)
+        return self.sign(folder, int(min(steps * EXPIRES_STEP_S, expires_max)))
 
 
 def create_signer(cdn: Cdn) -> CdnSigner:
@@ -72,8 +74,8 @@ def _cloudfront(cdn: Cdn) -> Sign:
         raise ConfigError(_field(cdn), f"{cdn.signing_key_file} is not a private RSA key in PEM", hint)
 
     def sign(folder: str, expires: int) -> str:
-        condition = f'{{"DateLessThan":{{"AWS:EpochTime":{expires}}}}}'
-        policy = f'{{"Statement":[{{"Resource":"{folder}*","Condition":{condition}}}]}}'.encode()
+        condition = {"DateLessThan": {"AWS:EpochTime": expires}}
+        policy = orjson.dumps({"Statement": [{"Resource": f"{folder}*", "Condition": condition}]})
         signature = key.sign(policy, padding.PKCS1v15(), hashes.SHA1())  # noqa: S303  (as CloudFront wants it)
         return f"Policy={_encode(policy)}&Signature={_encode(signature)}&Key-Pair-Id={cdn.signing_key_id}"
 
@@ -92,7 +94,7 @@ def _akamai(cdn: Cdn) -> Sign:
         )
 
     def sign(folder: str, expires: int) -> str:
-        token = f"exp={expires}~acl={urlsplit(folder).path}*"
+        token = f"exp={expires}~acl={urlsplit(folder).path.replace('&', '%26')}*"
         return f"{AKAMAI_FIELD}={token}~hmac={hmac.digest(key, token.encode(), 'sha256').hex()}"
 
     return sign

@@ -1,5 +1,6 @@
 """Sends viewers to other CDNs: builds their URLs, with the path that viewers use and a token that the CDN accepts."""
 
+import math
 import re
 import time
 from collections.abc import Callable, Mapping
@@ -7,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from aiohttp import web
 
+from edge.cache.keys import BadTargetError, normal_path
 from edge.cache.playlists.steered_hls import Pathway
 from edge.config import PACKAGE
 from edge.config.cdns import Cdn
@@ -18,6 +20,7 @@ from edge.state.view import ClusterView
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.public.cdn_tokens import CdnSigner
+    from edge.public.signing.guard import TokenGuard
 
 REASONS = {
     Need.SHARE: "this CDN gets a fixed share of the viewers",
@@ -26,6 +29,7 @@ REASONS = {
 }
 PATHWAY_PREFIX = "cdn-"  # so that a node may have the same name
 _OWN_FIELDS = re.compile(r"(?:^|&)edge-(?:moved|shard)=[^&]*")
+_AMBIGUOUS = re.compile("%2F|%25|//|;")  # with these, the CDN may take a folder for another one
 _TOKEN = re.compile(rf"(?:^|&){PACKAGE}=[^&]*")
 
 
@@ -72,8 +76,7 @@ class CdnRedirects:
         signers: "Callable[[], Mapping[str, CdnSigner]]",
     ) -> None:
         self.selector = selector
-        # Refuses requests for a path without a valid token. Viewers without one get no signed URL of a CDN either.
-        self.refusal: Callable[[web.BaseRequest, str], web.Response | None] | None = None
+        self.guard: TokenGuard | None = None  # None: no path needs a token
         self._view = view
         self._services = services
         self._signers = signers
@@ -92,15 +95,23 @@ class CdnRedirects:
         if not self.selector.states:
             return None
         path, _, query = target.partition("?")
-        if self._signers() and self.refusal and self.refusal(request, path):
+        try:
+            path = normal_path(path)
+        except BadTargetError:
             return None
         service = self._services().of_path(path)
-        asked = CdnQuery(viewer, service.name if service else "")
+        allowed_until: dict[str, float] = {}  # by name of the CDN
+
+        def may_use(cdn: Cdn) -> bool:
+            allowed_until[cdn.name] = self._allowed_until(cdn, request, path)
+            return allowed_until[cdn.name] > time.time()
+
+        asked = CdnQuery(viewer, service.name if service else "", may_use)
         cdn = self.selector.choose(need, asked, self._current_cluster().membership, time.monotonic())
         if cdn is None:
             return None
         path = path.removeprefix(service.scope) if service else path
-        return CdnAnswer(cdn.name, self._url(cdn, path, query), REASONS[need])
+        return CdnAnswer(cdn.name, self._url(cdn, path, query, allowed_until[cdn.name]), REASONS[need])
 
     def fallbacks(self, shard: str, path: str = "") -> tuple[Pathway, ...]:
         """The CDNs that players of a shard may use when their nodes fail; with a raw path, only those that have it."""
@@ -132,9 +143,21 @@ class CdnRedirects:
             self._cluster = _Cluster(view, Membership.of(view, time.monotonic() - self._started_at), viewers)
         return self._cluster
 
-    def _url(self, cdn: Cdn, path: str, query: str) -> str:
+    def _allowed_until(self, cdn: Cdn, request: web.BaseRequest, path: str) -> float:
+        """Until when a viewer may use a CDN for a normal path inside the cluster, seconds since 1970; 0: not at all."""
+        table = self._services()
+        if not table.publishes(path) or (self.guard and self.guard.refusal(request, path)):
+            return 0.0
+        if cdn.name not in self._signers():
+            return math.inf
+        folder = path[: path.rfind("/") + 1]
+        if _AMBIGUOUS.search(folder) or not table.publishes(folder):
+            return 0.0
+        return self.guard.folder_allowed_until(request, path, cdn) if self.guard else math.inf
+
+    def _url(self, cdn: Cdn, path: str, query: str, allowed_until: float) -> str:
         url, query = cdn.url.rstrip("/") + path, _OWN_FIELDS.sub("", query)
         if signer := self._signers().get(cdn.name):
-            query = f"{_TOKEN.sub('', query)}&{signer.query(url, time.time())}"
+            query = f"{_TOKEN.sub('', query)}&{signer.query(url, time.time(), allowed_until)}"
         query = query.lstrip("&")
         return f"{url}?{query}" if query else url

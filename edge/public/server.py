@@ -25,6 +25,7 @@ from edge.cache.keys import object_target
 from edge.cache.lifetime import Kind, kind_of
 from edge.cache.objects import CacheRequest, CacheResponse
 from edge.cache.playlists.parse import looks_like_playlist
+from edge.cache.respond import CORS
 from edge.cache.viewer_name import client_name
 from edge.decide.routing import Place
 from edge.net.connections import SERVER
@@ -92,13 +93,12 @@ class PublicServer:
         self._load_shedder = features.load_shedder
         self._audience = features.audience
         self._purge = features.purge
-        checks: list[Check] = []
+        checks: list[Check] = [features.signing.refusal] if features.signing else []
         if features.load_shedder:
             checks.append(features.load_shedder.refusal)
         if features.audience:
             checks.append(features.audience.sessions.refusal)
-        self._fill_checks = tuple(checks)
-        self._viewer_checks = (features.signing.refusal, *checks) if features.signing else self._fill_checks
+        self._checks = tuple(checks)
 
     async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
         """Answer one request. A handler for `web.Server`: aiohttp's router would take longer than most responses."""
@@ -160,6 +160,8 @@ class PublicServer:
 
     async def _answer(self, request: web.BaseRequest, path: str) -> web.StreamResponse:
         """The response for an object, or the refusal of the first check that refuses."""
+        if not self._cache.services.table.publishes(path):
+            return web.Response(status=404, text="the service has no such path\n", headers=CORS)
         if self._fill_sources and self._fill_sources.reserved:
             query = request.rel_url.raw_query_string
             self._fill_sources.release(path, self._cache.services.kept_query(path, query))
@@ -167,12 +169,10 @@ class PublicServer:
             response, size_bytes = await serve(self._cache, request, path, self._count_bytes, peer=True)
             self._count_bytes(size_bytes)
             return response
-        is_cache_fill = self._backend.is_cache_fill(request)
-        is_allowed = is_cache_fill and self._backend.has_checked_token(request)
-        for check in self._fill_checks if is_allowed else self._viewer_checks:
+        for check in self._checks:
             if refused := check(request, path):
                 return refused
-        if is_cache_fill:
+        if self._backend.is_cache_fill(request):
             return await self._backend.answer_cache_fill(request, path, self._prepare_fill, self._add_hint)
         return await self._answer_viewer(request, path)
 

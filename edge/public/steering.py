@@ -31,7 +31,7 @@ from edge.cache.playlists.steered_hls import (
 )
 from edge.cache.playlists.steered_mpd import add_mpd_steering
 from edge.cache.respond import CORS
-from edge.config import Config
+from edge.config import PACKAGE, Config
 from edge.decide.shards import Shard
 from edge.decide.steering import SteeringAnswer, SteeringPolicy
 from edge.nginx.steering import STEERING_PREFIX
@@ -173,7 +173,10 @@ class SteeringApi:
         if body is None or steering is None:
             return found
         target = object_target(path, request.rel_url.raw_query_string)
-        steered = self._add_steering(manifest_id, target, body, steering)
+        # All pathways of an MPD share its segment templates, so another CDN would get the token in them.
+        shares_token = manifest_id.format == "dash" and PACKAGE in request.rel_url.raw_query_string
+        fallbacks = () if shares_token else self._fallbacks(shard, path)
+        steered = self._add_steering(manifest_id, target, body, steering, fallbacks)
         if steered is None:
             return found
         self.playlists[manifest_id.format] += 1
@@ -186,11 +189,15 @@ class SteeringApi:
         return replace(found, headers=headers, body=steered)
 
     def _add_steering(
-        self, manifest_id: ManifestId, target: str, body: bytes, steering: SteeringAnswer
+        self,
+        manifest_id: ManifestId,
+        target: str,
+        body: bytes,
+        steering: SteeringAnswer,
+        fallbacks: tuple[Pathway, ...],
     ) -> bytes | None:
         path, _, query = target.partition("?")
         pathways = tuple(Pathway(one.node, one.url) for one in steering.pathways)
-        fallbacks = self._fallbacks(manifest_id.shard, path)
         server = self._server
         if (
             manifest_id.format == "dash" and pathways

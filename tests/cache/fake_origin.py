@@ -39,9 +39,13 @@ class Clock:
 
 
 class PretendOrigin:
-    """An origin with a handler for each path. `otherwise` answers all others, with 404 by default."""
+    """An origin with a handler for each path. `otherwise` answers all others, with 404 by default.
 
-    def __init__(self) -> None:
+    Its URL has a host name by default, as in production: HTTP clients treat addresses differently, e.g. for cookies.
+    """
+
+    def __init__(self, host: str = "localhost") -> None:
+        self.host = host
         self.counts: Counter[str] = Counter()
         self.seen: list[web.Request] = []
         self.url = ""
@@ -94,7 +98,7 @@ class PretendOrigin:
         await self._runner.setup()
         await web.TCPSite(self._runner, "127.0.0.1", self._port).start()
         self._port = self._runner.addresses[0][1]
-        self.url = f"http://127.0.0.1:{self._port}"
+        self.url = f"http://{self.host}:{self._port}"
 
     async def stop(self) -> None:
         """Close the port."""

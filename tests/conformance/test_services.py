@@ -269,7 +269,7 @@ class TestSigned:
     async def test_service_can_begin_to_need_tokens(self, subject, origins):
         """Also if the objects are in the cache."""
         signed = origins.file.read_text()
-        origins.write()
+        origins.write(signing="signing = false")
         async with asyncio.timeout(APPLIES_S):
             while (await subject.get("/a.ts", Host=LIVE)).status != 200 or not await subject.has_services():
                 await asyncio.sleep(0.02)

@@ -8,6 +8,7 @@ import pytest
 from edge.cache.keys import normal_target
 from edge.cache.purge import Purge
 from edge.config import PACKAGE
+from edge.config.protection import Protection
 from edge.config.services import QueryRule, ServiceTable, parse_services
 from edge.nginx.config import render
 from edge.nginx.keys import CACHE_KEY, KEY_MAPS, nginx_key
@@ -64,7 +65,7 @@ async def key_of(tmp_path):
     (port,) = free_ports(1)
     folder = SharedFolder(tmp_path)
     file = ServicesFile(folder)
-    file.update(TABLE)
+    file.update(Protection(TABLE))
     file.write(0.0)
     conf = tmp_path / "nginx.conf"
     lines = [
@@ -209,7 +210,7 @@ async def test_configuration_of_an_earlier_version_serves_services(hosted, runni
 
 def test_operators_are_told_that_nginx_was_not_reloaded(tmp_path, caplog):
     file = ServicesFile(SharedFolder(tmp_path))
-    file.update(TABLE)
+    file.update(Protection(TABLE))
     file.write(100.0)
     for now in (101.0, 120.0, 140.0):
         file.warn_if_unread("", now)
@@ -220,8 +221,8 @@ def test_without_services_no_file_is_written(tmp_path):
     file = ServicesFile(SharedFolder(tmp_path))
     file.write(0.0)
     assert list(tmp_path.iterdir()) == []
-    file.update(TABLE)
+    file.update(Protection(TABLE))
     file.write(1.0)
-    file.update(ServiceTable())
+    file.update(Protection(ServiceTable()))
     file.write(2.0)
     assert "$edge_scope" not in (tmp_path / "services.conf").read_text()

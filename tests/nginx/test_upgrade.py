@@ -6,8 +6,10 @@ import pytest
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from edge.cache.purge import Purge
+from edge.config import PACKAGE
 from needs import needs
 from nginx.site import Site, backend
+from public.signing.signer import HOST, Signer
 from wait import until
 
 pytestmark = needs("nginx")
@@ -61,3 +63,16 @@ async def test_released_nginx_gets_playlists_that_all_viewers_can_read(site, run
     assert (await site.get(PLAYLIST, Accept_Encoding="gzip")).body == playlist
     plain = await site.get(PLAYLIST, Accept_Encoding="identity")
     assert (plain.body, plain.headers.get("Content-Encoding")) == (playlist, None)
+
+
+async def test_nginx_that_knows_of_no_tokens_serves_nothing_without_one(site, running, tmp_path):
+    signer = Signer(tmp_path)
+    site.settings |= {
+        "signing__keys_file": str(signer.file),
+        "signing__required_prefixes": "/live/",
+        "signing__authority": HOST,
+    }
+    node = await site.start_node(running)
+    assert (await site.get(f"{SEGMENT}?{PACKAGE}={signer.token()}")).status == 200
+    assert (await site.get(SEGMENT)).status == 403
+    assert backend(node).fill_responder.not_stored == {"unchecked": 1}

@@ -7,6 +7,7 @@ import json
 import time
 from contextlib import contextmanager
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
@@ -17,6 +18,18 @@ from surface.processes import STORED, ask, free_ports, node, process, until
 OBSERVED_S = 35  # some values are seen only for a moment, and rarely on a busy machine
 PLAYLIST = "/live/v240/playlist.m3u8"
 VIEWER = "CMCD=bl%3D4000%2Cbr%3D250%2Cmtp%3D9000%2Cot%3Dv%2Csf%3Dh%2Csid%3D%22{}%22"
+TABLES = """
+[[services]]
+name = "1"
+hosts = ["live.example.com"]
+paths = ["/live/"]
+
+[[cdns]]
+name = "1"
+url = "http://127.0.0.1:1"
+role = "failover"
+services = ["1"]
+"""
 SETTINGS = (
     "--log-level error --quality-sessions-min 1 --node-tags 1=2 --steering-enabled true --admin-tokens-file"
 )
@@ -28,6 +41,7 @@ PUBLIC = {
     "GET /v1/steering/hls/ZONE/SHARD": "/v1/steering/hls/1/1",
     "GET PLAYLIST": PLAYLIST,
     "GET MULTIVARIANT PLAYLIST": "/live/main.m3u8",
+    "GET /@SERVICE/PLAYLIST": f"/@1{PLAYLIST}",
     "PURGE OBJECT": "/live/gone.m4s",
 }
 HEADERS = ("Access-Control-", "Cache-", "Edge-", "Location")
@@ -36,16 +50,18 @@ COMMANDS = (
     "monsoon on --node 2 --level 1", "monsoon status", "origins", "popular",
     "prewarm /live/main.m3u8 --at +10m", "purge --url /live/gone.m4s", "quality", "route /live/main.m3u8",
     "schedule add final --at +1h --expected-peak 100 --zone 1=1", "schedule list", "schedule status",
-    "top --once", "view",
+    "top --once", "view", "services", "cdns",
 )  # fmt: skip
 
 
 @contextmanager
-def cluster():
+def cluster(folder):
     """An origin with a live stream and two nodes that know each other."""
     (port,) = free_ports(1)
     code = Path.cwd()
     flags = (*SETTINGS.split(), str(STORED / "tokens"), "--cache-origin", f"http://127.0.0.1:{port}")
+    (folder / "services.toml").write_text(TABLES, "utf-8")
+    flags += ("--cache-services-file", str(folder / "services.toml"))
     with process("origin", "--bind", f"127.0.0.1:{port}", code=code), \
          node("1", "--node-zone", "1", *flags, code=code) as first, \
          node("2", "--node-zone", "2", *flags, code=code, seeds=first.gossip) as second:  # fmt: skip
@@ -55,7 +71,7 @@ def cluster():
 
 def facts(command, wanted):
     """Query the cluster until all of `wanted` has been seen, at most `OBSERVED_S` seconds."""
-    with cluster() as nodes:
+    with TemporaryDirectory() as folder, cluster(Path(folder)) as nodes:
         openapi = ask(nodes[0].admin, "/v1/openapi.json").json
         found = described(openapi)
         end = time.monotonic() + OBSERVED_S

@@ -13,6 +13,7 @@ from types import SimpleNamespace
 
 ROOT = Path(__file__).resolve().parents[2]
 STORED = Path(__file__).resolve().parent / "stored"
+RELEASES = {commit: STORED.with_name(f"released-{commit}.json") for commit in ("6f90251", "cbe1657")}
 TOKEN = "a-token-that-may-do-everything"  # role operate; stored/tokens lists it
 
 

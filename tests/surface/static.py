@@ -14,6 +14,8 @@ import msgspec
 import yaml
 
 from edge.config import Config
+from edge.config.cdns import Cdn
+from edge.config.services import Service
 from loadtest.scenario.load import load as read_scenario
 from loadtest.scenario.schema import Scenario
 from surface.facts import of_schema
@@ -27,6 +29,7 @@ def facts():
     """All of the checkout in the current directory."""
     found = _commands("edge", command_of("edge")) | _commands("loadtest", command_of("loadtest"), LOADTEST)
     found |= of_schema("setting", msgspec.json.schema(Config))  # `option edge run` has flags and variables
+    found |= of_schema("service", msgspec.json.schema(Service)) | of_schema("cdn", msgspec.json.schema(Cdn))
     found |= of_schema("scenario", msgspec.json.schema(Scenario))
     return found | _chart() | _metrics()
 

@@ -1,29 +1,32 @@
-"""What users of release 6f90251 rely on is still there and means the same; released.json lists it."""
+"""What users of the releases rely on is still there and means the same; released-COMMIT.json lists it."""
 
 import json
 import os
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
 from surface import two_nodes
 from surface.facts import differences
-from surface.processes import ROOT
-
-RELEASED = Path(__file__).resolve().with_name("released.json")
+from surface.processes import RELEASES, ROOT
 
 
-def test_nothing_released_is_gone_or_differs():
+@pytest.fixture(scope="module")
+def today():
     paths = {"PYTHONPATH": f"{ROOT}:{ROOT / 'tests'}"}
-    command = [sys.executable, "-m", "surface.take", str(RELEASED)]
+    command = [sys.executable, "-m", "surface.take", *RELEASES.values()]
     run = subprocess.run(
         command, cwd=ROOT, env=os.environ | paths, capture_output=True, text=True, check=False
     )
     assert run.returncode == 0, run.stderr
-    found = differences(json.loads(RELEASED.read_text("utf-8")), json.loads(run.stdout))
-    assert not found, "\n".join(["differs from release 6f90251:", *found])
+    return json.loads(run.stdout)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_nothing_released_is_gone_or_differs(today, release):
+    found = differences(json.loads(RELEASES[release].read_text("utf-8")), today)
+    assert not found, "\n".join([f"differs from release {release}:", *found])
 
 
 def test_a_program_of_the_release_embeds_two_nodes():

@@ -1,4 +1,4 @@
-"""Today's program works with files and nodes of release 6f90251, which wrote the files in stored/."""
+"""Today's program works with files and nodes of the releases. 6f90251 wrote the files in stored/."""
 
 import io
 import json
@@ -12,24 +12,28 @@ import pytest
 
 from edge.model import Address, Status
 from surface import two_nodes
-from surface.processes import ROOT, STORED, ask, node, until
+from surface.processes import RELEASES, ROOT, STORED, ask, node, until
 from surface.static import read_scenario
 
-RELEASE = "6f90251"
 NOWHERE = "http://127.0.0.1:1"  # an origin that never answers: what is served comes from the disk
 
 
+@pytest.fixture(scope="module", params=RELEASES)
+def release(request):
+    return request.param
+
+
 @pytest.fixture(scope="module")
-def files(tmp_path_factory):
+def files(release, tmp_path_factory):
     """A copy of the stored files; nodes write into theirs."""
     return shutil.copytree(STORED, tmp_path_factory.mktemp("node") / "stored", copy_function=shutil.copy)
 
 
 @pytest.fixture(scope="module")
-def today(files):
+def today(release, files):
     """Today's node with the files of the release, and with every setting of it in a TOML file and in a variable."""
     lines, variables = [], {}
-    for name, fact in json.loads(STORED.with_name("released.json").read_text("utf-8")).items():
+    for name, fact in json.loads(RELEASES[release].read_text("utf-8")).items():
         if name.startswith("setting.") and name.count(".") == 2 and "default" in fact:
             path = name.removeprefix("setting.")
             lines.append(f"{path} = {fact['default']}")
@@ -43,11 +47,11 @@ def today(files):
 
 
 @pytest.fixture(scope="module")
-def released(tmp_path_factory):
+def released(release, tmp_path_factory):
     """The program of the release, from the history of this repository."""
-    archive = subprocess.run(["git", "archive", RELEASE, "edge"], cwd=ROOT, capture_output=True, check=False)
+    archive = subprocess.run(["git", "archive", release, "edge"], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
-        pytest.skip(f"needs the git history with {RELEASE}")
+        pytest.skip(f"needs the git history with {release}")
     folder = tmp_path_factory.mktemp("released")
     with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as packed:
         packed.extractall(folder, filter="data")
@@ -71,7 +75,7 @@ def test_stored_keys_identity_and_tokens_are_used(today):
     assert ask(today.admin, "/v1/members", token="").status == 401
 
 
-def test_a_released_node_and_todays_form_one_cluster(today, released, files):
+def test_a_released_node_and_todays_form_one_cluster(today, release, released, files):
     flags = ("--gossip-keys-file", str(files / "cluster.key"), "--admin-tokens-file", str(files / "tokens"))
     with node("released", *flags, seeds=today.gossip, code=released) as old:
         for one in (today, old):
@@ -86,8 +90,8 @@ def test_a_released_node_and_todays_form_one_cluster(today, released, files):
         until(lambda: "third" not in _alive(today.admin), "the third node does not leave")
         assert ask(today.admin, "/v1/members/third", "DELETE").status == 202
         assert _names(today.admin) == ["released", "stored"]
-        time.sleep(3)  # the released node keeps the member, and must not bring it back
-        assert _names(old.admin) == ["released", "stored", "third"]
+        time.sleep(3)  # 6f90251 keeps the member, and must not bring it back
+        assert ("third" in _names(old.admin)) is (release == "6f90251")
         assert _names(today.admin) == ["released", "stored"]
 
 

@@ -33,11 +33,12 @@ class ContainerError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Container:
-    """The URIs that a token is valid for. Exactly one field is set."""
+    """The URIs that a token is valid for. Exactly one of `prefix`, `pattern` and `digest` is set."""
 
     prefix: str | None = None
     pattern: re.Pattern[str] | None = None
     digest: str = ""
+    is_open_ended: bool = False  # whether anything may follow a match of the pattern
 
     def allows(self, uri: str) -> bool:
         """Whether it contains a percent-encoded URI."""
@@ -56,8 +57,8 @@ class Container:
         return found[0] if found else ""
 
     def covers(self, folder: str) -> bool:
-        """Whether it contains all URIs that start with `folder`; always false for complex expressions."""
-        return self.prefix is not None and folder.startswith(self.prefix)
+        """Whether it contains all URIs that start with `folder`; false if that is not certain."""
+        return (self.prefix is not None or self.is_open_ended) and self.allows(folder)
 
 
 def uri_digest(uri: str) -> str:
@@ -88,9 +89,10 @@ def parse_container(text: str) -> Container:
         expression = expression[:-1]
     if expression.endswith(".*") and (prefix := _plain_text(expression[:-2])) is not None:
         return Container(prefix=prefix)
-    translated = _Translator(expression).translate()
+    translator = _Translator(expression)
+    translated = translator.translate()
     try:
-        return Container(pattern=re.compile(translated, re.ASCII))
+        return Container(pattern=re.compile(translated, re.ASCII), is_open_ended=translator.is_open_ended)
     except re.error as error:
         raise ContainerError(f"is not a valid expression: {error}") from None
 
@@ -133,6 +135,12 @@ class _Translator:
         self._last = ""  # what a repetition would repeat: "character", "group", or "" for nothing
         self._excluded = ""  # the characters of the last class, if it is [^…]
         self._parts: list[str] = []
+        self._has_branches = False  # whether there is a | outside of all groups
+
+    @property
+    def is_open_ended(self) -> bool:
+        """Whether every match of the translated expression ends with `.*`."""
+        return self._parts[-2:] == [".", "*"] and not self._has_branches
 
     def translate(self) -> str:
         """Translate the whole expression.
@@ -188,6 +196,7 @@ class _Translator:
         if self._depth < 0 or (character == "(" and following in ("?", "*", "+")):
             raise ContainerError(f"has an unexpected {character}")
         self._bits += character == "|"
+        self._has_branches |= character == "|" and not self._depth
         translated = {"(": "(?:", ")": ")", "|": "|"}[character]
         self._add(translated, "group" if character == ")" else "")
 

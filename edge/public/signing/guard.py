@@ -6,6 +6,7 @@ folder. Tokens may also ask to be renewed while they are used.
 """
 
 import logging
+import math
 import re
 import time
 from collections.abc import Callable, Collection
@@ -22,8 +23,9 @@ from edge.cache.objects import CacheResponse
 from edge.cache.playlists.multivariant import is_multivariant
 from edge.cache.respond import CORS
 from edge.config import PACKAGE, SigningConfig
+from edge.config.cdns import Cdn
+from edge.config.protection import Protection
 from edge.config.services import Service, ServiceTable
-from edge.config.signed_paths import open_ways, signed_within
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
 from edge.nginx import auth_request
@@ -32,8 +34,9 @@ from edge.nginx.keys import encode_path, is_unambiguous
 from edge.public.bodies import read_body
 from edge.public.redirects import PATH
 from edge.public.services import ServicePaths
+from edge.public.signing.container import Container
 from edge.public.signing.playlists import SIGNED_MAX_BYTES, add_token
-from edge.public.signing.token import REASONS, Grant, TokenError
+from edge.public.signing.token import REASONS, Grant, TokenError, has_compact_form
 from edge.public.signing.uris import SignedUris
 from edge.public.signing.verifier import TokenVerifier
 
@@ -45,7 +48,6 @@ _ADDED_BY_PLAYERS = re.compile(r"(?:^|&)(?:CMCD|edge-moved|edge-shard|_HLS_\w+|_
 _SLASHES = re.compile("//+")
 _COOKIE_PATH = re.compile(r"/[A-Za-z0-9/._~!$&'()*+:@%=-]*")
 _COOKIE_MAX_S = 365 * 86_400
-_FREE_CACHED_S = 5  # for which nginx remembers that a folder needs no token
 _REMEMBERED_PATHS = 4096
 # Headers that do not fit a changed playlist.
 _REPLACED = frozenset({"ETag", "Last-Modified", "Accept-Ranges"})
@@ -70,7 +72,7 @@ class _Accepted(NamedTuple):
     @property
     def covers_folder(self) -> bool:
         """Whether the token is valid for the whole folder."""
-        return self.grant.container.covers(self.uri[: self.uri.rfind("/") + 1])
+        return self.grant.container.covers(_folder_of(self.uri))
 
 
 class TokenGuard:
@@ -96,7 +98,6 @@ class TokenGuard:
         node_urls: Callable[[], Collection[str]] = frozenset,
     ) -> None:
         self._config = config
-        self._prefixes = config.required_prefixes
         self._secure = secure or config.authority.startswith("https:")
         self._wall = wall
         self._backend_agent = backend_agent
@@ -105,8 +106,8 @@ class TokenGuard:
         self._verifiers: dict[str, TokenVerifier] = {}  # by keys file, of all services so far
         self._paths = ServicePaths()
         self._renews = False  # whether any token so far asks to be renewed
-        self._service_of: Callable[[str], Service | None] | None = None  # None: no service needs tokens
-        self._signed_within: dict[str, list[tuple[str, Service]]] = {}  # by service, see `signed_within`
+        self._protection = Protection(ServiceTable(), config.required_prefixes)
+        self._rule = lru_cache(_REMEMBERED_PATHS)(self._find_rule)
         self._services_files: set[str] = set()  # keys files of the current services; "": signing.keys_file
         self.files = FileWatcher()
         if config.keys_file:
@@ -144,26 +145,21 @@ class TokenGuard:
             if file not in self._verifiers:
                 self._add_verifier(file, field)
 
-    def update_services(self, table: ServiceTable) -> None:
+    def update_services(self, protection: Protection) -> None:
         """Use these services from now on.
 
         Raises:
             ConfigError: see `prepare_services`.
         """
+        table = protection.table
         self.prepare_services(table)
-        for service in table.services:
-            if ways := open_ways(table, service):
-                log.warning(
-                    "objects of service %s need no token at %s: the origins are the same",
-                    service.name,
-                    ", ".join(ways),
-                )
+        self._protection = protection
+        self._rule.cache_clear()
+        self._uris.services = table
         self._paths.update(table)
         for verifier in self._verifiers.values():
             verifier.folders.clear()
         self._services_files = {one.signing_keys_file for one in table.services if one.signing}
-        self._signed_within = {one.name: signed_within(table, one) for one in table.services}
-        self._service_of = lru_cache(_REMEMBERED_PATHS)(table.of_path) if self._services_files else None
 
     def refusal(self, request: web.BaseRequest, path: str) -> web.Response | None:
         """A 403 response if a raw path inside the cluster needs a token and the request has no valid one."""
@@ -177,10 +173,45 @@ class TokenGuard:
         try:
             accepted = self._accept(request, path, rule)
         except TokenError as error:
-            return self._refuse(error)
+            return None if self._is_backend(request) else self._refuse(error)
         if accepted.token == key[0] and "%" not in path and accepted.covers_folder:
             verifier.add_folder(key, accepted.grant, folders)
         return None
+
+    def folder_allowed_until(self, request: web.BaseRequest, path: str, cdn: Cdn) -> float:
+        """Until when a viewer may get all that another CDN has in and below the folder of a plain path in the cluster.
+
+        The CDN knows no scopes, so the folder counts in every service that it serves.
+
+        Returns:
+            Seconds since 1970: 0 if the viewer may not, infinite if no token is needed.
+        """
+        table, until = self._protection.table, math.inf
+        service = table.of_path(path)
+        own_scope = service.scope if service else ""
+        folder = _folder_of(path).removeprefix(own_scope)
+        for scope in {"", *(one.scope for one in table.services)}:
+            for prefix in self._protection.prefixes_below(scope + folder):
+                rule = self._rule(prefix)
+                if rule is None or not (
+                    scope == own_scope or cdn.serves(rule.service.name if rule.service else "")
+                ):
+                    continue
+                if scope != own_scope and self._protection.are_same(
+                    prefix, own_scope + prefix.removeprefix(scope)
+                ):
+                    continue
+                try:
+                    accepted = self._accept(request, prefix, rule)
+                except TokenError:
+                    return 0.0
+                # The CDN would not renew the token, so its viewer goes there only if no node can serve them.
+                if not accepted.grant.container.covers(accepted.uri) or (
+                    accepted.grant.renewal and cdn.role == "share"
+                ):
+                    return 0.0
+                until = min(until, accepted.grant.expires)
+        return until
 
     def add_cookie(self, request: web.BaseRequest, path: str, response: web.StreamResponse) -> None:
         """Return a renewed token, or else that of a playlist's query, as a cookie. `refusal` has checked it."""
@@ -226,84 +257,87 @@ class TokenGuard:
         ):
             return found
         token = accepted.verifier.renew(accepted.token, accepted.grant) or accepted.token
+        hosts = (request.headers.get("Host", "").lower(), *(rule.service.hosts if rule.service else ()))
         return replace(
             found,
             headers={name: value for name, value in found.headers.items() if name not in _REPLACED},
-            body=add_token(body, token, self._node_urls()),
+            body=add_token(body, token, self._node_urls(), hosts),
             stored=replace(found.stored, personal=True) if found.stored else None,
         )
 
     def authorize(self, request: web.BaseRequest) -> web.Response:
         """The response to an `auth_request` of nginx, which caches it if the token is valid for the whole folder."""
-        if self._backend_agent and request.headers.get("User-Agent") == self._backend_agent:
+        if self._is_backend(request):
             return web.Response(headers=NO_STORE)
         asked, _, query = request.headers.get(auth_request.URI_HEADER, "").partition("?")
+        tokens = request.headers.get(auth_request.TOKEN_HEADER, "").split(" ", 1)
         try:
-            try:
-                path = normal_path(asked)
-            except BadTargetError:
-                raise TokenError("uri") from None
-            # nginx decodes paths, so it would serve /live/a for /live%2Fa.
-            served = _SLASHES.sub("/", encode_path(unquote_to_bytes(path)))
-            path = self._paths.inside(request, path)
-            if (rule := self._rule(self._paths.inside(request, served))) is None:
-                return self._allow_without_token(path)
-            tokens = request.headers.get(auth_request.TOKEN_HEADER, "").split(" ")
-            accepted = self._accept_first(tokens, request.headers.get("Host", ""), (path, query), rule)
+            rules, host = self._rules_for_nginx(request, asked), request.headers.get("Host", "")
+            checked = [
+                (path, self._accept_first(tokens, host, (path, query), rule)) for path, rule in rules.items()
+            ]
         except TokenError as error:
             response = self._refuse(error)
             response.headers.update({auth_request.REFUSAL_HEADER: error.reason, **NO_STORE})
             return response
+        if not checked:
+            return web.Response(headers=NO_STORE)
+        _, accepted = checked[0]
         if cookie := self._renewed_cookie(accepted, asked):
             return web.Response(headers={auth_request.RENEWED_HEADER: cookie, **NO_STORE})
         headers, now = dict(NO_STORE), self._wall()
         ttl_s = min(auth_request.ANSWER_CACHED_S, accepted.verifier.unchanged_for_s(accepted.grant))
-        # nginx stores the answer for the token in the query, if there is one.
-        is_stored = accepted.in_query or not tokens[0]
-        if is_stored and ttl_s >= 2 and is_unambiguous(path) and accepted.covers_folder:
+        # nginx stores the answer for the token in the query, if there is one. It would store that for a token of
+        # another form as the answer for requests without any.
+        is_stored = (accepted.in_query or not tokens[0]) and has_compact_form(accepted.token)
+        if (
+            is_stored
+            and ttl_s >= 2
+            and all(one.covers_folder and self._is_like_folder(path) for path, one in checked)
+        ):
             headers["X-Accel-Expires"] = f"@{last_fresh_second(ttl_s, now)}"
         if accepted.in_query and (attributes := self._cookie(asked, accepted.grant)):
             headers[auth_request.COOKIE_HEADER] = attributes
         return web.Response(headers=headers)
 
-    def _allow_without_token(self, path: str) -> web.Response:
-        """The response for a raw path inside the cluster that needs none; nginx caches it if its folder needs none."""
-        service = self._service_of(path) if self._service_of else None
-        folder = path[: path.rfind("/") + 1]
-        outside = folder.removeprefix(service.scope) if service else folder
-        signed = [prefix for others in self._signed_within.values() for prefix, _ in others]
-        # Prefixes need not end with a slash: /live/a is one for some files of /live/.
-        names = [
-            prefix.removeprefix(outside)
-            for prefix in (*signed, *self._prefixes)
-            if prefix.startswith(outside)
-        ]
-        if not is_unambiguous(path) or any("/" not in name for name in names):
-            return web.Response(headers=NO_STORE)
-        expires = last_fresh_second(_FREE_CACHED_S, self._wall())
-        return web.Response(headers=NO_STORE | {"X-Accel-Expires": f"@{expires}"})
+    def _rules_for_nginx(self, request: web.BaseRequest, asked: str) -> dict[str, _Rule]:
+        """What a raw path needs, by path inside the cluster. nginx may have selected another service than this process.
+
+        Raises:
+            TokenError: the path is invalid.
+        """
+        try:
+            path = normal_path(asked)
+        except BadTargetError:
+            raise TokenError("uri") from None
+        served = _SLASHES.sub("/", encode_path(unquote_to_bytes(path)))  # nginx serves /live/a for /live%2Fa
+        paths = [(self._paths.inside(request, path), self._paths.inside(request, served))]
+        if scope := request.headers.get(auth_request.SCOPE_HEADER):
+            paths.append((scope[:-1] + path, scope[:-1] + served))
+        return {inside: rule for inside, stored in paths if (rule := self._rule(stored))}
+
+    def _is_like_folder(self, path: str) -> bool:
+        """Whether all objects in the folder of a path need the same keys. A prefix may end within their names."""
+        folder = _folder_of(path)
+        below = self._protection.prefixes_below(folder)
+        rules = {self._rule(prefix) for prefix in below if _folder_of(prefix) == folder}
+        return is_unambiguous(path) and rules <= {self._rule(path), None}
+
+    def _is_backend(self, request: web.BaseRequest) -> bool:
+        return self._backend_agent != "" and request.headers.get("User-Agent") == self._backend_agent
 
     def _add_verifier(self, file: str, field: str) -> None:
         verifier = TokenVerifier(file, field, self._config, self._wall)
         self.files.add((file,), verifier.read_keys)
         self._verifiers[file] = verifier
 
-    def _rule(self, path: str) -> _Rule | None:
-        """What a raw path needs; None: no token. Many origins ignore empty segments, so these change nothing."""
-        service = self._service_of(path) if self._service_of else None
-        if service and (others := self._signed_within[service.name]):
-            outside = path.removeprefix(service.scope)
-            service = next((other for prefix, other in others if outside.startswith(prefix)), service)
-        if (service and service.signing) or path.startswith(self._prefixes):
-            file = service.signing_keys_file if service and service.signing else ""
-            return _Rule(self._verifiers[file or self._config.keys_file], service)
-        if "%" not in path and "//" not in path:
+    def _find_rule(self, path: str) -> _Rule | None:
+        """What a raw path inside the cluster needs; None: no token."""
+        if (found := self._protection.requirement(path)) is None:
             return None
-        try:
-            plain = _SLASHES.sub("/", normal_path(path))
-        except BadTargetError:  # the cache will refuse the request
-            return None
-        return self._rule(plain) if plain != path else None
+        return _Rule(
+            self._verifiers[found.keys_file or self._config.keys_file], self._protection.table.of_path(path)
+        )
 
     def _accept(self, request: web.BaseRequest, path: str, rule: _Rule) -> _Accepted:
         """The valid token of a request, for a raw path inside the cluster.
@@ -345,10 +379,10 @@ class TokenGuard:
         """
         path, query = target
         for uri in self._uris.find(grant.container, host, path, rule.service):
-            if grant.container.allows(uri):
+            if _allows(grant.container, uri):
                 return uri
             rest = _ADDED_BY_PLAYERS.sub("", _TOKEN_IN_QUERY.sub("", query)).lstrip("&")
-            if rest and grant.container.allows(f"{uri}?{rest}"):
+            if rest and _allows(grant.container, uri, f"?{rest}"):
                 return uri
         raise TokenError("uri")
 
@@ -366,7 +400,7 @@ class TokenGuard:
 
     def _cookie(self, asked: str, grant: Grant) -> str:
         """Attributes of the cookie for the folder of a path; empty if it cannot have one."""
-        return self._attributes(asked[: asked.rfind("/") + 1], grant.expires)
+        return self._attributes(_folder_of(asked), grant.expires)
 
     def _attributes(self, path: str, expires: float) -> str:
         age_s = min(int(expires - self._wall()), _COOKIE_MAX_S)
@@ -381,6 +415,16 @@ class TokenGuard:
         return web.Response(
             status=403, text=f"signed URL: {error.reason}: the token {error}\n", headers=headers
         )
+
+
+def _folder_of(path: str) -> str:
+    return path[: path.rfind("/") + 1]
+
+
+def _allows(container: Container, uri: str, query: str = "") -> bool:
+    """Whether a token allows a URI. To most origins %2F is a slash, so it must not match a pattern such as `[^/]*`."""
+    decoded = uri.replace("%2F", "/").replace("%2f", "/") if container.pattern else uri
+    return container.allows(uri + query) and (decoded == uri or container.allows(decoded + query))
 
 
 def _tokens(query: str, request: web.BaseRequest) -> tuple[str, ...]:

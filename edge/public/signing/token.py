@@ -4,6 +4,7 @@ A token with an unsupported restriction is refused: `cdniip` (the viewer's addre
 which cannot play a stream), and unknown claims that `cdnicrit` lists.
 """
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Annotated, Any
@@ -35,6 +36,7 @@ _SUPPORTED = frozenset(
     ("iss", "aud", "exp", "nbf", "iat", "sub", "cdniv", "cdnicrit", "cdniuc", "cdniets", "cdnistt", "cdnistd")
 )
 RENEW_BY_COOKIE = 1  # value of `cdnistt`: viewers get renewed tokens as cookies
+_COMPACT = re.compile(r"[\w-]+\.[\w-]+\.[\w-]+", re.ASCII)
 _FOREVER = 2.0**53
 _jws = PyJWS(algorithms=["HS256", "ES256", "EdDSA"])
 
@@ -90,6 +92,11 @@ class Grant:
     valid_until: float
     expires: float  # without the leeway
     renewal: Renewal | None = None  # None: the token is not renewed
+
+
+def has_compact_form(token: str) -> bool:
+    """Whether a token is three parts of base64url and nothing else. One with padding is valid, too."""
+    return _COMPACT.fullmatch(token) is not None
 
 
 def verify_token(token: str, keys: Sequence[Key], config: SigningConfig) -> Grant:

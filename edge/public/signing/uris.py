@@ -1,15 +1,17 @@
 """The URIs that a token may be for, in the normal form of RFC 3986 §6.2.2 and §6.2.3 (RFC 9246 §2.1.15)."""
 
+import re
 from collections.abc import Callable, Collection, Iterator
 from functools import lru_cache
 
 from edge.cache.keys import BadTargetError, normal_path
 from edge.config import SigningConfig
-from edge.config.services import Service, matches_host
+from edge.config.services import Service, ServiceTable, answers_host, matches_host
 from edge.public.signing.container import Container
 from edge.state.view import ClusterView
 
 _DEFAULT_PORTS = {"http": ":80", "https": ":443"}
+_HOST = re.compile(r"(?:[\w.-]+|\[[0-9A-Fa-f:.]+\])(?::\d{1,5})?", re.ASCII)
 
 
 class NodeUrls:
@@ -48,6 +50,7 @@ class SignedUris:
         self._authority = normal_authority(config.authority)
         self._scheme = scheme
         self._node_urls = node_urls
+        self.services = ServiceTable()
 
     def find(self, container: Container, host: str, path: str, service: Service | None) -> Iterator[str]:
         """The URIs of an object, without query, by which a signer may know it. The most likely one comes first.
@@ -58,11 +61,15 @@ class SignedUris:
             path: raw path inside the cluster.
             service: that the path belongs to.
         """
+        if not _HOST.fullmatch(host):  # with a folder in it, a token for this folder would allow every path
+            host = ""
+        own = self._authority or normal_authority(f"{self._scheme}://{host}")
         if service and service.hosts:
             outside = path.removeprefix(service.scope)
             for authority in self._of_service(container, host, service):
                 yield authority + outside
-        own = self._authority or normal_authority(f"{self._scheme}://{host}")
+            if container.allows(own + outside) and self._is_of_other_service(own, service):
+                return  # a token for all paths of that host is none for the scopes of other services
         yield own + path
         if "%" in path:
             try:
@@ -72,6 +79,11 @@ class SignedUris:
             yield own + path
         if (signed := normal_authority(container.authority)) != own and signed in self._node_urls():
             yield signed + path
+
+    def _is_of_other_service(self, authority: str, service: Service) -> bool:
+        """Whether scheme and host are named by other services only."""
+        name = authority.partition("://")[2].partition(":")[0]
+        return not answers_host(service, name) and any(one.hosts for _, one in self.services.of_host(name))
 
     def _of_service(self, container: Container, host: str, service: Service) -> Iterator[str]:
         """Scheme and host that a signer may use for a service. A viewer that was sent to a node uses another host."""

@@ -109,3 +109,17 @@ def test_translated_expression_matches_like_the_original(expression, uri):
     pattern = expression.removeprefix("^")
     pattern = pattern[:-1] if pattern.endswith("$") and not pattern.endswith("\\$") else pattern
     assert container.allows(uri) == bool(re.fullmatch(pattern, uri))
+
+
+@pytest.mark.parametrize(
+    ("expression", "covers"),
+    [
+        ("/(a|b)/.*", True),
+        ("/a/|/b/.*", False),
+        (r"/a/\.*", False),
+        ("/a/[^/]*", False),
+        ("/(b|c)/.*", False),
+    ],
+)
+def test_expression_covers_a_folder_only_if_anything_may_follow(expression, covers):
+    assert parse_container(f"regex:{expression}").covers("/a/") is covers

@@ -22,6 +22,11 @@ NODES = frozenset({"http://pune.example:8080", "https://goa.example"})
         ("data:text/plain;base64,AAAA", None),
         ("skd://key-1", None),
         ("{$host}/a.m4s", None),
+        ("http{$rest}/a.m4s", None),
+        ("/{$rest}/a.m4s", None),
+        ("/\\ads.example/a.m4s", None),
+        (" https://ads.example/a.m4s", None),
+        ("https://goa.example@ads.example/a.m4s", None),
         ("a.m4s?URISigningPackage=theirs", None),
     ],
 )
@@ -52,3 +57,26 @@ def test_token_is_added_to_uris_of_this_cluster(uri, signed):
 def test_token_with_other_characters_is_not_written():
     playlist = b"#EXTM3U\na.m4s\n"
     assert add_token(playlist, 'a.b.c"\n#', NODES) == playlist
+
+
+def test_mixed_line_ends_give_no_token_to_the_next_line():
+    playlist = "#EXTM3U\r\na.ts{}\n#EXTINF:2,\nhttps://ads.example/b.ts\r\n"
+    assert add_token(playlist.format("").encode(), TOKEN, NODES).decode() == playlist.format(f"?{SIGNED}")
+
+
+@pytest.mark.parametrize(
+    ("base", "is_signed"),
+    [
+        ("<BaseURL>https&#58;&#47;&#47;ads.example/</BaseURL>", False),
+        ("<BaseURL><![CDATA[https://ads.example/]]></BaseURL>", False),
+        ("<BaseURL><!-- ad -->https://ads.example/</BaseURL>", False),
+        ('<m:BaseURL a=">">\n  https://ads.example/\n</m:BaseURL>', False),
+        ("<!-- <BaseURL>https://ads.example/</BaseURL> -->", True),
+        ("<BaseURL><![CDATA[video/]]></BaseURL>", True),
+        ("<BaseURL>https://hd.tv.example:443/</BaseURL>", True),
+        ("<BaseURL/>", True),
+    ],
+)
+def test_base_url_counts_however_it_is_written(base, is_signed):
+    mpd = f'<MPD><Period>{base}<SegmentTemplate media="1.m4s"/></Period></MPD>'
+    assert (SIGNED.encode() in add_token(mpd.encode(), TOKEN, NODES, ["*.tv.example"])) is is_signed

@@ -1,0 +1,205 @@
+"""Which paths need a token.
+
+An object can have several paths: services may share an origin, and origins accept several spellings. If it needs a
+token at one of them, it needs one at all, unless a service says `signing = false` for it.
+"""
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from edge.config.origins import OriginServer, parse_origins
+from edge.config.sections import Config
+from edge.config.services import Service, ServiceTable, answers_host, service_origins
+from edge.model import ConfigError
+
+_CACHE = Service(name="")  # section cache, which has the paths that no service has
+_PARAMETERS = re.compile(";[^/]*")
+_ESCAPE = re.compile("%([0-9A-Fa-f]{2})")
+_SLASHES = re.compile("//+")
+
+
+class Requirement(NamedTuple):
+    """A setting that requires tokens for a path prefix of a service."""
+
+    service: Service
+    prefix: str
+
+    @property
+    def keys_file(self) -> str:
+        """The file with the keys of these tokens; empty: signing.keys_file."""
+        return self.service.signing_keys_file if self.service.signing else ""
+
+
+Rules = Mapping[str, Requirement | None]  # by path prefix without scope, the longest first; None: no token
+
+
+def plain_path(path: str) -> str:
+    """A raw path as a lenient origin reads it: decoded, without `;parameters` and empty segments."""
+    return _SLASHES.sub("/", _ESCAPE.sub(lambda match: chr(int(match[1], 16)), _PARAMETERS.sub("", path)))
+
+
+class Protection:
+    """The requirements for all paths.
+
+    Args:
+        table: the services as configured.
+        required_prefixes: those of section signing, which apply to all services.
+        origins: those of section cache.
+    """
+
+    def __init__(
+        self,
+        table: ServiceTable,
+        required_prefixes: tuple[str, ...] = (),
+        origins: tuple[OriginServer, ...] = (),
+    ) -> None:
+        self.table = table
+        self._required_prefixes = required_prefixes
+        self._origins = origins
+        self._services = (_CACHE, *table.services)
+        self._requirements = {one: list(self._requirements_of(one)) for one in self._services}
+        self.rules = {
+            one.name: self._rules_of(one, self._requirements) for one in self._services
+        }  # "": section cache
+        # The paths inside the cluster at which the requirement may change.
+        self.prefixes = sorted({one.scope + path for one in self._services for path in self.rules[one.name]})
+
+    @classmethod
+    def of(cls, config: Config, table: ServiceTable) -> "Protection":
+        """That of a node with these settings and services."""
+        return cls(
+            table, config.signing.required_prefixes, parse_origins(config.cache.origin, config.cache.origins)
+        )
+
+    def requirement(self, path: str) -> Requirement | None:
+        """Why a raw path inside the cluster needs a token; None if it needs none."""
+        service = self.table.of_path(path) or _CACHE
+        rules, path = self.rules[service.name], path.removeprefix(service.scope)
+        return _find(rules, plain_path(path)) or _find(rules, path)
+
+    def prefixes_below(self, folder: str) -> list[str]:
+        """A folder inside the cluster, and the prefixes below it at which the requirement may change."""
+        return [
+            folder,
+            *(prefix for prefix in self.prefixes if prefix.startswith(folder) and prefix != folder),
+        ]
+
+    def are_same(self, path: str, other: str) -> bool:
+        """Whether two paths inside the cluster lead to the same objects of an origin."""
+        first, second = (self.table.of_path(one) or _CACHE for one in (path, other))
+        return (
+            self.table.publishes(other)
+            and first.origin_path + path.removeprefix(first.scope)
+            == second.origin_path + other.removeprefix(second.scope)
+            and not self._servers(first).isdisjoint(self._servers(second))
+        )
+
+    def closed_since(self, former: "Protection") -> list[str]:
+        """The prefixes inside the cluster that need a token only now."""
+        prefixes = sorted({*self.prefixes, *former.prefixes})
+        return [prefix for prefix in prefixes if self.requirement(prefix) and not former.requirement(prefix)]
+
+    def warnings(self) -> Iterator[str]:
+        """A sentence for each prefix of a service that needs tokens only because another service has its objects."""
+        for service in self.table.services:
+            for prefix in service.prefixes:
+                found = self.rules[service.name][prefix]
+                if found and found.service is not service:
+                    yield (
+                        f"{prefix} of service {service.name} needs a token, because {_describe(found.service)} "
+                        f"requires one for the same objects; set signing to true or false in {service.name}"
+                    )
+
+    def check_change(self, former: "Protection", where: str) -> None:
+        """Make sure that only `signing = false` opens paths that needed a token. A file may be empty or half written.
+
+        Raises:
+            ConfigError: the file, which is named `where`, opens others.
+        """
+        for address, lost in (*self._opened_urls(former), *self._opened_objects(former)):
+            if lost.service.name not in self.table.unsigned | former.table.unsigned:
+                problem = f"would serve {address} without the token that {_describe(lost.service)} requires"
+                raise ConfigError(
+                    where, problem, "if that is intended, give it a service with signing = false"
+                )
+
+    def _opened_urls(self, former: "Protection") -> Iterator[tuple[str, Requirement]]:
+        """Hosts with prefixes that need no token any more, unless a service has only moved to other hosts."""
+        hosts = {host for one in self._services for host in one.hosts}
+        hosts |= {host for one in former._services if not self.table.named(one.name) for host in one.hosts}
+        for host in ("", *sorted(hosts)):
+            for prefix in sorted({path for one in (self, former) for path, _ in one.table.of_host(host)}):
+                service, path = self.table.resolve(host, prefix)
+                is_intended = service and service.name in self.table.unsigned and prefix in service.prefixes
+                lost = former.requirement(former.table.resolve(host, prefix).path)
+                if lost and lost.service.signing and not (is_intended or self.requirement(path)):
+                    yield host + prefix, lost
+
+    def _opened_objects(self, former: "Protection") -> Iterator[tuple[str, Requirement]]:
+        """Prefixes inside the cluster that need no token, and lead to objects of an origin that did."""
+        for service in self._services:
+            for prefix, lost in self._rules_of(service, former._requirements).items():
+                path = service.scope + prefix
+                if lost and (self.table.of_path(path) or _CACHE) is service and not self.requirement(path):
+                    yield path, lost
+
+    def _requirements_of(self, service: Service) -> Iterator[Requirement]:
+        for own in service.prefixes:
+            if service.signing or own.startswith(self._required_prefixes):
+                yield Requirement(service, own)
+            else:
+                yield from (
+                    Requirement(service, one) for one in self._required_prefixes if one.startswith(own)
+                )
+
+    def _rules_of(self, service: Service, requirements: Mapping[Service, list[Requirement]]) -> Rules:
+        """What the paths of a service need. Later steps override earlier ones."""
+        rules: dict[str, Requirement | None] = dict.fromkeys(service.prefixes)
+        others = {other: theirs for other, theirs in requirements.items() if theirs and other != service}
+        if not service.signing:
+            servers = self._servers(service)
+            shared = [
+                one for other, theirs in others.items() if servers & self._servers(other) for one in theirs
+            ]
+            rules.update(self._same_objects(service, shared))
+        rules.update((one.prefix, one) for one in self._requirements[service])
+        # Its scope, or another spelling, must not lead to paths that all its hosts give to another service.
+        for other, theirs in others.items():
+            if other.signing and all(answers_host(other, host) for host in service.hosts or ("",)):
+                below = (one for one in theirs if one.prefix.startswith(service.prefixes))
+                rules.update((one.prefix, one) for one in below if one.prefix not in service.prefixes)
+        return dict(sorted(rules.items(), key=lambda rule: -len(rule[0])))
+
+    def _same_objects(
+        self, service: Service, others: Iterable[Requirement]
+    ) -> Iterator[tuple[str, Requirement]]:
+        """The prefixes of a service that lead to objects of the same origin for which others require a token."""
+        base, is_unsigned = plain_path(service.origin_path), service.name in self.table.unsigned
+        at_origin = {plain_path(one.service.origin_path + one.prefix): one for one in others}
+        for protected, other in sorted(at_origin.items()):  # so that the longest one counts
+            # With a longer prefix, a service without hosts takes these paths from the other one at every host.
+            takes_over = not service.hosts and service.origin_path == other.service.origin_path
+            for own in service.prefixes:
+                if (base + own).startswith(protected):
+                    if not is_unsigned and not (takes_over and base + own != protected):
+                        yield own, other
+                elif protected.startswith(base + own) and protected[len(base) :] not in service.prefixes:
+                    yield protected[len(base) :], other
+
+    def _servers(self, service: Service) -> set[tuple[str, str]]:
+        """Address and Host field of each origin. The scheme and its default port make no difference."""
+        names = (one.name.partition("://")[2] for one in service_origins(service, self._origins))
+        return {(_bare_host(name), _bare_host(service.origin_host or name)) for name in names}
+
+
+def _find(rules: Rules, path: str) -> Requirement | None:
+    return next((found for prefix, found in rules.items() if path.startswith(prefix)), None)
+
+
+def _bare_host(name: str) -> str:
+    return name.lower().removesuffix(":80").removesuffix(":443")
+
+
+def _describe(service: Service) -> str:
+    return f"service {service.name}" if service.signing else "signing.required_prefixes"

@@ -1,0 +1,50 @@
+"""Three rules that hold for every deployment, tried with seeded random requests to real nodes.
+
+The tests judge only what viewers and origins receive. LEAK_SEEDS=20 tries more deployments and requests.
+"""
+
+import os
+import random
+from contextlib import AsyncExitStack
+
+import aiohttp
+import pytest
+
+from conformance.conftest import BACKENDS
+from conformance.zone import started_zone
+from leaks.deployment import LAYOUTS, Deployment
+
+
+@pytest.fixture
+async def http():
+    """One client for all viewers, so it keeps no cookies."""
+    async with aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as session:
+        yield session
+
+
+@pytest.fixture(params=range(int(os.environ.get("LEAK_SEEDS", "1"))))
+def rng(request):
+    """Seeded by the name of the test, which has layout, backend and a number."""
+    return random.Random(request.node.name)
+
+
+@pytest.fixture(params=LAYOUTS)
+def layout(request):
+    return request.param
+
+
+@pytest.fixture(params=BACKENDS)
+async def deploy(request, layout, rng, origin, running, http, tmp_path, monkeypatch):
+    """Starts a deployment, with `rules` in each service and more `tables` in their file."""
+    monkeypatch.setenv("LOOK_EVERY_S", "0.1")  # of nginx.sh
+    async with AsyncExitStack() as stack:
+
+        async def deploy(rules="", tables=""):
+            deployment = Deployment(rng, http, tmp_path)
+            settings = deployment.configure(LAYOUTS[layout], origin.url, rules, tables)
+            hosts = rng.sample(["localhost", "localhost", "127.0.0.1"], rng.randint(1, 3))
+            zone = started_zone(request.param, running, http, tmp_path, hosts, **settings)
+            deployment.nodes = await stack.enter_async_context(zone)
+            return deployment
+
+        yield deploy

@@ -1,0 +1,135 @@
+"""Deployments in which the folder /paid/ of the origin needs a token, and the ways in which viewers ask them."""
+
+import posixpath
+import re
+import time
+from typing import NamedTuple
+from urllib.parse import quote, unquote
+
+from aiohttp import web
+from yarl import URL
+
+from edge.config import PACKAGE
+from edge.public.signing.container import claim_for_prefix
+from http_client import fetch
+from public.signing.signer import Signer
+
+HOST = "tv.example.com"
+SITE = f"http://{HOST}"
+_HOSTED, _PAID = f'hosts = ["{HOST}"]\n', 'paths = ["/paid/"]\nsigning = true\n'
+
+
+class Layout(NamedTuple):
+    services: dict[str, str]
+    required_prefixes: str = ""
+
+
+LAYOUTS = {
+    "prefix": Layout({"tv": ""}, "/paid/"),
+    "prefix-and-hosts": Layout({"tv": _HOSTED}, "/paid/"),
+    "service": Layout({"paid": _PAID, "tv": ""}),
+    "service-and-hosts": Layout({"paid": _PAID, "tv": _HOSTED}),
+    "hosted-service": Layout({"paid": _HOSTED + _PAID, "tv": _HOSTED}),
+    "other-sites": Layout(
+        {
+            "paid": _HOSTED + _PAID,
+            "tv": "",
+            "images": 'hosts = ["img.example.com"]\npaths = ["/free/"]\n',
+            "inner": 'hosts = ["inner.example.com"]\norigin_path = "/paid"\n',
+        }
+    ),
+}
+_HOSTS = (
+    *(HOST, HOST, None, None, HOST.upper(), f"{HOST}:80", f"{HOST}."),
+    *(f"{HOST}/paid/a", f"{HOST}/free", "img.example.com", "inner.example.com"),
+)
+_SLASHES = ("%2F", "%2f", "//", "/%2F", ";v=1/", "/./", "/free/../", "/free/..;/", "/free/%2e%2e%2f")
+
+
+class Deployment:
+    """Nodes with random settings. `nodes` is set when they run."""
+
+    def __init__(self, rng, http, folder):
+        self.signer = Signer(folder)
+        self.nodes = []
+        self._rng, self._http, self._folder = rng, http, folder
+        self._scopes = []
+
+    def configure(self, layout, origin_url, rules, tables):
+        """Write the services, and return the settings of the nodes."""
+        rng, file = self._rng, self._folder / "services.toml"
+        services = (
+            f'[[services]]\nname = "{name}"\n{text}{rules}\n' for name, text in layout.services.items()
+        )
+        file.write_text("".join(services) + tables)
+        self._scopes = [f"/{at}{name}" for name in layout.services for at in ("@", "@", "%40")]
+        return {
+            "cache__origin": origin_url.replace(
+                "localhost", rng.choice(["localhost", "localhost", "127.0.0.1"])
+            ),
+            "cache__services_file": str(file),
+            "signing__keys_file": str(self.signer.file),
+            "signing__required_prefixes": layout.required_prefixes,
+            "steering__enabled": rng.choice(["true", "false"]),
+            rng.choice(["signing__authority", "steering__server"]): SITE,
+            # On a busy machine, these two would refuse viewers.
+            "monsoon__enabled": "false",
+            "admission__enabled": "false",
+        }
+
+    def token(self, folder, valid_s=3600, **claims):
+        return self.signer.token(
+            **{"cdniuc": claim_for_prefix(SITE + folder), "exp": int(time.time()) + valid_s, **claims}
+        )
+
+    def entry(self, path):
+        """One of the targets at which players begin."""
+        return self._rng.choice([path, path, f"/v1/route{path}", f"/v1/route?path={quote(path)}"])
+
+    def disguise(self, path):
+        """Another host and another spelling, which may lead to the same object."""
+        rng = self._rng
+
+        def spell(character):
+            if character == "/":
+                return rng.choice(_SLASHES) if rng.random() < 0.25 else "/"
+            return f"%{ord(character):02x}" if rng.random() < 0.03 else character
+
+        if rng.random() < 0.15:
+            path = path.removeprefix("/paid")
+        scope = rng.choice(self._scopes) if rng.random() < 0.3 else ""
+        return rng.choice(_HOSTS), "/" + "".join(map(spell, (scope + path)[1:]))
+
+    def get(self, target, token="", host=HOST, *, as_cookie=False, **fields):
+        """Ask any node, and follow redirects to nodes. The node is chosen at once, so that the seed decides."""
+        headers = {name.replace("_", "-"): value for name, value in fields.items() if value}
+        if token and as_cookie:
+            headers["Cookie"] = f"{PACKAGE}={token}"
+        elif token:
+            target += f"{'&' if '?' in target else '?'}{PACKAGE}={token}"
+        return self._follow(self._rng.choice(self.nodes).url + target, host, headers)
+
+    async def _follow(self, url, host, headers):
+        fields = headers | ({"Host": host} if host else {})
+        answer = await fetch(self._http, URL(url, encoded=True), headers=fields, allow_redirects=False)
+        location = answer.headers.get("Location", "")
+        if location.startswith(tuple(f"{node.url}/" for node in self.nodes)):
+            return await self._follow(location, None, headers)
+        return answer
+
+
+def file_at(raw_path):
+    """The file that a lenient server finds for a path, as Tomcat does."""
+    return posixpath.normpath(re.sub("/+", "/", unquote(re.sub(";[^/]*", "", raw_path))))
+
+
+def respond_with_range(request, line, size, headers):
+    """A body of `size` bytes that repeats a line of 32 bytes, or the requested part of it."""
+    headers = {**headers, "Accept-Ranges": "bytes", "Last-Modified": "Mon, 01 Jan 2024 00:00:00 GMT"}
+    first, end, _ = request.http_range.indices(size)
+    body = (line.encode().ljust(32) * ((end - first) // 32 + 2))[first % 32 :][: end - first]
+    if "Range" not in request.headers:
+        return web.Response(body=body, headers=headers)
+    return web.Response(
+        status=206, body=body, headers=headers | {"Content-Range": f"bytes {first}-{end - 1}/{size}"}
+    )

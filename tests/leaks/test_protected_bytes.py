@@ -1,0 +1,64 @@
+"""No protected byte without a valid token."""
+
+import re
+
+from aiohttp import web
+
+from edge.public.signing.container import claim_for_prefix
+from leaks.deployment import SITE, file_at, respond_with_range
+from public.signing.signer import Signer
+
+FILES = [
+    f"{folder}/{name}"
+    for folder in ("/paid/a", "/paid/b", "/free")
+    for name in ("1.ts", "main.m3u8", "key", "film.mp4")
+]
+HOUR = {"Cache-Control": "max-age=3600"}
+
+
+async def serve_file(request):
+    """Each part of a file has its name."""
+    if (name := file_at(request.rel_url.raw_path)) not in FILES:
+        return web.Response(status=404)
+    if name.endswith(".m3u8"):
+        return web.Response(text=f"#EXTM3U\n#<{name}>\n#EXT-X-STREAM-INF:BANDWIDTH=1\nv.m3u8\n", headers=HOUR)
+    return respond_with_range(request, f"<{name}>", 10 << 20 if name.endswith(".mp4") else 1024, HOUR)
+
+
+def files_in(answer):
+    return set(re.findall(r"<(/\w+/[\w./]+)>", answer.body.decode()))
+
+
+async def test_no_protected_byte_without_a_valid_token(deploy, origin, rng, tmp_path):
+    origin.otherwise = serve_file
+    site = await deploy()
+    subscriber = site.token("/paid/")
+    tokens = {  # with the folders that they pay for
+        "none": ("", ()),
+        "expired": (site.token("/paid/", -600), ()),
+        "forged": (Signer(tmp_path, name="other.json").token(cdniuc=claim_for_prefix(f"{SITE}/")), ()),
+        "free folder": (site.token("/free/"), ()),
+        "no subfolders": (site.token("", cdniuc=r"regex:http://tv\.example\.com/paid/[^/]*"), ()),
+        "one channel": (site.token("/paid/a/"), ("/paid/a/",)),
+    }
+    for _ in range(120):
+        name = rng.choice(FILES)
+        ranges = ["bytes=0-99", "bytes=3000000-3000099"] if name.endswith(".mp4") else ["", "bytes=0-"]
+        fields = {"Range": rng.choice(ranges), "as_cookie": rng.random() < 0.3}
+        played = await site.get(site.entry(name), subscriber if name.startswith("/paid/") else "", **fields)
+        assert files_in(played) == {name}, played.body
+
+        host, path = site.disguise(name)
+        target = site.entry(path)
+        await site.get(
+            target, subscriber + rng.choice(["", "="]), host, **fields
+        )  # caches remember this answer
+        for kind in ("none", *rng.sample(sorted(tokens), 2)):
+            token, paid_for = tokens[kind]
+            answer = await site.get(target, token, host, **fields)
+            assert answer.status < 500, (host, target)
+            assert all(one.startswith(("/free/", *paid_for)) for one in files_in(answer)), (
+                kind,
+                host,
+                target,
+            )

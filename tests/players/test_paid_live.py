@@ -1,0 +1,104 @@
+"""A signed low-latency stream from MediaMTX, through three nodes with nginx."""
+
+import asyncio
+from contextlib import ExitStack
+
+import pytest
+
+from conformance.zone import force_level, started_zone
+from edge.config import PACKAGE
+from edge.public.signing.container import claim_for_prefix
+from http_client import fetch
+from live_demo.browser import play
+from needs import needs
+from nginx.site import free_ports
+from players.browser import start_player
+from programs import Process, output_of
+from public.signing.signer import Signer
+from wait import until
+
+pytestmark = [needs("chromium", "ffmpeg", "mediamtx", "nginx", "npm"), pytest.mark.timeout(120)]
+
+PLAYLIST = "/live/index.m3u8"
+PLAYED_S = 10  # more than the playlist has when a player starts
+SETTINGS = """
+rtsp: false
+webrtc: false
+srt: false
+rtmpAddress: 127.0.0.1:{}
+hlsAddress: 127.0.0.1:{}
+hlsVariant: lowLatency
+hlsAlwaysRemux: true
+hlsSegmentCount: 30
+paths:
+  live:
+"""
+ENCODER = (
+    "ffmpeg -v error -nostdin -re -f lavfi -i testsrc=size=160x90:rate=25 -f lavfi -i sine -pix_fmt yuv420p "
+    "-c:v libx264 -preset ultrafast -tune zerolatency -g 25 -c:a aac -f flv"
+)
+
+
+@pytest.fixture
+async def mediamtx(tmp_path, http):
+    """The URL of a MediaMTX whose stream has the three segments with which players begin."""
+    rtmp, hls = free_ports(2)
+    url = f"http://localhost:{hls}"
+    (tmp_path / "mediamtx.yml").write_text(SETTINGS.format(rtmp, hls))
+
+    async def has_segments():
+        variant = (await fetch(http, url + PLAYLIST)).body.decode().split()[-1]
+        return (await fetch(http, f"{url}/live/{variant}")).body.count(b"_seg") >= 3
+
+    with ExitStack() as stack:
+        server = Process("mediamtx", tmp_path, "mediamtx", "mediamtx.yml", cwd=tmp_path)
+        stack.callback(server.kill)
+        await server.wait_for_output(r"\[HLS\] listener opened")
+        stack.callback(Process("encoder", tmp_path, *ENCODER.split(), f"rtmp://127.0.0.1:{rtmp}/live").kill)
+        await server.wait_for_output("is converting into HLS")
+        await until(has_segments, every_s=0.2)
+        yield url
+
+
+@pytest.fixture(params=[0, 4], ids="level {}".format)
+async def signed_urls(request, mediamtx, running, http, tmp_path):
+    """The stream at each node. Their caches are empty when the level begins."""
+    signer = Signer(tmp_path)
+    settings = {
+        "cache__origin": mediamtx,
+        "signing__keys_file": str(signer.file),
+        "signing__required_prefixes": "/live/",
+        "monsoon__enabled": "false",
+        "admission__enabled": "false",  # a busy machine would refuse the viewer
+    }
+    async with started_zone("nginx", running, http, tmp_path, ["localhost"] * 3, **settings) as nodes:
+        await force_level(nodes, request.param)
+        token = signer.token(cdniuc=claim_for_prefix(f"{nodes[0].url}/live/"))
+        yield [f"{node.url}{PLAYLIST}?{PACKAGE}={token}" for node in nodes]
+        assert [(await node.get(PLAYLIST)).status for node in nodes] == [403] * 3
+        assert not any(count for one in nodes for count in one.node.monsoon.load_shedder.refused.values())
+
+
+async def test_hls_js_plays(signed_urls, page, origin):
+    await start_player(page, origin, "hls.js", signed_urls[1])
+    await play(page, PLAYED_S)
+    assert await page.evaluate("errors") == []
+
+
+async def test_ffmpeg_gets_every_frame_at_every_node(signed_urls):
+    frames = (
+        "-map",
+        "0:v:0",
+        "-frames:v",
+        str(25 * PLAYED_S),
+        "-vsync",
+        "passthrough",
+        "-f",
+        "framecrc",
+        "-",
+    )
+    for output in await asyncio.gather(
+        *(output_of("ffmpeg", "-v", "error", "-nostdin", "-i", url, *frames) for url in signed_urls)
+    ):
+        times = [int(line.split(",")[2]) for line in output.splitlines() if not line.startswith("#")]
+        assert times == list(range(times[0], times[0] + 25 * PLAYED_S))
