@@ -2,7 +2,9 @@
 
 import asyncio
 import getpass
+import itertools
 import os
+import random
 import signal
 import socket
 import sys
@@ -19,14 +21,16 @@ from wait import until
 
 SCRIPT = Path(__file__).resolve().parents[2] / "helm/edge/files/nginx.sh"
 TLS_FILES = ("public__tls_cert_file", "public__tls_key_file")
+# Below the ephemeral ports, which any connection may take before the server listens.
+_PORTS = itertools.cycle(random.sample(range(10_000, 30_000), 20_000))
 
 
 def free_ports(count):
     """Ports that are free at the moment."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [sock.getsockname()[1] for sock in sockets]
-    for sock in sockets:
-        sock.close()
+    ports = []
+    while len(ports) < count:
+        with suppress(OSError), socket.create_server(("127.0.0.1", next(_PORTS))) as sock:
+            ports.append(sock.getsockname()[1])
     return ports
 
 

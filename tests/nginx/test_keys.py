@@ -89,7 +89,7 @@ def test_name_and_path_of_a_cache_file():
     ],
 )
 def test_what_nginx_would_store(value, path, expected):
-    assert Fill.parse(value, path) == expected
+    assert Fill.parse(value, path) == Fill(*expected)
 
 
 @pytest.mark.parametrize("given", [b"", b"/x", b"/x|1|2", b"x|||", b"/../x|||", b"/x|5||", b"/\nx|||"])
