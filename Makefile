@@ -133,6 +133,12 @@ define install-from
 	@$(BIN)/python .ci/fetch_hls.py || echo "hls.js not fetched; browsers with HLS of their own play all the same"
 endef
 
+# Commands that start side by side install one after the other.
+ifndef HAS_LOCK
+.PHONY: $(VENV)/.installed $(VENV)/.installed-dev
+$(VENV)/.installed $(VENV)/.installed-dev:
+	@flock Makefile $(MAKE) --silent --no-print-directory HAS_LOCK=1 $@
+else
 $(VENV)/.installed: requirements.lock pyproject.toml | $(BIN)/python
 	$(call install-from,requirements.lock)
 	@touch $@
@@ -141,3 +147,4 @@ $(VENV)/.installed: requirements.lock pyproject.toml | $(BIN)/python
 $(VENV)/.installed-dev: requirements-dev.lock requirements.lock pyproject.toml | $(BIN)/python
 	$(call install-from,requirements-dev.lock)
 	@touch $(VENV)/.installed $@
+endif
