@@ -53,7 +53,7 @@ def variant_key(key: str, first: StoredResponse, request_headers: Mapping[str, s
     """The key of the variant for the current request, as the response under `key` tells."""
     if "#" in key:
         return key
-    variant = _with_languages(key, request_headers) if first.varies else key
+    variant = language_key(key, request_headers) if first.varies else key
     if first.status != 200 or (variant == key and fits_request(first)):
         return variant
     return with_digest(variant, forwarded_digest(first.status, first.headers.get("Vary", "")))
@@ -70,7 +70,7 @@ def digest_of(key: str) -> str:
     return key.partition("#")[2].partition(";")[2]
 
 
-def _with_languages(key: str, request_headers: Mapping[str, str]) -> str:
+def language_key(key: str, request_headers: Mapping[str, str]) -> str:
     """The key of the variant of `key` for a viewer: `key` itself if the viewer prefers no language.
 
     Languages are normalised: without regions, the preferred one first, at most `LANGUAGES_MAX`.

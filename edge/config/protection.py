@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
+from edge.config.cdns import Cdn
 from edge.config.origins import OriginServer, parse_origins
 from edge.config.sections import Config
 from edge.config.services import Service, ServiceTable, answers_host, service_origins
@@ -58,10 +59,10 @@ class Protection:
         self._required_prefixes = required_prefixes
         self._origins = origins
         self._services = (_CACHE, *table.services)
+        self._servers = {one: self._find_servers(one) for one in self._services}
         self._requirements = {one: list(self._requirements_of(one)) for one in self._services}
-        self.rules = {
-            one.name: self._rules_of(one, self._requirements) for one in self._services
-        }  # "": section cache
+        # By name of the service; "" for section cache.
+        self.rules = {one.name: self._rules_of(one, self._requirements) for one in self._services}
         # The paths inside the cluster at which the requirement may change.
         self.prefixes = sorted({one.scope + path for one in self._services for path in self.rules[one.name]})
 
@@ -74,7 +75,7 @@ class Protection:
 
     def requirement(self, path: str) -> Requirement | None:
         """Why a raw path inside the cluster needs a token; None if it needs none."""
-        service = self.table.of_path(path) or _CACHE
+        service = self._service_of(path)
         rules, path = self.rules[service.name], path.removeprefix(service.scope)
         return _find(rules, plain_path(path)) or _find(rules, path)
 
@@ -85,15 +86,15 @@ class Protection:
             *(prefix for prefix in self.prefixes if prefix.startswith(folder) and prefix != folder),
         ]
 
-    def are_same(self, path: str, other: str) -> bool:
-        """Whether two paths inside the cluster lead to the same objects of an origin."""
-        first, second = (self.table.of_path(one) or _CACHE for one in (path, other))
-        return (
-            self.table.publishes(other)
-            and first.origin_path + path.removeprefix(first.scope)
-            == second.origin_path + other.removeprefix(second.scope)
-            and not self._servers(first).isdisjoint(self._servers(second))
-        )
+    def prefixes_at_cdn(self, folder: str, cdn: Cdn) -> Iterator[str]:
+        """As `prefixes_below`, for another CDN. It knows no scopes, so the folder counts in all its services."""
+        yield from self.prefixes_below(folder)
+        own_scope = self._service_of(folder).scope
+        for scope in sorted({one.scope for one in self._services} - {own_scope}):
+            for prefix in self.prefixes_below(scope + folder.removeprefix(own_scope)):
+                is_listed = self._objects(prefix) & self._objects(own_scope + prefix.removeprefix(scope))
+                if not is_listed and cdn.serves(self._service_of(prefix).name):
+                    yield prefix
 
     def closed_since(self, former: "Protection") -> list[str]:
         """The prefixes inside the cluster that need a token only now."""
@@ -141,7 +142,7 @@ class Protection:
         for service in self._services:
             for prefix, lost in self._rules_of(service, former._requirements).items():
                 path = service.scope + prefix
-                if lost and (self.table.of_path(path) or _CACHE) is service and not self.requirement(path):
+                if lost and self._service_of(path) is service and not self.requirement(path):
                     yield path, lost
 
     def _requirements_of(self, service: Service) -> Iterator[Requirement]:
@@ -158,9 +159,12 @@ class Protection:
         rules: dict[str, Requirement | None] = dict.fromkeys(service.prefixes)
         others = {other: theirs for other, theirs in requirements.items() if theirs and other != service}
         if not service.signing:
-            servers = self._servers(service)
+            servers = self._servers[service]
             shared = [
-                one for other, theirs in others.items() if servers & self._servers(other) for one in theirs
+                one
+                for other, theirs in others.items()
+                if servers & self._find_servers(other)
+                for one in theirs
             ]
             rules.update(self._same_objects(service, shared))
         rules.update((one.prefix, one) for one in self._requirements[service])
@@ -187,7 +191,16 @@ class Protection:
                 elif protected.startswith(base + own) and protected[len(base) :] not in service.prefixes:
                     yield protected[len(base) :], other
 
-    def _servers(self, service: Service) -> set[tuple[str, str]]:
+    def _service_of(self, path: str) -> Service:
+        return self.table.of_path(path) or _CACHE
+
+    def _objects(self, path: str) -> set[tuple[str, str, str]]:
+        """Each origin that a path inside the cluster leads to, with the path there."""
+        service = self._service_of(path)
+        servers = self._servers[service] if self.table.publishes(path) else ()
+        return {(*server, service.origin_path + path.removeprefix(service.scope)) for server in servers}
+
+    def _find_servers(self, service: Service) -> set[tuple[str, str]]:
         """Address and Host field of each origin. The scheme and its default port make no difference."""
         names = (one.name.partition("://")[2] for one in service_origins(service, self._origins))
         return {(_bare_host(name), _bare_host(service.origin_host or name)) for name in names}

@@ -153,7 +153,7 @@ class CdnRedirects:
         folder = path[: path.rfind("/") + 1]
         if _AMBIGUOUS.search(folder) or not table.publishes(folder):
             return 0.0
-        return self.guard.folder_allowed_until(request, path, cdn) if self.guard else math.inf
+        return self.guard.folder_allowed_until(request, folder, cdn) if self.guard else math.inf
 
     def _url(self, cdn: Cdn, path: str, query: str, allowed_until: float) -> str:
         url, query = cdn.url.rstrip("/") + path, _OWN_FIELDS.sub("", query)

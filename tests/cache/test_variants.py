@@ -5,7 +5,7 @@ from aiohttp import web
 
 from cache.fake_origin import SEGMENT, ask, body_of, edge_cache
 from edge.cache.purge import Purge
-from edge.cache.variants import split_variant, variant_key
+from edge.cache.variants import language_key, split_variant
 
 
 @pytest.mark.parametrize(
@@ -19,9 +19,9 @@ from edge.cache.variants import split_variant, variant_key
     ],
 )
 def test_languages_are_normalised(field, key):
-    assert variant_key("/a", {"Accept-Language": field}) == key
+    assert language_key("/a", {"Accept-Language": field}) == key
     assert split_variant(key)[0] == "/a"
-    assert variant_key("/a?n=1", {"Accept-Language": field}) == key.replace("/a?", "/a?n=1") or key == "/a"
+    assert language_key("/a?n=1", {"Accept-Language": field}) == key.replace("/a?", "/a?n=1") or key == "/a"
 
 
 async def test_each_language_has_its_own_response(origin, clock):

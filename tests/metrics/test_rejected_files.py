@@ -95,5 +95,7 @@ async def test_services_apply_once_the_files_that_they_name_are_right(node, tmp_
 async def test_the_keys_of_a_removed_service_do_not_count(node, tmp_path):
     (tmp_path / "live.json").unlink()
     await until(lambda: rejected(node) == {"signing_keys"})
-    (tmp_path / "services.toml").write_text('[[services]]\nname = "vod"\n')
+    (tmp_path / "services.toml").write_text(
+        '[[services]]\nname = "vod"\npaths = ["/live/"]\nsigning = false\n'
+    )
     await until(lambda: not rejected(node))

@@ -218,7 +218,7 @@ async def test_degradation_levels_refuse_more_and_more_requests(running, get):
         pune.monsoon.order_override({"level": level})
         await until(lambda: pune.monsoon.level == level)
         paths = {"new": MAIN, "known": MAIN, "moved": LOW, "high": HIGH, "media": SEGMENT, "film": film[1]}
-        paths |= {"uncached": f"/other/{20 + level}.m4s"}
+        paths |= {"uncached": f"/other-{level}/1.m4s"}
         return {
             name: (await get(pune, path, {"new": "new", "moved": "moved"}.get(name, "viewer-1")))[0]
             for name, path in paths.items()

@@ -5,7 +5,6 @@ that requests a playlist with a token in its query gets the token in the URIs of
 folder. Tokens may also ask to be renewed while they are used.
 """
 
-import logging
 import math
 import re
 import time
@@ -39,8 +38,6 @@ from edge.public.signing.playlists import SIGNED_MAX_BYTES, add_token
 from edge.public.signing.token import REASONS, Grant, TokenError, has_compact_form
 from edge.public.signing.uris import SignedUris
 from edge.public.signing.verifier import TokenVerifier
-
-log = logging.getLogger(__name__)
 
 _TOKEN_FIELD = f"{PACKAGE}="
 _TOKEN_IN_QUERY = re.compile(rf"(?:^|&){PACKAGE}=([^&]*)")
@@ -178,39 +175,25 @@ class TokenGuard:
             verifier.add_folder(key, accepted.grant, folders)
         return None
 
-    def folder_allowed_until(self, request: web.BaseRequest, path: str, cdn: Cdn) -> float:
-        """Until when a viewer may get all that another CDN has in and below the folder of a plain path in the cluster.
-
-        The CDN knows no scopes, so the folder counts in every service that it serves.
+    def folder_allowed_until(self, request: web.BaseRequest, folder: str, cdn: Cdn) -> float:
+        """Until when a viewer may get all that another CDN has in and below a plain folder inside the cluster.
 
         Returns:
             Seconds since 1970: 0 if the viewer may not, infinite if no token is needed.
         """
-        table, until = self._protection.table, math.inf
-        service = table.of_path(path)
-        own_scope = service.scope if service else ""
-        folder = _folder_of(path).removeprefix(own_scope)
-        for scope in {"", *(one.scope for one in table.services)}:
-            for prefix in self._protection.prefixes_below(scope + folder):
-                rule = self._rule(prefix)
-                if rule is None or not (
-                    scope == own_scope or cdn.serves(rule.service.name if rule.service else "")
-                ):
-                    continue
-                if scope != own_scope and self._protection.are_same(
-                    prefix, own_scope + prefix.removeprefix(scope)
-                ):
-                    continue
-                try:
-                    accepted = self._accept(request, prefix, rule)
-                except TokenError:
-                    return 0.0
-                # The CDN would not renew the token, so its viewer goes there only if no node can serve them.
-                if not accepted.grant.container.covers(accepted.uri) or (
-                    accepted.grant.renewal and cdn.role == "share"
-                ):
-                    return 0.0
-                until = min(until, accepted.grant.expires)
+        until = math.inf
+        for prefix in self._protection.prefixes_at_cdn(folder, cdn):
+            if (rule := self._rule(prefix)) is None:
+                continue
+            try:
+                accepted = self._accept(request, prefix, rule)
+            except TokenError:
+                return 0.0
+            grant = accepted.grant
+            # The CDN would not renew a token, so its viewer goes there only if no node can serve them.
+            if not grant.container.covers(accepted.uri) or (grant.renewal and cdn.role == "share"):
+                return 0.0
+            until = min(until, grant.expires)
         return until
 
     def add_cookie(self, request: web.BaseRequest, path: str, response: web.StreamResponse) -> None:

@@ -20,12 +20,8 @@ _AUTHORITY = re.compile(r"[a-z][a-z0-9+.-]{0,32}:(?://[^/?#]*)?|//[^/?#]*")
 _MAY_HAVE_HOST = re.compile(rb"[:\\{&\t\r\n]|//")
 _AS_BROWSERS_READ = str.maketrans("\\", "/", "\t\r\n")
 _HLS_ATTRIBUTE = re.compile(rb'(URI=")(?<!-URI=")([^"\r\n]+)')  # Python finds its first letters fast
-_HLS_LINE = re.compile(rb"(\n)([^\s#][^\r\n]*)")
-_LEVELS = (
-    b"Period",
-    b"AdaptationSet",
-    b"Representation",
-)  # elements that can have a BaseURL, besides the root
+_NO_URI = (b"#", b"", b" ", b"\t")  # what lines without a URI begin with
+_LEVELS = (b"Period", b"AdaptationSet", b"Representation")  # they can have BaseURLs, as the root can
 _WITH_TEXT = (b"BaseURL", b"Location", b"PatchLocation")
 _WITH_ATTRIBUTES = (
     b"SegmentTemplate",
@@ -103,11 +99,16 @@ def add_token(body: bytes, token: str, own_urls: Collection[str], own_hosts: Col
     def suffix(uri: bytes) -> bytes:
         return alone if b"?" not in uri else b"" if _PACKAGE in uri else added
 
-    def signed(match: re.Match[bytes]) -> bytes:
-        return match[0] + suffix(match[2]) if cluster.has(match[2]) else match[0]
+    def signed(uri: bytes) -> bytes:
+        if not _MAY_HAVE_HOST.search(uri) and b"?" not in uri:  # thousands of lines end here
+            return uri + alone
+        return uri + suffix(uri) if cluster.has(uri) else uri
 
     if is_hls:
-        return _HLS_LINE.sub(signed, _HLS_ATTRIBUTE.sub(signed, body))
+        line_end = b"\r\n" if b"\r\n" in body else b"\n"
+        body = _HLS_ATTRIBUTE.sub(lambda match: match[1] + signed(match[2]), body)
+        lines = body.replace(b"\r\n", b"\n").replace(b"\r", b"\n").split(b"\n")
+        return line_end.join([line if line[:1] in _NO_URI else signed(line) for line in lines])
     pieces, copied_to = [], 0
     for uri in _own_mpd_uris(body, cluster):
         pieces += [body[copied_to : uri.end(1)], suffix(uri[1])]
