@@ -5,6 +5,7 @@ token at one of them, it needs one at all, unless a service says `signing = fals
 """
 
 import re
+from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
@@ -81,10 +82,9 @@ class Protection:
 
     def prefixes_below(self, folder: str) -> list[str]:
         """A folder inside the cluster, and the prefixes below it at which the requirement may change."""
-        return [
-            folder,
-            *(prefix for prefix in self.prefixes if prefix.startswith(folder) and prefix != folder),
-        ]
+        first = bisect_right(self.prefixes, folder)
+        end = bisect_right(self.prefixes, folder, first, key=lambda prefix: prefix[: len(folder)])
+        return [folder, *self.prefixes[first:end]]
 
     def prefixes_at_cdn(self, folder: str, cdn: Cdn) -> Iterator[str]:
         """As `prefixes_below`, for another CDN. It knows no scopes, so the folder counts in all its services."""

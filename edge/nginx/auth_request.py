@@ -116,7 +116,7 @@ def request_directives() -> list[str]:
     return [
         # The authorization request has its own URI and query, but shares variables that are set here.
         f'set $edge_checked_token "$arg_{_ARGUMENT} $cookie_{PACKAGE}";',
-        f'set $edge_authorization_key "$edge_signature|$scheme://{HOST}|$edge_service|$edge_services|$edge_folder";',
+        f'set $edge_authorization_key "$edge_signature|$scheme://{HOST}|$edge_service|$edge_folder";',
         'set $edge_checked_scope "$edge_scope/";',
         f'set $edge_checked "{CHECKED}";',
         f"auth_request {_INTERNAL_PATH};",

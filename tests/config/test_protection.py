@@ -96,3 +96,9 @@ class TestChanges:
 def test_former_origin_of_a_service_is_not_opened():
     with pytest.raises(ConfigError, match="would serve /p/"):
         protection([f"{HOSTED}; {ELSEWHERE}"]).check_change(protection([HOSTED]), "file")
+
+
+def test_prefixes_below_a_folder_leave_out_its_neighbours():
+    found = protection([], ("/p", "/p-1/", "/p/", "/p/a", "/p/~/", "/p0/"))
+    assert found.prefixes_below("/p/") == ["/p/", "/p/a", "/p/~/"]
+    assert found.prefixes_below("/q/") == ["/q/"]
