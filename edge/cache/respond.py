@@ -122,6 +122,9 @@ def peer_headers(stored: StoredResponse, now: float) -> dict[str, str]:
     control = f"max-age={math.ceil(life.fresh_s)}"
     control += f", stale-while-revalidate={int(life.stale_while_revalidate_s)}"
     control += f", stale-if-error={int(life.stale_if_error_s)}"
+    # Without `public`, the node stores nothing for viewers with credentials. Earlier versions would mix up variants.
+    if stored.status == 200 and not stored.digest:
+        control += ", public"
     fields["CDN-Cache-Control"] = control
     return fields | ({"Surrogate-Key": " ".join(stored.tags)} if stored.tags else {})
 

@@ -104,3 +104,14 @@ async def test_capped_playlist_is_made_from_the_viewers_own(subject, origin):
     await subject.get("/main.m3u8", Cookie="id=asha")
     answer = await subject.get("/v1/route/main.m3u8", Cookie="id=ravi", If_None_Match="*")
     assert answer.body.split()[2:] == [b"1.m3u8?id=ravi"]
+
+
+@pytest.mark.parametrize("backend", BACKENDS)
+async def test_public_object_from_a_peer_is_stored_for_viewers_with_cookies(
+    backend, running, http, tmp_path, settings, origin
+):
+    origin.serve(SEGMENT, b"media", {"Cache-Control": "public, max-age=600"})
+    async with started_zone(backend, running, http, tmp_path, ["localhost"] * 2, **settings) as nodes:
+        for node in nodes:
+            await node.get(SEGMENT, Cookie="id=asha")
+            assert node.node.cache.holds(SEGMENT)
