@@ -1,7 +1,7 @@
 """Variants of an object, among which `Vary` selects (RFC 9111 §4.1).
 
-The origin never learns a viewer's Accept-Encoding and Origin: it is asked for `identity`, and this cache answers CORS
-requests itself. So only Accept-Language and the header fields that a service forwards select a variant.
+Only Accept-Language and the header fields that a service forwards select a variant, because the origin gets no other
+field of a viewer.
 
 The first response has the key of the object. The keys of the others end with `#languages` or `#languages;digest`. The
 digest stands for the forwarded fields, whose values may be secret.
@@ -29,7 +29,8 @@ def varies_by_language(headers: Mapping[str, str]) -> bool:
 def forwarded_digest(status: int, vary: str) -> str:
     """A digest of those forwarded fields of the current request on which a response depends; "" if there are none.
 
-    Origins seldom send `Vary` with errors. So a redirect or 404 also depends on credentials, and a refusal on all.
+    Origins seldom send `Vary` with errors. So a redirect or 404 is taken to depend on the credentials, and any other
+    error on all forwarded fields.
 
     Args:
         status: of the response.

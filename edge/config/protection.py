@@ -1,7 +1,7 @@
 """Which paths need a token.
 
 An object can have several paths: services may share an origin, and origins accept several spellings. If it needs a
-token at one of them, it needs one at all, unless a service says `signing = false` for it.
+token at one of them, it needs one at each, unless a service says `signing = false` for it.
 """
 
 import re

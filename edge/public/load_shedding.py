@@ -44,7 +44,7 @@ class LoadShedder:
         self._cache = cache
         self._traffic = traffic
         self.capacity = capacity  # lowered to the safe load while the node runs
-        self.holds: Callable[[str], bool] = cache.holds  # that of the backend, which may store more
+        self.holds: Callable[[str], bool] = cache.holds  # replaced by the backend's, which adds nginx
         self.policy = DegradationPolicy()
         self.cdns: CdnRedirects | None = None
         self.quality_kbps: int | None = None  # bitrate cap for this node's zone

@@ -29,9 +29,8 @@ class HotSegments:
         self._capacity = capacity
         self._sums: dict[str, DecayingSum] = {}
         self._floor = DecayingSum()
-        self._few_clients: dict[
-            str, set[str]
-        ] = {}  # by path with a query, while they are below `CLIENTS_MIN`
+        # The clients of each path with a query, until there are `CLIENTS_MIN`.
+        self._few_clients: dict[str, set[str]] = {}
 
     def add(self, path: str, now: float, count: int = 1, clients: Iterable[str] = ()) -> None:
         """Count requests for `path`; `clients` are the different ones that sent them, needed if it has a query."""

@@ -276,7 +276,7 @@ class TokenGuard:
         if (
             is_stored
             and ttl_s >= 2
-            and all(one.covers_folder and self._is_like_folder(path) for path, one in checked)
+            and all(one.covers_folder and self._folder_has_one_rule(path) for path, one in checked)
         ):
             headers["X-Accel-Expires"] = f"@{last_fresh_second(ttl_s, now)}"
         if accepted.in_query and (attributes := self._cookie(asked, accepted.grant)):
@@ -299,7 +299,7 @@ class TokenGuard:
             paths.append((scope[:-1] + path, scope[:-1] + served))
         return {inside: rule for inside, stored in paths if (rule := self._rule(stored))}
 
-    def _is_like_folder(self, path: str) -> bool:
+    def _folder_has_one_rule(self, path: str) -> bool:
         """Whether all objects in the folder of a path need the same keys. A prefix may end within their names."""
         folder = _folder_of(path)
         below = self._protection.prefixes_below(folder)

@@ -69,7 +69,7 @@ class SignedUris:
             for authority in self._of_service(container, host, service):
                 yield authority + outside
             if container.allows(own + outside) and self._is_of_other_service(own, service):
-                return  # a token for all paths of that host is none for the scopes of other services
+                return  # a token for all paths of that host must not open /@NAME/ of another service
         yield own + path
         if "%" in path:
             try:
