@@ -4,6 +4,7 @@ import asyncio
 from urllib.parse import urlsplit
 
 import aiohttp
+import hypothesis
 import pytest
 
 from cache.fake_origin import SEGMENT, PretendOrigin
@@ -12,6 +13,12 @@ from cluster import Cluster
 from running_node import Running
 
 pytest_plugins = ["skips"]
+
+# On a busy machine any example may be slow. pytest-timeout ends tests that hang.
+hypothesis.settings.register_profile(
+    "edge", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
+)
+hypothesis.settings.load_profile("edge")
 
 
 @pytest.fixture
