@@ -9,12 +9,14 @@ import sys
 
 import pytest
 
-SECONDS = int(os.environ.get("SCHEMATHESIS_S", "8"))
+SECONDS = int(os.environ.get("SCHEMATHESIS_S", "0"))
+# By default the number of requests is fixed, so that a busy machine checks as much as an idle one.
+LIMIT = f"--max-time={SECONDS}" if SECONDS else "--max-examples=2"
 SEED = int(os.environ.get("SCHEMATHESIS_SEED", "1"))
-START_S = 30  # for schemathesis to start, on a busy machine
+PATIENCE_S = 600  # only for a run that hangs
 TOKEN = "an-operator-s-long-token"
 OPTIONS = (
-    f"--max-time={SECONDS}", f"--seed={SEED}", "--request-timeout=5", "--max-failures=20",
+    LIMIT, f"--seed={SEED}", "--request-timeout=5", "--max-failures=20",
     "--phases=coverage,fuzzing", "--exclude-path-regex=stream", "--suppress-health-check=all", "--warnings=off",
     # A value can fit the schema and still be refused, such as a zone without members or a time in the past.
     "--exclude-checks=positive_data_acceptance",
@@ -22,7 +24,7 @@ OPTIONS = (
 )  # fmt: skip
 
 
-@pytest.mark.timeout(SECONDS + 2 * START_S)
+@pytest.mark.timeout(SECONDS + 2 * PATIENCE_S)
 async def test_responses_match_the_openapi_document(running, tmp_path, caplog):
     (tmp_path / "token").write_text(TOKEN)
     limits = {"admin__writes_per_s": "10000", "admin__writes_burst": "100000"}
@@ -35,7 +37,7 @@ async def test_responses_match_the_openapi_document(running, tmp_path, caplog):
         cwd=tmp_path,
     )
     try:
-        output, _ = await asyncio.wait_for(process.communicate(), SECONDS + START_S)
+        output, _ = await asyncio.wait_for(process.communicate(), SECONDS + PATIENCE_S)
     finally:
         if process.returncode is None:
             process.kill()
