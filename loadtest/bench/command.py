@@ -27,8 +27,10 @@ from loadtest.bench import (
     sockets,
     trust,
 )
+from loadtest.bench.readme import with_figures
 from loadtest.bench.rows import Row, format_number, format_row
 
+_ROOT = Path(__file__).resolve().parents[2]
 ROWS: dict[str, Callable[[], Iterator[Row]]] = {
     "gossip.record": records.record_size,
     "gossip.ratio": records.compression_ratio,
@@ -83,7 +85,7 @@ def bench_command(rows: tuple[str, ...], out: Path) -> None:
 
 
 def _save(rows: list[Row], out: Path) -> None:
-    """Merge the rows into `benchmarks.json`, and write `BENCHMARKS.md` from it."""
+    """Merge the rows into `benchmarks.json`, and write `BENCHMARKS.md` and the README's figures from it."""
     out.mkdir(exist_ok=True)
     store = out / "benchmarks.json"
     entries = {entry["id"]: entry for entry in json.loads(store.read_text())} if store.exists() else {}
@@ -98,6 +100,9 @@ def _save(rows: list[Row], out: Path) -> None:
     in_order = [entries[name] for name in sorted(entries)]
     store.write_text(json.dumps(in_order, indent=2, ensure_ascii=False) + "\n")
     (out / "BENCHMARKS.md").write_text(_table(in_order))
+    if out.resolve() == _ROOT / "docs":
+        readme = _ROOT / "README.md"
+        readme.write_text(with_figures(readme.read_text("utf-8"), entries), "utf-8")
 
 
 def _table(entries: list[dict[str, Any]]) -> str:

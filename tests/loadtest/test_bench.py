@@ -1,4 +1,5 @@
 import json
+from pathlib import Path
 
 from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
@@ -7,6 +8,7 @@ from edge.model import ConfigError
 from loadtest.bench import command
 from loadtest.bench.gossip_feed import GossipFeed
 from loadtest.bench.metrics import COST_MAX_MS, NODES, SIZE_MAX_KB, scrape_busy_node
+from loadtest.bench.readme import with_figures
 from loadtest.bench.records import compression_ratio, record_size
 from loadtest.bench.rows import Row, format_row
 
@@ -70,3 +72,12 @@ async def test_scrape_of_a_busy_node_in_a_large_cluster_is_cheap_and_small():
     assert len(families["edge_schedule_seconds_until"]) == 40
     assert sum(one.value for one in families["edge_gossip_dropped"]) > 0
     assert sum(one.value for one in families["edge_schedule_zone_capacity_streams"]) > 1e6
+
+
+def test_readme_shows_the_stored_figures():
+    root = Path(__file__).parents[2]
+    readme = (root / "README.md").read_text("utf-8")
+    entries = {one["id"]: one for one in json.loads((root / "docs/benchmarks.json").read_text("utf-8"))}
+    assert with_figures(readme, entries) == readme
+    entries["serve.nginx.rate"] |= {"value": 1234.4, "date": "2030-01-02"}
+    assert "| the same with nginx | 1,234 per second | 2030-01-02 |\n\n" in with_figures(readme, entries)
