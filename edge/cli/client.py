@@ -19,7 +19,6 @@ _META = "edge.admin."
 _HINTS = {
     403: "use a token or certificate with that role",
     429: "send fewer commands a second",
-    400: "correct the request",
     409: "without --majority it applies to this side now, and to the others when they return",
     503: "try again later",
 }
@@ -191,8 +190,24 @@ async def fetch_json(
 
 def error_from_response(url: str, status: int, content: bytes) -> ConfigError:
     """An error response as a `ConfigError`, with a hint for its status."""
-    problem = f"{url} answered {status}: {content[:300].decode(errors='replace').strip()}"
-    return ConfigError("--admin", problem, _HINTS.get(status, _HINT))
+    text = content[:300].decode(errors="replace").strip()
+    if status != 400:
+        return ConfigError("--admin", f"{url} answered {status}: {text}", _HINTS.get(status, _HINT))
+    problem, _, hint = text.partition("; ")
+    field, colon, detail = problem.partition(": ")
+    if colon and (parameter := _parameter_name(field)):
+        return ConfigError(parameter, detail, hint or "correct the value")
+    return ConfigError(f"{url} answered 400", problem, hint or "correct the request")
+
+
+def _parameter_name(field: str) -> str:
+    """The option or argument of the running command that sets a field of the request; empty if there is none."""
+    context = click.get_current_context(silent=True)
+    for parameter in context.command.params if context else ():
+        if field == parameter.name or f"--{field}" in parameter.opts:
+            is_option = isinstance(parameter, click.Option)
+            return max(parameter.opts, key=len) if is_option else parameter.human_readable_name
+    return ""
 
 
 def _read_token(token_file: str | None) -> str:

@@ -97,3 +97,18 @@ async def test_event_is_added_listed_and_removed(running):
     assert "final: removed" in await schedule("remove", "final")
     assert "no planned events" in await schedule("status")
     assert "'final'" in await schedule("remove", "final", exit_code=2)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("final --at=2020-01-01T19:30", "--at: the event is already over; use a time in the future\n"),
+        ("final --at=+1h --zone=goa=50%", "--zone: no member is in goa; "),
+        ("a/b --at=+1h", "NAME: 'a/b' is not a valid event name; "),
+    ],
+)
+async def test_refusal_of_the_node_names_the_wrong_argument(running, arguments, message):
+    admin = (await running.start("pune")).member.admin
+    result = await run_edge("schedule", "add", *arguments.split(), "--expected-peak=1M", f"--admin={admin}")
+    assert result.exit_code == 2
+    assert result.output.startswith(f"edge: {message}")
