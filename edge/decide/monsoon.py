@@ -77,7 +77,9 @@ class Transition:
         """One line for logs and events."""
         old, new = self.before, self.after
         modes = (
-            f"{old.mode.value} to {new.mode.value}" if old.mode is not new.mode else f"still {new.mode.value}"
+            f"{old.mode.value} to {new.mode.value}"
+            if old.mode is not new.mode
+            else f"remains in {new.mode.value} mode"
         )
         return f"monsoon mode: {modes}, level {new.level}: {self.reason}"
 
@@ -230,7 +232,7 @@ class Monsoon:
         return (
             required.reason
             if after.severity > severity
-            else f"better for {better_s:.0f} s; {required.reason}"
+            else f"conditions have been better for {better_s:.0f} s; {required.reason}"
         )
 
     def _next_state(self, required: RequiredLevel, now: float) -> State | None:

@@ -115,7 +115,7 @@ class Traffic:
         self.requests_total = 0
         self.bytes_total = 0
 
-    def record(  # noqa: PLR0913
+    def record(
         self,
         viewer: str,
         segment: str | None,

@@ -2,7 +2,7 @@ from dataclasses import replace
 from itertools import pairwise
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from edge.config import MonsoonConfig
@@ -53,7 +53,7 @@ def test_partition_and_recovery():
         "the cluster is partitioned, 75% of the members are lost"
     )
     assert healed[1].text.startswith(
-        "monsoon mode: recovering to clear, level 0: better for 10 s; 0% of probes"
+        "monsoon mode: recovering to clear, level 0: conditions have been better for 10 s; 0% of probes"
     )
     assert machine.reason == healed[1].reason
 
@@ -186,7 +186,6 @@ def follow(config, course):
     return machine, transitions
 
 
-@settings(deadline=None)
 @given(CONFIGS, COURSES)
 def test_transitions_for_any_signals(config, course):
     _, transitions = follow(config, course)
@@ -203,14 +202,12 @@ def test_transitions_for_any_signals(config, course):
         assert after.at - before.at >= (RISE_DELAY_S if rises else config.dwell_s / 2)
 
 
-@settings(deadline=None)
 @given(CONFIGS, COURSES)
 def test_a_healthy_time_always_leads_back_to_clear(config, course):
     recovery_s = 3 * config.dwell_s + 6 * config.smoothing_s + 60
     assert follow(config, [*course, (HEALTHY, recovery_s)])[0].state == (Mode.CLEAR, 0)
 
 
-@settings(deadline=None)
 @given(CONFIGS, COURSES, st.integers(0, 4))
 def test_an_override_sets_the_level_whatever_is_measured(config, course, level):
     overridden = [(replace(signals, override=override(level)), duration_s) for signals, duration_s in course]
