@@ -22,7 +22,7 @@ from prometheus_client.core import Metric  # noqa: E402
 from certificates import Authority  # noqa: E402
 from edge.app import Node  # noqa: E402
 from kubernetes_api.fake_apiserver import NAMESPACE, SERVICE, FakeApiServer  # noqa: E402
-from nginx.site import free_ports  # noqa: E402
+from loadtest.nodes.ports import reserve_ports  # noqa: E402
 from public.signing.signer import HOST, Signer  # noqa: E402
 from running_node import Running  # noqa: E402
 
@@ -106,7 +106,7 @@ def _embedded_settings(folder: Path) -> dict[str, str]:
 def _nginx_settings(folder: Path) -> dict[str, str]:
     """nginx itself does not run; the node exposes its metrics all the same."""
     names = ("public__bind", "nginx__bind", "nginx__status_bind")
-    binds = {name: f"127.0.0.1:{port}" for name, port in zip(names, free_ports(3), strict=True)}
+    binds = {name: f"127.0.0.1:{port}" for name, port in zip(names, reserve_ports(3), strict=True)}
     return {"cache__backend": "nginx", "nginx__folder": str(folder / "nginx"), **binds}
 
 

@@ -1,20 +1,18 @@
 """A cluster of real processes: an origin, nodes and simulated viewers."""
 
 import asyncio
-import socket
 import sys
 
 from edge.model import Address
 from http_client import metric_value
+from loadtest.nodes.ports import reserve_port
 from programs import STARTED_WITHIN_S, Node, Process
 from wait import until
 
 
-def free_address(kind=socket.SOCK_STREAM):
-    """An address on loopback that is free at the moment."""
-    with socket.socket(socket.AF_INET, kind) as sock:
-        sock.bind(("127.0.0.1", 0))
-        return Address(*sock.getsockname())
+def reserve_address():
+    """An address on loopback that no other test gets, even while no server listens there."""
+    return Address("127.0.0.1", reserve_port())
 
 
 class Cluster:
@@ -30,7 +28,7 @@ class Cluster:
 
     async def start_origin(self):
         """Start `edge origin`."""
-        process = self._start_edge("origin", "--bind=127.0.0.1:0")
+        process = self._start_edge("origin", f"--bind={reserve_address()}")
         self.origin_url = (await process.wait_for_output(r"live at (http://[^/]+)"))[1]
         return process
 
@@ -51,10 +49,10 @@ class Cluster:
         settings = {
             "node_name": name,
             "node_zone": name,
-            "gossip_bind": "127.0.0.1:0",
+            "gossip_bind": reserve_address(),
             "gossip_seeds": ",".join(map(str, seeds)),
-            "public_bind": "127.0.0.1:0",
-            "admin_bind": "127.0.0.1:0",
+            "public_bind": reserve_address(),
+            "admin_bind": reserve_address(),
             "cache_origin": self.origin_url,
             **settings,
         }

@@ -1,6 +1,9 @@
 """Fixtures for all tests."""
 
 import asyncio
+import os
+import random
+import secrets
 from urllib.parse import urlsplit
 
 import aiohttp
@@ -14,11 +17,29 @@ from running_node import Running
 
 pytest_plugins = ["skips"]
 
-# On a busy machine any example may be slow. pytest-timeout ends tests that hang.
+SEED = int(os.environ.get("TEST_SEED", "0"))  # of all random numbers; `make search` tries others
+
 hypothesis.settings.register_profile(
-    "edge", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
+    "edge",
+    derandomize=not SEED,
+    database=None,
+    deadline=None,
+    suppress_health_check=[hypothesis.HealthCheck.too_slow],
 )
 hypothesis.settings.load_profile("edge")
+
+
+@pytest.fixture(autouse=True)
+def _seeded(monkeypatch):
+    """Generators without a seed, such as those of nodes in this process, give the same numbers in each run."""
+    seeds, initialize = random.Random(SEED), random.Random.__init__
+
+    def initialize_with_seed(self, seed=None):
+        initialize(self, seeds.getrandbits(64) if seed is None else seed)
+
+    random.seed(SEED)
+    monkeypatch.setattr(random.Random, "__init__", initialize_with_seed)
+    monkeypatch.setattr(secrets, "randbits", seeds.getrandbits)
 
 
 @pytest.fixture

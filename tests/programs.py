@@ -12,6 +12,7 @@ from click.testing import CliRunner
 
 from edge.cli import main
 from edge.model import Address
+from virtual_time import CLOCK
 from wait import until
 
 TESTS = Path(__file__).resolve().parent
@@ -27,7 +28,8 @@ async def run_edge(*arguments, text=None):
 
     Not for commands that handle signals, such as `edge run`.
     """
-    return await asyncio.to_thread(CliRunner().invoke, main, arguments, text)
+    with CLOCK.real_speed():
+        return await asyncio.to_thread(CliRunner().invoke, main, arguments, text)
 
 
 async def output_of(*command, within_s=50):

@@ -6,7 +6,8 @@ import time
 from edge.app import Node
 from edge.config import Source, load
 from edge.kubernetes.platform import connect_kubernetes, with_kubernetes_zone
-from wait import until
+from loadtest.nodes.ports import reserve_port
+from wait import PATIENCE_S, until
 
 
 class Running:
@@ -26,7 +27,7 @@ class Running:
         if "cache__origins" not in settings:
             values["cache.origin"] = self._origin
         for section in ("gossip", "public", "admin"):
-            values[f"{section}.bind"] = "127.0.0.1:0"
+            values[f"{section}.bind"] = f"127.0.0.1:{reserve_port()}"
         values |= {key.replace("__", "."): value for key, value in settings.items()}
         ready, stop = asyncio.Event(), asyncio.Event()
         created: asyncio.Future[Node] = asyncio.get_running_loop().create_future()
@@ -34,11 +35,11 @@ class Running:
             _run(load(Source.flags(values)), created, (stop, ready), self.ahead_s.get(name, 0.0))
         )
         task.add_done_callback(lambda _: created.done() or created.cancel())
-        await asyncio.wait([created], timeout=5)
+        await asyncio.wait([created], timeout=PATIENCE_S)
         if task.done():
             task.result()  # raises the error of a failed start
         self.tasks[name], self._stops[name], self.nodes[name] = task, stop, created.result()
-        await asyncio.wait_for(ready.wait(), 5)
+        await asyncio.wait_for(ready.wait(), PATIENCE_S)
         return self.nodes[name]
 
     async def start_nodes(self, *names, **settings):
@@ -50,12 +51,12 @@ class Running:
     async def stop(self, name):
         """Stop a node gracefully, as SIGTERM does."""
         self._stops[name].set()
-        await asyncio.wait_for(self.tasks[name], 10)
+        await asyncio.wait_for(self.tasks[name], PATIENCE_S)
 
     async def crash(self, name):
         """Stop a node without leaving the cluster."""
         self.tasks[name].cancel()
-        await asyncio.wait([self.tasks[name]], timeout=10)
+        await asyncio.wait([self.tasks[name]], timeout=PATIENCE_S)
 
     async def end(self):
         """Crash all nodes."""
@@ -64,7 +65,7 @@ class Running:
 
 async def joined(*nodes):
     """Wait until each of these nodes sees all of them alive, and no others."""
-    await until(lambda: all(len(node.gossip.view().alive) == len(nodes) for node in nodes), 20)
+    await until(lambda: all(len(node.gossip.view().alive) == len(nodes) for node in nodes))
 
 
 async def _run(config, created, events, ahead_s):

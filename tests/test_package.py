@@ -1,47 +1,109 @@
-"""The version and the files of the package."""
+"""Versions, and the packages that `make dist` builds."""
 
 import os
+import re
 import runpy
 import shutil
 import subprocess
 import sys
+import tarfile
+import tomllib
 import zipfile
 from pathlib import Path
 
 import pytest
+import yaml
 
 from needs import needs
 
 ROOT = Path(__file__).resolve().parents[1]
+VERSION = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["edge"]["version"]
+TAG = f"v{VERSION}"
 read_version = runpy.run_path(str(ROOT / ".ci/version.py"))["read_version"]
-PLAYER = ROOT / "edge/admin/page/vendor/hls.min.js"
-PERSON = {f"GIT_{who}_{what}": "a" for who in ("AUTHOR", "COMMITTER") for what in ("NAME", "EMAIL")}
+GIT = {f"GIT_{who}_{what}": "a" for who in ("AUTHOR", "COMMITTER") for what in ("NAME", "EMAIL")}
+GIT |= {"GIT_COMMITTER_DATE": "2026-11-21T19:30:00Z", "GIT_CONFIG_GLOBAL": os.devnull}
+
+
+def run(folder, *command, status=0):
+    result = subprocess.run(
+        command, cwd=folder, env=os.environ | GIT, capture_output=True, text=True, check=False
+    )
+    assert result.returncode == status, result.stderr
+    return (result.stderr if status else result.stdout).strip()
+
+
+def dist(checkout, *options, status=0):
+    return run(checkout, sys.executable, ".ci/dist.py", *options, status=status)
+
+
+@pytest.fixture
+def checkout(tmp_path):
+    """A repository with the sources in one commit."""
+    for name in (".ci", "edge", "helm"):
+        shutil.copytree(ROOT / name, tmp_path / name, ignore=shutil.ignore_patterns("__pycache__"))
+    for name in (".gitignore", "LICENSE", "README.md", "pyproject.toml"):
+        shutil.copy(ROOT / name, tmp_path)
+    (tmp_path / "CHANGELOG.md").write_text(
+        f"## [{VERSION}] - 2026-11-21\n\nNew.\n\n## [0.0.1] - 2026-01-01\nOld.\n"
+    )
+    for command in ("init", "add .", "commit --message=first"):
+        run(tmp_path, "git", *command.split())
+    return tmp_path
 
 
 @needs("git")
-def test_version_has_date_and_id_of_the_commit(tmp_path):
+def test_version_names_the_commit_unless_that_is_the_release(tmp_path):
     shutil.copy(ROOT / "pyproject.toml", tmp_path)
-    released = read_version(tmp_path)
-    assert released.count(".") == 2
-    assert "+" not in released
-
-    def git(*arguments):
-        variables = os.environ | PERSON | {"GIT_COMMITTER_DATE": "2026-11-21T19:30:00Z"}
-        command = ["git", *arguments]
-        return subprocess.run(
-            command, cwd=tmp_path, env=variables, capture_output=True, text=True, check=True
-        ).stdout.strip()
-
-    git("init")
-    assert read_version(tmp_path) == released  # no commit yet
-    git("commit", "--allow-empty", "--message=first")
-    assert read_version(tmp_path) == f"{released}+20261121.g{git('rev-parse', '--short=7', 'HEAD')}"
+    assert read_version(tmp_path) == VERSION
+    run(tmp_path, "git", "init")
+    assert read_version(tmp_path) == VERSION  # no commit yet
+    run(tmp_path, "git", "commit", "--allow-empty", "--message=first")
+    run(tmp_path, "git", "tag", f"{TAG}-other")
+    commit = run(tmp_path, "git", "rev-parse", "--short=7", "HEAD")
+    assert read_version(tmp_path) == f"{VERSION}+20261121.g{commit}"
+    run(tmp_path, "git", "tag", TAG)
+    assert read_version(tmp_path) == VERSION
 
 
-@pytest.mark.skipif(not PLAYER.exists(), reason="`make install` has not fetched hls.js")
-def test_wheel_has_the_player_and_its_license(tmp_path):
-    options = ["--quiet", "--no-deps", "--no-index", "--no-build-isolation", f"--wheel-dir={tmp_path}"]
-    subprocess.run([sys.executable, "-m", "pip", "wheel", *options, str(ROOT)], check=True, timeout=50)
-    [wheel] = tmp_path.glob("*.whl")
-    names = {Path(name).name for name in zipfile.ZipFile(wheel).namelist() if "/vendor/" in name}
+def test_chart_and_images_have_the_version_of_the_package():
+    chart = ROOT / "helm/edge/Chart.yaml"
+    fields = yaml.safe_load(chart.read_text("utf-8"))
+    assert fields["version"] == fields["appVersion"] == VERSION
+    for file in (chart, ROOT / "loadtest/Containerfile", *ROOT.glob("manifests/**/*.*")):
+        tags = re.findall(r"localhost/edge(?:-loadtest)?:([\d.]+)", file.read_text("utf-8"))
+        assert set(tags) <= {VERSION}, file
+
+
+@pytest.mark.integration
+@needs("git", "npm", "sha256sum")
+@pytest.mark.parametrize("tag", ["", TAG], ids=["commit", "release"])
+def test_packages_have_one_version_and_the_player(checkout, tag):
+    if tag:
+        run(checkout, "git", "tag", tag)
+    version, out = read_version(checkout), checkout / "dist"
+    dist(checkout, f"--tag={tag}")
+    assert run(out, "sha256sum", "--check", "SHA256SUMS").count(": OK") == 3
+    assert not tag or (out / "NOTES.md").read_text() == "New.\n"
+    with tarfile.open(out / f"edge-{version}.tgz") as packed:
+        chart = yaml.safe_load(packed.extractfile("edge/Chart.yaml"))
+    assert (chart["version"], chart["appVersion"]) == (version, VERSION)
+    wheel = out / f"edge_coordinator-{version}-py3-none-any.whl"
+    with zipfile.ZipFile(wheel) as packed:
+        names = {Path(name).name for name in packed.namelist() if "/vendor/" in name}
     assert names == {"hls.min.js", "hls.min.version", "hls.LICENSE.txt"}
+    options = ("--no-deps", "--no-index", "--no-build-isolation", "--no-cache-dir", "--wheel-dir=again")
+    run(out, sys.executable, "-m", "pip", "wheel", *options, f"edge_coordinator-{version}.tar.gz")
+    assert (out / "again" / wheel.name).read_bytes() == wheel.read_bytes()
+
+
+@pytest.mark.integration
+@needs("git", "npm")
+def test_release_needs_its_tag_unchanged_files_and_a_changelog(checkout):
+    assert "check out the tag" in dist(checkout, f"--tag={TAG}", status=1)
+    run(checkout, "git", "tag", TAG)
+    (checkout / "CHANGELOG.md").write_text("## [Unreleased]\n")
+    assert "differ from the tag" in dist(checkout, f"--tag={TAG}", status=1)
+    run(checkout, "git", "commit", "--all", "--message=second")
+    run(checkout, "git", "tag", "--force", TAG)
+    assert f"{VERSION} has no section" in dist(checkout, f"--tag={TAG}", status=1)
+    assert not list(checkout.glob("dist/*"))

@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from cluster import free_address
+from cluster import reserve_address
 from edge.cache.purge import Purge
 from edge.decide.placement import ORIGIN, fill_sources
 from http_client import fetch
@@ -164,7 +164,7 @@ async def test_nodes_of_a_zone_use_internal_addresses(origin, running, http):
     """The addresses for viewers may be reachable from outside only."""
     nodes = []
     for number in range(2):
-        address = free_address()
+        address = reserve_address()
         urls = {"public__advertise": "http://127.0.0.1:1", "public__peer_advertise": f"http://{address}"}
         nodes.append(
             await running.start(f"edge-{number}", node__zone="west", public__bind=str(address), **urls)

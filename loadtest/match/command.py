@@ -98,7 +98,7 @@ def _table(report: dict[str, Any]) -> Table:
     type=click.FloatRange(0, min_open=True),
     help="Send viewers without a node to an overflow CDN with this bound, Gbit/s.",
 )
-def sim_command(  # noqa: PLR0913, PLR0917  (click passes each option)
+def sim_command(  # noqa: PLR0917  (click passes each option)
     name: str,
     nodes: int | None,
     seed: int,

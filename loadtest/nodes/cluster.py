@@ -5,7 +5,6 @@ All nodes have the same public port, as pods have, so that players can clone ste
 
 import math
 import shutil
-import socket
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
@@ -18,7 +17,8 @@ from edge.config import Source, load
 from edge.demo.cities import CITIES
 from edge.model import ConfigError
 from edge.nginx.config import render
-from loadtest.nodes.program import Program, free_ports
+from loadtest.nodes.ports import reserve_port, reserve_ports
+from loadtest.nodes.program import Program
 
 BACKENDS = ("embedded", "nginx")
 SHARES = {one.name: one.share for one in CITIES}  # of the viewers
@@ -115,7 +115,7 @@ def run_cluster(
 @contextmanager
 def run_origin() -> Iterator[Origin]:
     """Run `edge origin`."""
-    (port,) = free_ports(1)
+    port = reserve_port()
     command = (sys.executable, "-m", "edge", "origin", "--bind", f"127.0.0.1:{port}", "--exit-with-parent")
     with Program(*command) as program:
         yield Origin(f"http://127.0.0.1:{port}", program)
@@ -128,7 +128,7 @@ def run_nodes(origin: str, settings: Sequence[Mapping[str, str]]) -> Iterator[tu
     Raises ConfigError if nginx is needed and not installed, or if loopback has only one address.
     """
     count = len(settings)
-    gossip_ports, admin_ports, public_port = free_ports(count), free_ports(count), _shared_port(count)
+    gossip_ports, admin_ports, public_port = reserve_ports(count), reserve_ports(count), reserve_port()
     seeds = ",".join(f"127.0.0.1:{port}" for port in gossip_ports[:3])
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="loadtest-")))
@@ -161,7 +161,7 @@ def zoned_settings(count: int, zones: int, settings: Mapping[str, str] | None = 
 
 def nginx_settings(folder: Path) -> dict[str, str]:
     """Settings of a node that has nginx in front of it."""
-    fill_port, status_port = free_ports(2)
+    fill_port, status_port = reserve_ports(2)
     return {
         "cache.backend": "nginx",
         "nginx.bind": f"127.0.0.1:{fill_port}",
@@ -209,17 +209,3 @@ def _city_settings(number: int, count: int, capacity: float, shares: Mapping[str
         "steering.enabled": "true",
         "steering.ttl_s": str(_STEERING_TTL_S),
     }
-
-
-def _shared_port(count: int) -> int:
-    """A port that is free at the addresses of all nodes."""
-    with ExitStack() as stack:
-        try:
-            first = stack.enter_context(socket.create_server((f"127.0.0.{FIRST_HOST}", 0)))
-            port = int(first.getsockname()[1])
-            for number in range(1, count):
-                stack.enter_context(socket.create_server((f"127.0.0.{FIRST_HOST + number}", port)))
-        except OSError as error:
-            problem = f"no address for each node: {error.strerror or error}"
-            raise ConfigError("--local", problem, "run it on Linux, which has all of 127.0.0.0/8") from None
-        return port

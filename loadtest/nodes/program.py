@@ -4,13 +4,11 @@ import contextlib
 import multiprocessing
 import os
 import signal
-import socket
 import subprocess
 import threading
 from typing import Self
 
 _STOP_S = 30.0  # for a node that drains
-_returned_ports: set[int] = set()
 
 
 class Program:
@@ -93,15 +91,3 @@ def exit_with_parent() -> None:
         os._exit(1)
 
     threading.Thread(target=wait, daemon=True).start()
-
-
-def free_ports(count: int) -> list[int]:
-    """Ports of 127.0.0.1 that no process uses at this moment, and that were not returned before."""
-    ports: list[int] = []
-    with contextlib.ExitStack() as stack:
-        while len(ports) < count:
-            port = stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
-            if port not in _returned_ports:
-                ports.append(port)
-    _returned_ports.update(ports)
-    return ports

@@ -58,7 +58,7 @@ spec:
             matchLabels: *labels
       containers:
         - name: drive
-          image: localhost/edge-loadtest:0.1.0
+          image: localhost/edge-loadtest:0.3.0
           imagePullPolicy: IfNotPresent
           args:
             - drive

@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 data:
   edge.toml: |
     [gossip]
@@ -106,7 +106,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   podSelector:
     matchLabels:
@@ -185,7 +185,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -198,7 +198,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 rules:
   # Seeds, zones, and deleted pods, which are then known to be dead.
   - apiGroups: ["discovery.k8s.io"]
@@ -219,7 +219,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -239,7 +239,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   maxUnavailable: 1
   # A pod that never becomes ready must not block the draining of a machine.
@@ -261,7 +261,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   type: ClusterIP
   clusterIP: None
@@ -292,7 +292,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   type: ClusterIP
   selector:
@@ -316,7 +316,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   serviceName: "edge-headless"
   replicas: 3
@@ -375,7 +375,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: nginx-config
-          image: "localhost/edge:0.1.0"
+          image: "localhost/edge:0.3.0"
           imagePullPolicy: IfNotPresent
           args: ["nginx-config", "--config", "/etc/edge/config/edge.toml", "--to", "/etc/edge/nginx/nginx.conf"]
           env:
@@ -480,7 +480,7 @@ spec:
               mountPath: /etc/edge/nginx
       containers:
         - name: edge
-          image: "localhost/edge:0.1.0"
+          image: "localhost/edge:0.3.0"
           imagePullPolicy: IfNotPresent
           args: ["run", "--config", "/etc/edge/config/edge.toml"]
           env:

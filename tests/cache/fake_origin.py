@@ -14,6 +14,7 @@ from edge.cache.cache import EdgeCache
 from edge.cache.fills.service_upstreams import ServiceUpstreams
 from edge.cache.objects import CacheRequest, CacheResponse
 from edge.cache.settings import CacheSettings
+from loadtest.nodes.ports import reserve_port
 from wait import PATIENCE_S
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
@@ -52,7 +53,7 @@ class PretendOrigin:
         self.otherwise: Handler = _unknown
         self._handlers: dict[str, Handler] = {}
         self._runner: web.AppRunner | None = None
-        self._port = 0
+        self._port = reserve_port()
         self._arrived = asyncio.Condition()
 
     def on(self, path: str, handler: Handler) -> None:
@@ -97,7 +98,6 @@ class PretendOrigin:
         self._runner = web.AppRunner(app, shutdown_timeout=0.1)
         await self._runner.setup()
         await web.TCPSite(self._runner, "127.0.0.1", self._port).start()
-        self._port = self._runner.addresses[0][1]
         self.url = f"http://{self.host}:{self._port}"
 
     async def stop(self) -> None:

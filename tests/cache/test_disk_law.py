@@ -101,7 +101,7 @@ class Play:
         assert not since or is_stale(answer)
 
 
-@settings(max_examples=25, deadline=None)
+@settings(max_examples=25)
 @given(steps=STEPS)
 def test_purged_responses_never_come_back_from_disk(steps):
     async def play(folder):

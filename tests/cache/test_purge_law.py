@@ -147,7 +147,7 @@ def is_stale(answer):
 
 
 @pytest.mark.parametrize("soft", [False, True])
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=200)
 @given(steps=STEPS)
 def test_purged_responses_are_never_served_again(soft, steps):
     async def play():

@@ -10,7 +10,8 @@ from pathlib import Path
 import aiohttp
 
 from http_client import Viewer
-from nginx.site import Site, cached_files, free_ports
+from loadtest.nodes.ports import reserve_ports
+from nginx.site import Site, cached_files
 from wait import until
 
 START_S = 20.0
@@ -21,7 +22,7 @@ class RestartedNode:
 
     def __init__(self, backend, folder, origin, http):
         self.site = Site(folder / "shared", origin, http) if backend == "nginx" else None
-        public, admin = free_ports(2)
+        public, admin = reserve_ports(2)
         embedded = {"node__name": "pune", "node__drain_s": "0", "cache__origin": origin}
         embedded |= {"public__bind": f"127.0.0.1:{public}", "cache__disk_path": str(folder / "disk")}
         settings = self.site.settings if self.site else embedded

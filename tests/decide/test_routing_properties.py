@@ -112,7 +112,7 @@ def test_no_node_gets_more_viewers_than_the_load_bound_allows(loads, load_bound,
         assert viewers[name] <= math.ceil(load_max * capacities[name] + 1e-6)
 
 
-@settings(max_examples=25, deadline=None)
+@settings(max_examples=25)
 @given(st.integers(4, 30), st.integers(0, 29), st.floats(0.2, 0.9))
 def test_losing_a_node_moves_few_viewers(size, lost, load):
     nodes = [node(f"n{number:02}", int(1000 * load)) for number in range(size)]

@@ -344,6 +344,6 @@ def synced_tables(bulk_from, *records):
 
 
 @given(RECORDS, RECORDS)
-@settings(max_examples=25, deadline=None)
+@settings(max_examples=25)
 def test_bulk_sync_and_datagrams_give_the_same_result(first, second):
     assert synced_tables(1, first, second) == synced_tables(0, first, second)

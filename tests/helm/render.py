@@ -14,6 +14,7 @@ from edge.config import Source, load
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "helm/edge"
+VERSION = yaml.safe_load((CHART / "Chart.yaml").read_text("utf-8"))["version"]
 MANIFESTS = ROOT / "manifests"
 CI = sorted((CHART / "ci").glob("*-values.yaml"))
 OLDEST, NEWEST = "1.28", "1.37"  # supported versions of Kubernetes

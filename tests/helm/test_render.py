@@ -13,6 +13,7 @@ from helm.render import (
     NEWEST,
     OLDEST,
     ROOT,
+    VERSION,
     Where,
     example,
     readme_examples,
@@ -113,12 +114,12 @@ def test_common_labels_and_annotations_are_on_every_object_but_in_no_selector():
 @pytest.mark.parametrize(
     ("values", "edge", "nginx"),
     [
-        ("", "localhost/edge:0.1.0", "docker.io/nginxinc/nginx-unprivileged:1.28-alpine"),
+        ("", f"localhost/edge:{VERSION}", "docker.io/nginxinc/nginx-unprivileged:1.28-alpine"),
         ("image.tag=a,nginx.image.tag=b", "localhost/edge:a", "docker.io/nginxinc/nginx-unprivileged:b"),
         (f"image.digest={DIGEST},image.tag=a", f"localhost/edge@{DIGEST}", ":1.28-alpine"),
-        (f"nginx.image.digest={DIGEST}", "localhost/edge:0.1.0", f"nginx-unprivileged@{DIGEST}"),
-        ("global.imageRegistry=r", "r/edge:0.1.0", "r/nginxinc/nginx-unprivileged:1.28-alpine"),
-        ("image.registry=,image.repository=a", "a:0.1.0", ":1.28-alpine"),
+        (f"nginx.image.digest={DIGEST}", f"localhost/edge:{VERSION}", f"nginx-unprivileged@{DIGEST}"),
+        ("global.imageRegistry=r", f"r/edge:{VERSION}", "r/nginxinc/nginx-unprivileged:1.28-alpine"),
+        ("image.registry=,image.repository=a", f"a:{VERSION}", ":1.28-alpine"),
     ],
 )
 def test_images(values, edge, nginx):

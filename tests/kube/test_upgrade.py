@@ -4,8 +4,6 @@ import base64
 import secrets
 import time
 
-import yaml
-
 from edge.wire.keys import KEY_BYTES
 from helm.render import CHART
 from kube.clients import Observer
@@ -90,9 +88,7 @@ def test_changing_to_an_own_key_and_back(new_namespace):
 
 
 def previous_chart(folder):
-    """A package of the previous version. No version was published yet, so it is a copy of the current one."""
-    version = yaml.safe_load((CHART / "Chart.yaml").read_text("utf-8"))["version"]
-    assert version == "0.1.0", "a version was published since: use its package"
+    """Today's chart with a lower version. test_versions.py has the update from a release."""
     helm("package", str(CHART), "--version", "0.0.1", "-d", str(folder))
     return folder / "edge-0.0.1.tgz"
 

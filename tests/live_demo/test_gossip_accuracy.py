@@ -4,13 +4,12 @@ import asyncio
 import base64
 import itertools
 import math
-import socket
 import time
 from contextlib import asynccontextmanager
 
 import pytest
 
-from cluster import free_address
+from cluster import reserve_address
 from edge.model import Address
 from edge.state.decaying_sum import RATE_TAU_S
 from edge.wire.compress import Compressor
@@ -120,7 +119,7 @@ async def test_recorded_datagrams_are_encrypted_and_contain_the_nodes_load(clust
     (tmp_path / "keys").write_text(base64.b64encode(key).decode() + "\n")
     settings = {"gossip_keys_file": tmp_path / "keys", "node_cluster": "final"}
     await cluster.start_origin()
-    bind = free_address(socket.SOCK_DGRAM)
+    bind = reserve_address()
     async with tap(bind) as (wire, advertised):
         await cluster.start_node("pune", gossip_bind=bind, gossip_advertise=advertised, **settings)
         delhi = await cluster.start_node("delhi", **settings)

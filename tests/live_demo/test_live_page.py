@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from cluster import free_address
+from cluster import reserve_address
 from live_demo.browser import play, wait_for
 from needs import needs
 from wait import until
@@ -18,7 +18,7 @@ CITIES = ("mumbai", "pune", "delhi")
 async def nodes(cluster):
     """Three nodes without viewers. Pages of mumbai may read the others' data."""
     await cluster.start_origin()
-    page = free_address()
+    page = reserve_address()
     await cluster.start_node("mumbai", admin_bind=page)
     for name in CITIES[1:]:
         await cluster.start_node(name, admin_page_origins=f"http://{page}")

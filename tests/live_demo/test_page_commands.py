@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster import free_address
+from cluster import reserve_address
 from live_demo.browser import wait_for
 from needs import needs
 
@@ -18,7 +18,7 @@ async def nodes(cluster, tmp_path):
     file = tmp_path / "token"
     file.write_text(TOKEN)
     file.chmod(0o600)
-    page = free_address()
+    page = reserve_address()
     cluster.http.headers["Authorization"] = f"Bearer {TOKEN}"
     await cluster.start_node("mumbai", admin_bind=page, admin_token_file=file)
     await cluster.start_node("pune", admin_token_file=file, admin_page_origins=f"http://{page}")

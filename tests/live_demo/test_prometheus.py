@@ -16,8 +16,9 @@ import pytest
 from edge.demo.cities import CITIES
 from edge.model import Address
 from helm.alerts import alerts
+from loadtest.nodes.ports import reserve_port
 from monitoring.boards import BOARDS, filled
-from monitoring.prometheus import Prometheus, Settings, port_for, seen_by, started
+from monitoring.prometheus import Prometheus, Settings, seen_by, started
 from needs import needs
 from programs import Process
 from wait import until
@@ -90,7 +91,7 @@ def test_listed_queries_exist():
 async def test_all_panels_have_data_and_all_alerts_are_evaluated(demo, http, tmp_path):
     seen = await seen_by(http, demo.url)
     assert seen.admins.keys() == NAMES
-    async with started(http, seen, Settings(tmp_path, port_for(0), every_s=1)) as (prometheus, _):
+    async with started(http, seen, Settings(tmp_path, reserve_port(), every_s=1)) as (prometheus, _):
         await wait_for_scrapes(prometheus, SCRAPES)
         assert await variable_values(prometheus) == {"cluster": {"demo"}, "zone": NAMES, "node": NAMES}
 

@@ -10,7 +10,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from cluster import free_address
+from cluster import reserve_address
 from live_demo.browser import wait_for
 from loadtest.nodes.client import http_clients
 from needs import needs
@@ -43,7 +43,7 @@ function play(url) {
 @pytest.fixture
 def next_address():
     """Returns addresses for public ports: as for pods, each has its own host and all have the same port."""
-    port, hosts = free_address().port, itertools.count(2)
+    port, hosts = reserve_address().port, itertools.count(2)
     return lambda: f"127.0.0.{next(hosts)}:{port}"
 
 

@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 from edge.model import ConfigError
+from loadtest.nodes.ports import reserve_port
 from monitoring.prometheus import Seen, Settings, configuration, port_for, rules, started
 
 COMMAND = Path(__file__).resolve().parents[2] / ".ci/monitor.py"
@@ -42,7 +43,7 @@ async def test_missing_or_broken_prometheus_is_reported(http, tmp_path, monkeypa
         (tmp_path / "prometheus").chmod(0o700)
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(ConfigError, match=error):
-        async with started(http, SEEN, Settings(tmp_path, port_for(0))):
+        async with started(http, SEEN, Settings(tmp_path, reserve_port())):
             pass
 
 

@@ -2,11 +2,8 @@
 
 import asyncio
 import getpass
-import itertools
 import os
-import random
 import signal
-import socket
 import sys
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -17,28 +14,18 @@ from edge.cli.settings import load_settings
 from edge.nginx.backend import NginxBackend
 from edge.nginx.config import render
 from http_client import Viewer
+from loadtest.nodes.ports import reserve_ports
 from wait import until
 
 SCRIPT = Path(__file__).resolve().parents[2] / "helm/edge/files/nginx.sh"
 TLS_FILES = ("public__tls_cert_file", "public__tls_key_file")
-# Below the ephemeral ports, which any connection may take before the server listens.
-_PORTS = itertools.cycle(random.sample(range(10_000, 30_000), 20_000))
-
-
-def free_ports(count):
-    """Ports that are free at the moment."""
-    ports = []
-    while len(ports) < count:
-        with suppress(OSError), socket.create_server(("127.0.0.1", next(_PORTS))) as sock:
-            ports.append(sock.getsockname()[1])
-    return ports
 
 
 class Site:
     """An nginx with its settings, a client, and a node in this process or in another one."""
 
     def __init__(self, folder, origin, http, **more):
-        public, fill, status = free_ports(3)
+        public, fill, status = reserve_ports(3)
         self.folder = folder
         self.url = f"http{'s' if 'public__tls_cert_file' in more else ''}://127.0.0.1:{public}"
         self.tls = True

@@ -15,8 +15,9 @@ from edge.nginx.keys import CACHE_KEY, KEY_MAPS, nginx_key
 from edge.nginx.services import ServicesFile, http_directives
 from edge.nginx.shared_folder import SharedFolder
 from edge.public.signing.container import claim_for_prefix
+from loadtest.nodes.ports import reserve_port
 from needs import needs
-from nginx.site import Site, backend, cached_files, free_ports
+from nginx.site import Site, backend, cached_files
 from public.signing.signer import Signer
 from wait import until
 
@@ -62,7 +63,7 @@ QUERIES = ["", "quality=1&t=5&lang=hi", "t=5&CMCD=x", "x&t=&quality"]
 @pytest.fixture
 async def key_of(tmp_path):
     """Returns nginx's cache key of a request."""
-    (port,) = free_ports(1)
+    port = reserve_port()
     folder = SharedFolder(tmp_path)
     file = ServicesFile(folder)
     file.update(Protection(TABLE))

@@ -1,4 +1,4 @@
-"""nginx as release 6f90251 has configured it works with today's node, until its configuration is generated again."""
+"""nginx as release 0.1.0 has configured it works with today's node, until its configuration is generated again."""
 
 from pathlib import Path
 

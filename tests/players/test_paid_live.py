@@ -10,8 +10,8 @@ from edge.config import PACKAGE
 from edge.public.signing.container import claim_for_prefix
 from http_client import fetch
 from live_demo.browser import play
+from loadtest.nodes.ports import reserve_ports
 from needs import needs
-from nginx.site import free_ports
 from players.browser import start_player
 from programs import Process, output_of
 from public.signing.signer import Signer
@@ -42,7 +42,7 @@ ENCODER = (
 @pytest.fixture
 async def mediamtx(tmp_path, http):
     """The URL of a MediaMTX whose stream has the three segments with which players begin."""
-    rtmp, hls = free_ports(2)
+    rtmp, hls = reserve_ports(2)
     url = f"http://localhost:{hls}"
     (tmp_path / "mediamtx.yml").write_text(SETTINGS.format(rtmp, hls))
 

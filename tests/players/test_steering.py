@@ -9,8 +9,9 @@ from edge.config import PACKAGE
 from edge.public.signing.container import claim_for_prefix
 from http_client import fetch
 from live_demo.browser import wait_for
+from loadtest.nodes.ports import reserve_ports
 from needs import needs
-from nginx.site import Site, free_ports, nodes_for_viewers
+from nginx.site import Site, nodes_for_viewers
 from players.balancer import Balancer
 from players.browser import start_player
 from public.signing.signer import Signer
@@ -58,7 +59,7 @@ async def sites(request, origin, running, http, tmp_path, balancer, signing):
     sites = {}
     steering = {"steering__enabled": "true", "steering__ttl_s": "2", "steering__server": balancer.url}
     settings = {"node__zone": "west", **steering, **signing}
-    for (name, host), port in zip(NODES.items(), free_ports(len(NODES)), strict=True):
+    for (name, host), port in zip(NODES.items(), reserve_ports(len(NODES)), strict=True):
         settings["public__bind"] = f"{host}:{port}"
         if "nginx" in request.param:
             seeds = ",".join(str(one.member.address) for one in running.nodes.values())

@@ -12,8 +12,9 @@ from tempfile import TemporaryDirectory
 from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
+from loadtest.nodes.ports import reserve_port
 from surface.facts import of_answer, of_schema
-from surface.processes import STORED, ask, free_ports, node, process, until
+from surface.processes import STORED, ask, node, process, until
 
 OBSERVED_S = 35  # some values are seen only for a moment, and rarely on a busy machine
 PLAYLIST = "/live/v240/playlist.m3u8"
@@ -57,7 +58,7 @@ COMMANDS = (
 @contextmanager
 def cluster(folder):
     """An origin with a live stream and two nodes that know each other."""
-    (port,) = free_ports(1)
+    port = reserve_port()
     code = Path.cwd()
     flags = (*SETTINGS.split(), str(STORED / "tokens"), "--cache-origin", f"http://127.0.0.1:{port}")
     (folder / "services.toml").write_text(TABLES, "utf-8")

@@ -2,26 +2,21 @@
 
 import json
 import os
-import socket
 import subprocess
 import sys
 import time
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from http.client import HTTPConnection
 from pathlib import Path
 from types import SimpleNamespace
 
+from loadtest.nodes.ports import reserve_ports
+
 ROOT = Path(__file__).resolve().parents[2]
 STORED = Path(__file__).resolve().parent / "stored"
-RELEASES = {commit: STORED.with_name(f"released-{commit}.json") for commit in ("6f90251", "cbe1657")}
+COMMITS = {"0.1.0": "6f90251", "0.2.0": "cbe1657"}
+RELEASES = {version: STORED.with_name(f"released-{version}.json") for version in COMMITS}
 TOKEN = "a-token-that-may-do-everything"  # role operate; stored/tokens lists it
-
-
-def free_ports(count):
-    """Ports of loopback that nobody uses."""
-    with ExitStack() as held:
-        sockets = [held.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [one.getsockname()[1] for one in sockets]
 
 
 @contextmanager
@@ -46,7 +41,7 @@ def process(*command, code=ROOT, variables=None):
 @contextmanager
 def node(name, *flags, seeds="", **how):
     """A node that is ready; `how` goes to `process`."""
-    gossip, admin, public = free_ports(3)
+    gossip, admin, public = reserve_ports(3)
     command = ["run", "--node-name", name, "--gossip-seeds", seeds, "--node-drain-s", "0", *flags]
     for section, port in (("gossip", gossip), ("admin", admin), ("public", public)):
         command += [f"--{section}-bind", f"127.0.0.1:{port}"]

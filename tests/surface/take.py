@@ -1,6 +1,6 @@
 """Print the facts of the checkout in the current directory, as JSON.
 
-`cd CHECKOUT && PYTHONPATH=.:TESTS python -m surface.take > released-COMMIT.json` records a release; TESTS is this
+`cd CHECKOUT && PYTHONPATH=.:TESTS python -m surface.take > released-VERSION.json` records a release; TESTS is this
 `tests/`. With such files as arguments, the cluster is watched only until it has shown all that is in them.
 """
 

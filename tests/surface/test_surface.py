@@ -1,4 +1,4 @@
-"""What users of the releases rely on is still there and means the same; released-COMMIT.json lists it."""
+"""What users of the releases rely on is still there and means the same; released-VERSION.json lists it."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""Today's program works with files and nodes of the releases. 6f90251 wrote the files in stored/."""
+"""Today's program works with files and nodes of the releases. 0.1.0 wrote the files in stored/."""
 
 import io
 import json
@@ -12,7 +12,7 @@ import pytest
 
 from edge.model import Address, Status
 from surface import two_nodes
-from surface.processes import RELEASES, ROOT, STORED, ask, node, until
+from surface.processes import COMMITS, RELEASES, ROOT, STORED, ask, node, until
 from surface.static import read_scenario
 
 NOWHERE = "http://127.0.0.1:1"  # an origin that never answers: what is served comes from the disk
@@ -49,7 +49,9 @@ def today(release, files):
 @pytest.fixture(scope="module")
 def released(release, tmp_path_factory):
     """The program of the release, from the history of this repository."""
-    archive = subprocess.run(["git", "archive", release, "edge"], cwd=ROOT, capture_output=True, check=False)
+    archive = subprocess.run(
+        ["git", "archive", COMMITS[release], "edge"], cwd=ROOT, capture_output=True, check=False
+    )
     if archive.returncode:
         pytest.skip(f"needs the git history with {release}")
     folder = tmp_path_factory.mktemp("released")
@@ -90,8 +92,8 @@ def test_a_released_node_and_todays_form_one_cluster(today, release, released, f
         until(lambda: "third" not in _alive(today.admin), "the third node does not leave")
         assert ask(today.admin, "/v1/members/third", "DELETE").status == 202
         assert _names(today.admin) == ["released", "stored"]
-        time.sleep(3)  # 6f90251 keeps the member, and must not bring it back
-        assert ("third" in _names(old.admin)) is (release == "6f90251")
+        time.sleep(3)  # 0.1.0 keeps the member, and must not bring it back
+        assert ("third" in _names(old.admin)) is (release == "0.1.0")
         assert _names(today.admin) == ["released", "stored"]
 
 

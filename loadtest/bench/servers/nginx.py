@@ -9,7 +9,8 @@ from typing import NamedTuple
 from edge.config import Source, load
 from edge.nginx.config import render
 from loadtest.nodes.cluster import nginx_settings, run_nginx
-from loadtest.nodes.program import Program, free_ports
+from loadtest.nodes.ports import reserve_port
+from loadtest.nodes.program import Program
 
 _MINIMAL = """
 user root;
@@ -76,7 +77,7 @@ def same_without_edge(
     origin: str, folder: Path, certificate: Certificate | None = None
 ) -> Iterator[RunningNginx]:
     """The configuration that `edge nginx-config` writes, but with the origin in place of `edge`, and no access log."""
-    (port,) = free_ports(1)
+    port = reserve_port()
     settings = nginx_settings(folder) | {"node.name": "bench", "public.bind": f"127.0.0.1:{port}"}
     if certificate:
         settings |= certificate.settings
@@ -117,7 +118,7 @@ def _run_minimal(
     sendfile: str = "on",
     certificate: Certificate | None = None,
 ) -> Iterator[RunningNginx]:
-    (port,) = free_ports(1)
+    port = reserve_port()
     tls = ""
     if certificate:
         tls = " ssl http2"

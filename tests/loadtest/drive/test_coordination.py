@@ -1,20 +1,18 @@
 """Several machines begin together, and machine 0 gets all reports."""
 
 import asyncio
-import socket
 import time
 
 import pytest
 
 from edge.model import ConfigError
 from loadtest.drive.coordination import Coordinator, Machine, Participant
+from loadtest.nodes.ports import reserve_port
 
 
 @pytest.fixture
 def port():
-    with socket.socket() as one:
-        one.bind(("127.0.0.1", 0))
-        return one.getsockname()[1]
+    return reserve_port()
 
 
 def machine(index, port, of=3, seed=1):

@@ -107,7 +107,7 @@ def test_malformed_token_is_refused(tmp_path, token, expected):
     assert reason(Signer(tmp_path), token) == expected
 
 
-@settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=200, deadline=None)
+@settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=200)
 @given(st.data())
 def test_modified_token_is_refused(tmp_path, data):
     signer = Signer(tmp_path)
