@@ -5,20 +5,27 @@
 PYTHON ?=
 ARGS ?=
 ROWS ?=
+TAG ?=
+SEED := $(shell date +%Y%j00 2>/dev/null)
 E2E_LOAD ?=
 E2E_EXEC ?=
 
 VENV := .venv
 BIN := $(VENV)/bin
+PYTEST := PYTHONHASHSEED=0 $(BIN)/python -m pytest
 PACKAGES := $(patsubst %/__init__.py,%,$(wildcard edge/__init__.py loadtest/__init__.py))
 
 export PIP_DISABLE_PIP_VERSION_CHECK = 1
 export PIP_REQUIRE_VIRTUALENV = 1
+export PATH := $(PATH):$(CURDIR)/build/tools/bin
+# Otherwise each of the many processes of the demo and the tests compiles all modules again.
+unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
-.PHONY: help install run monitoring test check bench sim fuzz soak chart metrics settings image loadtest-image image-test backend-test players-test demo-test netns e2e e2e-kind clean lock
+.PHONY: help install run monitoring test integration sim check tools ci bench speed swarm fuzz soak chart metrics settings
+.PHONY: dist release image loadtest-image image-test e2e e2e-kind clean lock
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "make %-13s %s\n", $$1, $$2 }' Makefile
@@ -31,8 +38,21 @@ run: $(VENV)/.installed  ## the demo: eight cities, a live stream, viewers and t
 monitoring: $(VENV)/.installed-dev  ## run Prometheus with the alerts next to `make run`; needs prometheus
 	@$(BIN)/python .ci/monitor.py $(ARGS)
 
-test: $(VENV)/.installed-dev  ## the suite; what could not run is listed by name at the end
-	@$(BIN)/python -m pytest $(ARGS)
+test: $(VENV)/.installed-dev  ## the suite for every commit; what could not run is listed at the end
+	@$(PYTEST) --suite=test -n logical --maxprocesses=8 --dist=worksteal $(ARGS)
+
+# More workers than cores, because these tests mostly wait.
+integration: $(VENV)/.installed-dev  ## nginx, browsers, Helm, Prometheus, network namespaces, the upgrade; needs `make tools`
+	@$(PYTEST) --suite=integration -n 4 --dist=loadgroup $(ARGS)
+
+sim: $(VENV)/.installed-dev  ## larger clusters, faults and whole matches in virtual time, with fixed seeds
+	@$(PYTEST) --suite=sim -n logical --maxprocesses=8 --dist=worksteal $(ARGS)
+
+tools:  ## install the programs that tests need; as root on Debian, with micromamba
+	@.ci/tools
+
+ci:  ## tools, check, test, sim and integration, with no test skipped
+	@.ci/run
 
 check: $(VENV)/.installed-dev  ## format, lint, types, layers, lock files
 	@$(BIN)/ruff format --check
@@ -45,9 +65,14 @@ check: $(VENV)/.installed-dev  ## format, lint, types, layers, lock files
 bench: $(VENV)/.installed-dev  ## print the measured numbers beside their targets
 	@$(BIN)/python -m loadtest bench $(ROWS)
 
-sim: $(VENV)/.installed-dev  ## random faults against the invariants, and matches, in virtual time (SEEDS=100)
-	@$(BIN)/python -m pytest tests/swarm tests/loadtest/sim tests/loadtest/report $(ARGS)
-	@$(BIN)/python -m loadtest swarm --seeds $(or $(SEEDS),100)
+speed: $(VENV)/.installed-dev  ## the tests' limits for speed, on an idle machine; needs `make tools`
+	@$(PYTEST) --suite=speed $(ARGS)
+
+swarm: $(VENV)/.installed-dev  ## search with new random faults and inputs (SEED=7 repeats a run; SEEDS=100); needs `make tools`
+	$(BIN)/python -m loadtest swarm --first $(SEED) --seeds $(or $(SEEDS),100)
+	TEST_SEED=$(SEED) $(PYTEST) -n logical -m hypothesis --hypothesis-seed=$(SEED)
+	TEST_SEED=$(SEED) LEAK_SEEDS=5 DISK_KILLS=200 SCHEMATHESIS_S=120 NETNS_FAULT_S=60 $(PYTEST) \
+	  tests/leaks tests/cache/test_disk_crash.py tests/test_schemathesis.py tests/netns $(ARGS)
 
 fuzz: $(VENV)/.installed-dev  ## a minute of random inputs (ARGS=--help; ARGS='public --seconds 600'); Linux on x86-64
 	@PYTHONPATH=tests $(BIN)/python -m fuzz $(ARGS)
@@ -64,6 +89,14 @@ metrics: $(VENV)/.installed-dev  ## check that docs/METRICS.md is up to date (AR
 settings: $(VENV)/.installed-dev  ## check that docs/SETTINGS.md is up to date (ARGS=--write: update it)
 	@$(BIN)/python .ci/settings.py $(ARGS)
 
+dist: $(VENV)/.installed-dev  ## wheel, source archive and chart with one version, in dist/
+	@rm -rf dist
+	@$(BIN)/python .ci/dist.py --tag="$$TAG"
+
+release: dist  ## publish them as a release on GitHub (TAG=v1.2.3); needs gh
+	@test -n "$$TAG" || { echo "TAG is not set: name the tag of this commit, as in TAG=v1.2.3"; exit 2; }
+	gh release create "$$TAG" --verify-tag --title "$$TAG" --notes-file dist/NOTES.md dist/edge* dist/SHA256SUMS
+
 image:  ## the container image and its bill of materials, in build/; needs docker, podman or buildah
 	@.ci/image
 
@@ -72,18 +105,6 @@ loadtest-image:  ## the same, and an image of `loadtest drive`, for manifests/lo
 
 image-test: $(VENV)/.installed-dev  ## build the image twice, compare, and run it as a pod would; as root on Debian
 	@$(BIN)/python -m pytest tests/image/built $(ARGS)
-
-backend-test: $(VENV)/.installed-dev  ## a real nginx in front of a node, and one suite over both backends; needs nginx
-	@$(BIN)/python -m pytest tests/nginx tests/conformance tests/leaks $(ARGS)
-
-players-test: $(VENV)/.installed-dev  ## real streams through the cache, with hls.js, Shaka Player, dash.js and ffmpeg; needs npm
-	@$(BIN)/python -m pytest tests/players $(ARGS)
-
-demo-test: $(VENV)/.installed-dev  ## the demo as it is run, its page and player in a real browser
-	@$(BIN)/python -m pytest tests/live_demo $(ARGS)
-
-netns: $(VENV)/.installed-dev  ## nodes on hosts of their own that are cut off from each other; Linux
-	@$(BIN)/python -m pytest tests/netns $(ARGS)
 
 e2e: $(VENV)/.installed-dev loadtest-image  ## the chart on a real cluster: KUBECONFIG=… E2E_LOAD='kind load image-archive'
 	@test -n "$(E2E_LOAD)" || { echo "E2E_LOAD is not set: name the command that puts an image archive on the cluster"; exit 2; }
@@ -133,18 +154,18 @@ define install-from
 	@$(BIN)/python .ci/fetch_hls.py || echo "hls.js not fetched; browsers with HLS of their own play all the same"
 endef
 
-# Commands that start side by side install one after the other.
+# Commands that start side by side install one after the other, where flock is installed.
 ifndef HAS_LOCK
 .PHONY: $(VENV)/.installed $(VENV)/.installed-dev
 $(VENV)/.installed $(VENV)/.installed-dev:
-	@flock Makefile $(MAKE) --silent --no-print-directory HAS_LOCK=1 $@
+	@$$(command -v flock && echo Makefile) $(MAKE) --silent --no-print-directory HAS_LOCK=1 $@
 else
 $(VENV)/.installed: requirements.lock pyproject.toml | $(BIN)/python
 	$(call install-from,requirements.lock)
-	@touch $@
+	@echo >$@
 
 # requirements-dev.lock holds all of the other two, at the same versions.
 $(VENV)/.installed-dev: requirements-dev.lock requirements.lock pyproject.toml | $(BIN)/python
 	$(call install-from,requirements-dev.lock)
-	@touch $(VENV)/.installed $@
+	@echo >$(VENV)/.installed; echo >$@
 endif

@@ -1,4 +1,4 @@
-"""A cluster of real processes: an origin, nodes and simulated viewers."""
+"""A cluster of real processes: an origin and nodes."""
 
 import asyncio
 import sys
@@ -6,7 +6,7 @@ import sys
 from edge.model import Address
 from http_client import metric_value
 from loadtest.nodes.ports import reserve_port
-from programs import STARTED_WITHIN_S, Node, Process
+from programs import Node, Process
 from wait import until
 
 
@@ -32,11 +32,6 @@ class Cluster:
         self.origin_url = (await process.wait_for_output(r"live at (http://[^/]+)"))[1]
         return process
 
-    def start_viewers(self, count, arrive_s=0):
-        """Start simulated viewers, distributed over all nodes."""
-        nodes = [f"--node={node.name}={node.public}" for node in self.nodes.values()]
-        return self._start_edge("demo-viewers", f"--viewers={count}", f"--arrive-s={arrive_s}", *nodes)
-
     async def start_node(self, name, **settings):
         """Start a node with settings such as `node_zone="west"`, and wait until it is running."""
         node = self.launch_node(name, **settings)
@@ -45,17 +40,7 @@ class Cluster:
 
     def launch_node(self, name, **settings):
         """Start a node without waiting. Its seeds are the nodes that are running."""
-        seeds = [node.gossip for node in self.nodes.values() if node.running and node.gossip.port]
-        settings = {
-            "node_name": name,
-            "node_zone": name,
-            "gossip_bind": reserve_address(),
-            "gossip_seeds": ",".join(map(str, seeds)),
-            "public_bind": reserve_address(),
-            "admin_bind": reserve_address(),
-            "cache_origin": self.origin_url,
-            **settings,
-        }
+        settings = self._with_defaults(name, settings)
         flags = [f"--{key.replace('_', '-')}={value}" for key, value in settings.items()]
         node = self.node_classes.get(name, Node)(name, self._folder, *flags)
         self._processes.append(node)
@@ -77,7 +62,7 @@ class Cluster:
         async def all_joined():
             return all([await self.statuses(name) == expected for name in names])
 
-        await until(all_joined, STARTED_WITHIN_S, every_s=0.02)
+        await until(all_joined, every_s=0.02)
 
     async def get(self, name, path):
         """The JSON response of a node's admin port."""
@@ -107,6 +92,19 @@ class Cluster:
         """Kill everything that was started, the latest first."""
         for process in reversed(self._processes):
             process.kill()
+
+    def _with_defaults(self, name, settings):
+        seeds = [node.gossip for node in self.nodes.values() if node.running and node.gossip.port]
+        return {
+            "node_name": name,
+            "node_zone": name,
+            "gossip_bind": reserve_address(),
+            "gossip_seeds": ",".join(map(str, seeds)),
+            "public_bind": reserve_address(),
+            "admin_bind": reserve_address(),
+            "cache_origin": self.origin_url,
+            **settings,
+        }
 
     def _start_edge(self, command, *arguments):
         line = [sys.executable, "-m", "edge", command, *arguments, "--exit-with-parent"]

@@ -34,6 +34,10 @@ class Source:
         return ast.parse(self.text, str(self.path))
 
     @cached_property
+    def nodes(self):
+        return list(ast.walk(self.tree))
+
+    @cached_property
     def name(self):
         parts = self.path.with_suffix("").parts
         return ".".join(parts[:-1] if parts[-1] == "__init__" else parts)
@@ -54,7 +58,7 @@ def dotted(node):
 
 
 def long_function(source):
-    for node in ast.walk(source.tree):
+    for node in source.nodes:
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             lines = node.end_lineno - node.lineno + 1
             if lines > FUNCTION_LINES_MAX:
@@ -79,7 +83,7 @@ def impure_core(source):
     if not source.in_core:
         return
     bound = _bindings(source.tree)
-    for node in ast.walk(source.tree):
+    for node in source.nodes:
         if isinstance(node, ast.Attribute | ast.Name) and isinstance(node.ctx, ast.Load):
             first, _, rest = dotted(node).partition(".")
             if first not in bound:
@@ -95,7 +99,7 @@ def own_http_client(source):
     """aiohttp's clients keep cookies by default, and would send those of one viewer for all."""
     if not source.name.startswith(("edge.", "loadtest.")) or source.name == "edge.http_client":
         return
-    for node in ast.walk(source.tree):
+    for node in source.nodes:
         if isinstance(node, ast.Call) and dotted(node.func).endswith(("ClientSession", "aiohttp.request")):
             yield node.lineno, f"{dotted(node.func)}(): use edge.http_client.create_client"
 

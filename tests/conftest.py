@@ -1,6 +1,7 @@
 """Fixtures for all tests."""
 
 import asyncio
+import gc
 import os
 import random
 import secrets
@@ -13,11 +14,14 @@ import pytest
 from cache.fake_origin import SEGMENT, PretendOrigin
 from certificates import Authority
 from cluster import Cluster
+from edge.decide.source_health import SourceHealth
+from edge.node.lag import LagMeter
 from running_node import Running
+from wait import PATIENCE_S
 
 pytest_plugins = ["skips"]
 
-SEED = int(os.environ.get("TEST_SEED", "0"))  # of all random numbers; `make search` tries others
+SEED = int(os.environ.get("TEST_SEED", "0"))  # of all random numbers; `make swarm` tries others
 
 hypothesis.settings.register_profile(
     "edge",
@@ -27,6 +31,11 @@ hypothesis.settings.register_profile(
     suppress_health_check=[hypothesis.HealthCheck.too_slow],
 )
 hypothesis.settings.load_profile("edge")
+
+
+def pytest_collection_finish():
+    gc.freeze()  # otherwise the garbage collector scans all modules and tests again and again
+    gc.set_threshold(20_000)
 
 
 @pytest.fixture(autouse=True)
@@ -97,3 +106,11 @@ def cluster(tmp_path, http):
     cluster = Cluster(tmp_path, http)
     yield cluster
     cluster.kill()
+
+
+@pytest.fixture(autouse=True)
+def _blind_to_a_busy_machine(request, monkeypatch):
+    """In real time, nodes in this process neither hedge nor measure lag. Both are tested in virtual time."""
+    if request.node.get_closest_marker("integration"):
+        monkeypatch.setattr(SourceHealth, "patience_s", PATIENCE_S)
+        monkeypatch.setattr(LagMeter, "run", lambda _: asyncio.Event().wait())

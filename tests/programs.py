@@ -13,14 +13,12 @@ from click.testing import CliRunner
 from edge.cli import main
 from edge.model import Address
 from virtual_time import CLOCK
-from wait import until
+from wait import PATIENCE_S, until
 
 TESTS = Path(__file__).resolve().parent
 # For programs that import the tests' modules.
 ENVIRONMENT = os.environ | {"PYTHONPATH": f"{TESTS}:{TESTS.parent}"}
 FREE_PORTS = tuple(f"--{section}-bind=127.0.0.1:0" for section in ("gossip", "public", "admin"))
-STARTED_WITHIN_S = 40.0  # a busy machine takes long
-STOPPED_WITHIN_S = 10.0
 
 
 async def run_edge(*arguments, text=None):
@@ -32,7 +30,7 @@ async def run_edge(*arguments, text=None):
         return await asyncio.to_thread(CliRunner().invoke, main, arguments, text)
 
 
-async def output_of(*command, within_s=50):
+async def output_of(*command, within_s=PATIENCE_S):
     """The output of a program; fails if the program fails or takes longer than `within_s`."""
     process = await asyncio.create_subprocess_exec(
         *command, env=ENVIRONMENT, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE
@@ -79,7 +77,7 @@ class Process:
     def output(self):
         return self._log.read_bytes()[self._log_start :].decode()
 
-    async def wait_for_output(self, pattern, within_s=STARTED_WITHIN_S):
+    async def wait_for_output(self, pattern, within_s=PATIENCE_S):
         """The first match of a regular expression in the output; fails if the program ends before."""
 
         def search():
@@ -103,7 +101,7 @@ class Process:
         self._wait()
 
     def _wait(self):
-        status = self.popen.wait(STOPPED_WITHIN_S)
+        status = self.popen.wait(PATIENCE_S)
         self.popen.stdin.close()
         return status
 

@@ -16,6 +16,7 @@ class Running:
     def __init__(self, origin):
         self._origin = origin
         self.ahead_s: dict[str, float] = {}  # by name: error of the node's clock
+        self.node_classes = {}  # by name, for nodes that are no plain `Node`
         self._stops: dict[str, asyncio.Event] = {}
         self.tasks: dict[str, asyncio.Task[None]] = {}
         self.nodes: dict[str, Node] = {}
@@ -31,9 +32,7 @@ class Running:
         values |= {key.replace("__", "."): value for key, value in settings.items()}
         ready, stop = asyncio.Event(), asyncio.Event()
         created: asyncio.Future[Node] = asyncio.get_running_loop().create_future()
-        task = asyncio.create_task(
-            _run(load(Source.flags(values)), created, (stop, ready), self.ahead_s.get(name, 0.0))
-        )
+        task = asyncio.create_task(self._run(name, load(Source.flags(values)), created, stop, ready))
         task.add_done_callback(lambda _: created.done() or created.cancel())
         await asyncio.wait([created], timeout=PATIENCE_S)
         if task.done():
@@ -62,15 +61,16 @@ class Running:
         """Crash all nodes."""
         await asyncio.gather(*(self.crash(name) for name in self.tasks))
 
+    async def _run(self, name, config, created, stop, ready):
+        create, ahead_s = self.node_classes.get(name, Node), self.ahead_s.get(name, 0.0)
+        async with connect_kubernetes(config) as kubernetes:
+            node = create(
+                await with_kubernetes_zone(config, kubernetes), kubernetes, lambda: time.time() + ahead_s
+            )
+            created.set_result(node)
+            await node.run(stop, ready.set)
+
 
 async def joined(*nodes):
     """Wait until each of these nodes sees all of them alive, and no others."""
     await until(lambda: all(len(node.gossip.view().alive) == len(nodes) for node in nodes))
-
-
-async def _run(config, created, events, ahead_s):
-    stop, ready = events
-    async with connect_kubernetes(config) as kubernetes:
-        node = Node(await with_kubernetes_zone(config, kubernetes), kubernetes, lambda: time.time() + ahead_s)
-        created.set_result(node)
-        await node.run(stop, ready.set)

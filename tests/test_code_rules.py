@@ -1,6 +1,7 @@
 """Rules for source code, links, `make` targets and lock files, and examples that each rule finds."""
 
 import re
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ ROOT = Path(__file__).resolve().parent.parent
 DECISIONS = "docs/decisions"
 
 
+@cache
 def sources(*folders):
     """The Python files below `folders`, with paths from the project's root."""
     paths = sorted(path for folder in folders for path in (ROOT / folder).rglob("*.py"))

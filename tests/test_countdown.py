@@ -12,8 +12,6 @@ from wait import until
 SKEWS_S = (0.0, -4.0, 3.0, 0.4, -0.3, 5.0, -5.0, 1.0)
 ZONES = ("west", "north")
 
-pytestmark = pytest.mark.timeout(90)
-
 
 @pytest.fixture
 def origin(origin):

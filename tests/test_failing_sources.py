@@ -63,9 +63,8 @@ async def test_a_node_without_a_way_to_the_origin_slows_nobody(nodes, origin, ht
     assert max([await view_all(http, nodes, number) for number in range(4)]) < 3.0
     before = sum(origin.counts.values())  # by now all nodes know it
     times = [await view_all(http, nodes, number) for number in range(4, 12)]
-    assert sorted(times)[4] < 2.0  # the timeout of requests to nodes is four seconds
-    # Not three times, once for each node. Slow requests may be repeated on a busy machine.
-    assert sum(origin.counts.values()) - before <= 1.6 * 8 * STREAMS
+    assert sorted(times)[4] < 1.0
+    assert sum(origin.counts.values()) - before <= 1.3 * 8 * STREAMS
 
 
 async def test_a_viewer_does_not_get_the_failure_of_another_nodes_request(running, origin, http):
@@ -104,11 +103,11 @@ async def test_a_node_whose_fills_fail_gets_no_new_viewers(running, http):
     async def is_passed_over():
         return not await is_chosen()
 
-    await until(is_chosen, 10, every_s=0.05)
-    await until(is_passed_over, 10, every_s=0.05)
+    await until(is_chosen, 10, every_s=0.25)
+    await until(is_passed_over, 10, every_s=0.25)
     await own_origin.start()
     try:
-        await until(is_chosen, 15, every_s=0.05)
+        await until(is_chosen, 15, every_s=0.25)
     finally:
         await own_origin.stop()
 

@@ -8,11 +8,13 @@ from pathlib import Path
 
 import pytest
 
+from wait import PATIENCE_S
+
 HERE = Path(__file__).parent
 TEST = """
 from needs import needs
 
-@needs("no-such-program", "python3")
+@needs("no-such-program", "/bin/sh")
 def test_that_cannot_run():
     raise AssertionError
 
@@ -31,10 +33,10 @@ def suite(tmp_path):
 
 
 def run(suite, no_skip):
-    environment = os.environ | {"EDGE_TEST_NO_SKIP": no_skip}
+    environment = os.environ | {"EDGE_TEST_NO_SKIP": no_skip, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-q"]
     done = subprocess.run(
-        command, cwd=suite, env=environment, capture_output=True, text=True, timeout=50, check=False
+        command, cwd=suite, env=environment, capture_output=True, text=True, timeout=PATIENCE_S, check=False
     )
     return done.returncode, done.stdout
 

@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from edge.decide import popularity, source_health
+from edge.decide import popularity
 from edge.decide.placement import ORIGIN, fill_sources
 from edge.node import prewarm
 from http_client import fetch
@@ -17,15 +17,11 @@ SEGMENTS = [f"/live/v240/{number}.m4s" for number in range(12)]
 CROWD = 5
 HOT, OTHER = "/live/v240/hot.m4s", "/live/v240/other.m4s"
 
-pytestmark = pytest.mark.timeout(90)
-
 
 @pytest.fixture(autouse=True)
 def short_intervals(monkeypatch):
     monkeypatch.setattr(prewarm, "UPDATE_EVERY_S", 0.1)
     monkeypatch.setattr(popularity, "EVERY_S", 0.1)
-    for limit in ("PATIENCE_MIN_S", "PATIENCE_MAX_S", "_PATIENCE_FIRST_S"):
-        monkeypatch.setattr(source_health, limit, 30.0)  # on a busy machine, nodes would ask further sources
 
 
 @pytest.fixture

@@ -1,6 +1,6 @@
 """Schemathesis checks that the admin port of a running node behaves as its OpenAPI document says.
 
-`SCHEMATHESIS_S=600 SCHEMATHESIS_SEED=7 make test ARGS=tests/test_schemathesis.py` runs it longer, with other requests.
+`SCHEMATHESIS_S=600 TEST_SEED=7 make integration ARGS=tests/test_schemathesis.py` runs it longer, with other requests.
 """
 
 import asyncio
@@ -9,10 +9,12 @@ import sys
 
 import pytest
 
+pytestmark = pytest.mark.integration
+
 SECONDS = int(os.environ.get("SCHEMATHESIS_S", "0"))
 # By default the number of requests is fixed, so that a busy machine checks as much as an idle one.
 LIMIT = f"--max-time={SECONDS}" if SECONDS else "--max-examples=2"
-SEED = int(os.environ.get("SCHEMATHESIS_SEED", "1"))
+SEED = int(os.environ.get("TEST_SEED", "1"))
 PATIENCE_S = 600  # only for a run that hangs
 TOKEN = "an-operator-s-long-token"
 OPTIONS = (

@@ -36,8 +36,6 @@ ttl_min_s = 60
 MASTER = b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n/out/v1/low/list.m3u8\n"
 MEDIA = b"#EXTM3U\n#EXT-X-TARGETDURATION:4\n#EXTINF:4,\n/out/v1/low/7.ts\n#EXTINF:4,\n8.ts\n#EXT-X-ENDLIST\n"
 
-pytestmark = pytest.mark.timeout(90)
-
 
 class Site:
     """Three nodes in a zone, each with its own file, and the origins of two services."""

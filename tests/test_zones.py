@@ -18,8 +18,6 @@ SEGMENTS = [f"/live/v240/{number}.m4s" for number in range(20)]
 CROWD = 5  # viewers of each segment at each node, at the same moment
 CACHED = {"Cache-Control": "max-age=300", "Surrogate-Key": "match-7"}
 
-pytestmark = pytest.mark.timeout(90)
-
 
 @pytest.fixture
 def origin(origin):

@@ -20,11 +20,12 @@ from contextlib import contextmanager, suppress
 import pytest
 
 _READING_S = 1e-7  # so that no two readings of the clock are equal
-_ITERATION_S = 2e-5  # of the event loop, so that time passes for a test that never waits
+_ITERATION_S = 2e-4  # of the event loop, so that time passes for a test that never waits
+_STEP_S = 0.005  # of real waits
 _SIOCOUTQNSD = 0x894B  # asks Linux for the number of unsent bytes of a TCP socket
 _ZERO = bytes(4)
 
-real_monotonic, _real_time = time.monotonic, time.time
+_real_monotonic, _real_time = time.monotonic, time.time
 
 
 class Clock:
@@ -37,35 +38,36 @@ class Clock:
         """Show the real time."""
         self.is_virtual = False
         self.thread_jobs = set()  # futures that the event loop waits for
-        self.real_speed_users = 0
+        self.waiting_threads = []  # a list, because threads change it
         self._now = self._epoch = self._ahead_s = 0.0
 
     def use_virtual_time(self):
         """Begin at a whole second, because HTTP dates and incarnations count seconds."""
-        self._now = float(math.ceil(real_monotonic()))
+        self._now = float(math.ceil(_real_monotonic()))
         self._epoch = math.floor(_real_time()) - self._now
         self.is_virtual = True
 
     def use_real_time(self):
         """For the rest of the test. The monotonic clock does not jump."""
         if self.is_virtual:
-            self._ahead_s, self.is_virtual = self._now - real_monotonic(), False
+            self._ahead_s, self.is_virtual = self._now - _real_monotonic(), False
 
     @contextmanager
     def real_speed(self):
-        """Let the event loop really wait for its timers, because a thread depends on them."""
-        self.real_speed_users += 1
+        """Let time pass while a thread waits for the event loop."""
+        threads = self.waiting_threads
+        threads.append(None)
         try:
             yield
         finally:
-            self.real_speed_users -= 1
+            threads.pop()
 
     def advance(self, seconds):
         self._now += seconds
 
     def monotonic(self):
         if not self.is_virtual:
-            return real_monotonic() + self._ahead_s
+            return _real_monotonic() + self._ahead_s
         self._now += _READING_S
         return self._now
 
@@ -76,23 +78,25 @@ class Clock:
 # Before other modules are imported: they keep these functions as default arguments.
 CLOCK = Clock()
 time.monotonic, time.time = CLOCK.monotonic, CLOCK.time
+time.time_ns = lambda: int(1e9 * CLOCK.time())
 
 
 class _Selector(selectors.DefaultSelector):
     """Advances the clock instead of waiting."""
 
     def select(self, timeout=None):
-        if not CLOCK.is_virtual or timeout is None:
+        if not CLOCK.is_virtual:
             return super().select(timeout)
         CLOCK.advance(_ITERATION_S)
-        if (events := super().select(0)) or not timeout:
+        if (events := super().select(0)) or timeout == 0:
             return events
-        if CLOCK.thread_jobs and not CLOCK.real_speed_users:
-            return super().select()
-        if CLOCK.real_speed_users or self._has_unsent_bytes():
-            began = real_monotonic()
-            events = super().select(timeout)
-            CLOCK.advance(min(timeout, real_monotonic() - began))
+        if CLOCK.thread_jobs and not CLOCK.waiting_threads:
+            while CLOCK.is_virtual and not (events or CLOCK.waiting_threads):
+                events = super().select(_STEP_S)
+        elif CLOCK.waiting_threads or timeout is None or self._has_unsent_bytes():
+            step_s = min(_STEP_S, timeout or _STEP_S)
+            events = super().select(step_s)
+            CLOCK.advance(0 if events else step_s)
         elif not (events := super().select(0)):  # the last bytes may have been sent meanwhile
             CLOCK.advance(timeout)
         return events

@@ -2,12 +2,17 @@
 
 import asyncio
 import inspect
+import time
 
-PATIENCE_S = 15  # for what takes a moment on an idle machine; several suites may share the processor
+PATIENCE_S = 90  # ends a wait that hangs; it says nothing about speed
 
 
 async def until(condition, within_s=PATIENCE_S, every_s=0.01):
-    """The first true result of `condition`, a function or coroutine function. TimeoutError after `within_s`."""
+    """The first true result of `condition`, a function or coroutine function.
+
+    TimeoutError after `within_s`. Give a shorter time only in virtual time.
+    """
+    began = time.monotonic()
     async with asyncio.timeout(within_s):
         while True:
             result = condition()
@@ -15,4 +20,6 @@ async def until(condition, within_s=PATIENCE_S, every_s=0.01):
                 result = await result
             if result:
                 return result
-            await asyncio.sleep(every_s)
+            await asyncio.sleep(
+                max(every_s, min(0.25, (time.monotonic() - began) / 20))
+            )  # long waits cost less

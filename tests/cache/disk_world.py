@@ -16,6 +16,8 @@ from edge.cache.cache import EdgeCache
 from edge.cache.disk.tier import DiskTier
 from edge.cache.fills.upstream import Upstream
 from edge.cache.settings import CacheSettings
+from virtual_time import CLOCK
+from wait import PATIENCE_S, until
 
 
 class DiskWorld:
@@ -119,10 +121,11 @@ class Gate:
 
     async def reached(self) -> None:
         """Wait for the first call."""
-        assert await asyncio.to_thread(self._reached.wait, 5)
+        await until(self._reached.is_set)
 
     def _call(self, *args: Any, **kwargs: Any) -> Any:
         self.calls += 1
         self._reached.set()
-        assert self._open.wait(10)
+        with CLOCK.real_speed():
+            assert self._open.wait(PATIENCE_S)
         return self._real(*args, **kwargs)

@@ -8,6 +8,7 @@ from edge.cache.respond import parse_range
 
 FILM = "/vod/film.mp4"
 MIB = 1 << 20
+_BLOCK = random.Random(1).randbytes(1_000_003)  # a prime, so that no two slices are equal
 
 
 class LargeFile:
@@ -20,7 +21,7 @@ class LargeFile:
     """
 
     def __init__(self, size, has_ranges=True, **fields):
-        self.body = random.Random(size).randbytes(size)
+        self.body = (_BLOCK * (size // len(_BLOCK) + 1))[:size]
         self.has_ranges = has_ranges
         self.fields = {"ETag": '"1"', "Cache-Control": "max-age=600", **fields}
         self.ranges = []  # of requests; "" for the whole body

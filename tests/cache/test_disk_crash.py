@@ -4,20 +4,24 @@ import json
 import os
 import sys
 
+import pytest
+
 from needs import needs
 from programs import TESTS, output_of
+
+pytestmark = pytest.mark.integration
 
 AS_USER = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
 
 
-async def test_kill_9_loses_no_files_and_undoes_no_purges(tmp_path):
-    kills = 20  # tests/conformance has 200
+async def test_kill_9_loses_no_files_and_undoes_no_purges(tmp_path, speed_limit):
+    kills = int(os.environ.get("DISK_KILLS", "20"))
     printed = await output_of(sys.executable, f"{TESTS}/cache/crash.py", str(tmp_path), str(kills), "7")
     summary = json.loads(printed.splitlines()[-1])
     assert summary["lives"] == kills
     assert summary["found"] > kills
     assert summary["finished"] > kills
-    assert summary["slowest_start_s"] < 20  # only detects a hang; benchmarks measure the time
+    speed_limit(summary["slowest_start_s"], 2)
 
 
 @needs("mount", "unshare")

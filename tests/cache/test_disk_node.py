@@ -10,7 +10,7 @@ from cache.disk_world import Gate, tier
 from cache.fake_origin import SEGMENT
 from edge.cache.disk.journal import read_journal
 from http_client import fetch, metric_lines
-from wait import until
+from wait import PATIENCE_S, until
 
 OTHER = "/live/v240/8.m4s"
 
@@ -67,7 +67,7 @@ async def test_a_node_does_not_start_with_an_unusable_folder(tmp_path):
     binds = [f"--{which}-bind=127.0.0.1:0" for which in ("gossip", "public", "admin")]
     command = ["-m", "edge", "run", *binds, f"--cache-disk-path={tmp_path / 'file'}"]
     started = await asyncio.create_subprocess_exec(sys.executable, *command, stderr=asyncio.subprocess.PIPE)
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(PATIENCE_S):
         _, errors = await started.communicate()
     assert started.returncode == 2
     (line,) = errors.decode().splitlines()

@@ -155,11 +155,12 @@ def test_junk_raises_nothing_and_is_extended_correctly(lines, first_bytes):
     "line", ["#EXT-X-KEY:" + "A" * 1_000_000, "#EXT-X-KEY:\n" * 80_000, "#EXT-X-PART:\n" * 75_000]
 )
 def test_no_playlist_takes_more_than_linear_time(line):
-    began = time.perf_counter()
+    began = time.process_time()
     assert parse_playlist(b"#EXTM3U\n" + line.encode())
-    assert time.perf_counter() - began < 2
+    assert time.process_time() - began < 2
 
 
+@pytest.mark.speed
 def test_a_long_live_window_is_parsed_much_faster_than_by_m3u8():
     text = HEADER + "".join(f"#EXTINF:2.000,\n{number}.m4s\n" for number in range(7200))
 

@@ -112,7 +112,7 @@ def many():
     return store
 
 
-def test_a_purge_among_100_000_objects_is_fast():
+def test_a_purge_among_100_000_objects_is_fast(speed_limit):
     store = many()
     for purge, count in (
         (Purge("prefix", "/live/event07/"), 1_000),
@@ -129,5 +129,5 @@ def test_a_purge_among_100_000_objects_is_fast():
             begun = time.thread_time()
             store.sweep()
             spent.append(time.thread_time() - begun)
-        assert max(spent) < 0.05
+        speed_limit(max(spent), 0.05)
     assert len(store) == 49_000

@@ -8,6 +8,8 @@ import pytest
 
 from cache.large_files import MIB, LargeFile
 
+pytestmark = pytest.mark.integration
+
 SIZE = 24 * MIB
 VIEWERS = 24  # each with an object of its own: 576 MiB
 LIMITS = {"cache_memory_bytes": "32MiB", "cache_in_flight_bytes": "48MiB"}

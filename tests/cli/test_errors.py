@@ -8,6 +8,7 @@ import pytest
 
 from certificates import Authority
 from programs import FREE_PORTS, run_edge
+from wait import PATIENCE_S
 
 
 @pytest.mark.parametrize(
@@ -59,6 +60,7 @@ async def test_invalid_settings_file(tmp_path, content, message):
     assert message in result.output
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
@@ -75,7 +77,7 @@ def test_service_that_cannot_start(tmp_path, arguments, message):
     with socket.create_server(("127.0.0.1", 0)) as used:
         values = {"port": used.getsockname()[1], "folder": tmp_path}
         command = [sys.executable, "-m", "edge", *(argument.format(**values) for argument in arguments)]
-        result = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
+        result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
     assert (result.returncode, result.stdout) == (2, "")
     assert result.stderr.startswith(f"edge: {message.format(**values)}")
     assert "Traceback" not in result.stderr

@@ -14,7 +14,7 @@ from edge.cli import follow
 from edge.cli.follow import STREAM_TIMEOUT, EventFollower
 from edge.model import ConfigError
 from programs import Process
-from wait import until
+from wait import PATIENCE_S, until
 
 
 def server_event(name, id, **data):
@@ -131,6 +131,7 @@ async def test_error_of_the_first_connection_ends_the_command(server):
         await server.follow([])
 
 
+@pytest.mark.integration
 async def test_command_follows_a_node_until_ctrl_c(running, tmp_path):
     pune = await running.start("pune")
     command = (sys.executable, "-m", "edge", "events", "--follow", "--output=json")
@@ -143,6 +144,6 @@ async def test_command_follows_a_node_until_ctrl_c(running, tmp_path):
         await running.crash("pune")
         await process.wait_for_output("edge: no events from .*; reconnecting")
         process.popen.send_signal(signal.SIGINT)
-        assert await asyncio.to_thread(process.popen.wait, 5) == 0
+        assert await asyncio.to_thread(process.popen.wait, PATIENCE_S) == 0
     finally:
         process.kill()

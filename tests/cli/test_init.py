@@ -11,10 +11,12 @@ from edge.cli import main
 from edge.wire.keys import KeyRing
 from needs import needs
 from programs import FREE_PORTS, Node, run_edge
+from wait import PATIENCE_S
 
 FILES = ["cluster.key", "edge.service", "edge.toml"]
 
 
+@pytest.mark.integration
 async def test_a_node_starts_with_the_files(tmp_path):
     folder = tmp_path / "etc"
     result = await run_edge("init", str(folder))
@@ -23,7 +25,7 @@ async def test_a_node_starts_with_the_files(tmp_path):
     key = folder / "cluster.key"
     assert stat.S_IMODE(key.stat().st_mode) == 0o600
     assert len(KeyRing.parse(key.read_text(), "").keys) == 1
-    node = Node("node", tmp_path, f"--config={folder / 'edge.toml'}", *FREE_PORTS)
+    node = Node("node", tmp_path, f"--config={folder / 'edge.toml'}", "--node-drain-s=0", *FREE_PORTS)
     try:
         await node.wait_until_running()
         assert node.stop() == 0
@@ -90,5 +92,5 @@ def test_systemd_accepts_the_unit(tmp_path):
     folder = tmp_path / "%Q and a blank"  # systemd knows no specifier %Q
     CliRunner().invoke(main, ["init", str(folder)])
     command = ["systemd-analyze", "verify", folder / "edge.service"]
-    done = subprocess.run(command, check=True, capture_output=True, text=True, timeout=30)
+    done = subprocess.run(command, check=True, capture_output=True, text=True, timeout=PATIENCE_S)
     assert done.stderr == ""

@@ -12,9 +12,9 @@ import pytest
 from edge.cli.process_1 import act_as_init
 from needs import needs
 from programs import FREE_PORTS, Process
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = needs("nsenter", "unshare")
+pytestmark = [pytest.mark.integration, needs("nsenter", "unshare")]
 
 USER_NAMESPACE = os.geteuid() != 0  # only root may create a PID namespace directly
 RUN = ("-m", "edge", "run", "--node-name=a", *FREE_PORTS)
@@ -57,7 +57,7 @@ async def start(tmp_path):
 async def test_sigterm_ends_process_1(start, arguments, ready, status):
     unshare, process_1 = await start(*arguments, ready=ready)
     process_1.send_signal(signal.SIGTERM)
-    assert await asyncio.to_thread(unshare.wait, 10) == status
+    assert await asyncio.to_thread(unshare.wait, PATIENCE_S) == status
 
 
 async def test_process_1_reaps_orphans(start):
@@ -67,7 +67,7 @@ async def test_process_1_reaps_orphans(start):
     shell = await asyncio.create_subprocess_exec(
         "nsenter", *user, "--pid", f"--target={process_1.pid}", *orphan
     )
-    assert await asyncio.wait_for(shell.wait(), 5) == 0
+    assert await asyncio.wait_for(shell.wait(), PATIENCE_S) == 0
     (adopted,) = await until(process_1.children)
     assert adopted.name() == "sleep"
     await until(lambda: not process_1.children())

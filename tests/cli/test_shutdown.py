@@ -4,7 +4,11 @@ import asyncio
 import signal
 import time
 
-from wait import until
+import pytest
+
+from wait import PATIENCE_S, until
+
+pytestmark = pytest.mark.integration
 
 
 async def is_unready(cluster, node):
@@ -12,22 +16,21 @@ async def is_unready(cluster, node):
         return response.status == 503
 
 
-async def test_node_is_unready_while_it_drains_then_exits(cluster):
+async def test_node_drains_then_exits(cluster):
     node = await cluster.start_node("pune", node_drain_s=0.5)
-    assert not await is_unready(cluster, node)
     begin = time.monotonic()
     node.popen.terminate()
-    await until(lambda: is_unready(cluster, node), within_s=0.4)
-    assert await asyncio.to_thread(node.popen.wait, 10) == 0
+    assert await asyncio.to_thread(node.popen.wait, PATIENCE_S) == 0
     assert time.monotonic() - begin > 0.5
 
 
-async def test_second_signal_ends_a_node_at_once(cluster):
+async def test_draining_node_is_unready_and_a_second_signal_ends_it(cluster):
     node = await cluster.start_node("pune", node_drain_s=60)
+    assert not await is_unready(cluster, node)
     node.popen.terminate()
     await until(lambda: is_unready(cluster, node))
     node.popen.terminate()
-    assert await asyncio.to_thread(node.popen.wait, 2) == 130
+    assert await asyncio.to_thread(node.popen.wait, PATIENCE_S) == 130
 
 
 async def test_hangup_reads_the_settings_again(cluster, tmp_path):

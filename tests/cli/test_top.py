@@ -19,7 +19,7 @@ from rich.console import Console
 from edge.cli.top_data import SORTS, HitRatio, ServiceRates, build_snapshot, sort_rows
 from edge.cli.top_screen import Outage, TerminalSize, render
 from programs import run_edge
-from wait import until
+from wait import PATIENCE_S, until
 
 CLEAR = {"mode": "clear", "level": 0, "reason": ""}
 
@@ -98,10 +98,10 @@ def test_screen_fits_the_terminal(data, width, height):
         assert max(map(len, lines)) <= width
 
 
-def test_hidden_nodes_are_counted_by_status():
+def test_hidden_nodes_are_counted_by_status(speed_limit):
     begin = time.process_time()
     lines = draw(LARGE, 140, 50)
-    assert time.process_time() - begin < 1
+    speed_limit(time.process_time() - begin, 1)
     rows = [line for line in lines if line.startswith("edge-")]
     [hidden] = [line for line in lines if line.startswith("…")]
     assert rows[0].startswith("edge-299")
@@ -223,13 +223,13 @@ async def test_full_screen_reacts_to_keys_and_restores_the_terminal(running):
         *(sys.executable, "-m", "edge", "top", "--every=0.1", f"--admin={node.member.admin}")
     )
     try:
-        await until(lambda: "as pune sees it" in terminal.output, 15)
+        await until(lambda: "as pune sees it" in terminal.output)
         terminal.press("n")
         await until(lambda: "by name" in terminal.output)
         await running.crash("pune")
-        await until(lambda: "No answer from" in terminal.output, 10)
+        await until(lambda: "No answer from" in terminal.output)
         process.send_signal(signal.SIGINT)
-        assert await asyncio.wait_for(process.wait(), 5) == 0
+        assert await asyncio.wait_for(process.wait(), PATIENCE_S) == 0
         await until(lambda: "\x1b[?1049l" in terminal.output)  # leaves the alternate screen
         assert terminal.settings() == settings
         assert "Traceback" not in terminal.output

@@ -9,7 +9,7 @@ from needs import needs
 from nginx.site import Site
 from wait import until
 
-BACKENDS = ("embedded", pytest.param("nginx", marks=needs("nginx")))
+BACKENDS = ("embedded", pytest.param("nginx", marks=[pytest.mark.integration, needs("nginx")]))
 
 
 @pytest.fixture

@@ -1,7 +1,6 @@
 """A node in another process that is killed and restarted with the same folder."""
 
 import asyncio
-import os
 import sys
 import time
 from contextlib import asynccontextmanager
@@ -12,9 +11,7 @@ import aiohttp
 from http_client import Viewer
 from loadtest.nodes.ports import reserve_ports
 from nginx.site import Site, cached_files
-from wait import until
-
-START_S = 20.0
+from wait import PATIENCE_S, until
 
 
 class RestartedNode:
@@ -39,13 +36,11 @@ class RestartedNode:
         Yields the seconds from its start until it was ready, without the time in which it waited for a processor.
         """
         started_at = time.monotonic()
-        process = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-m", "edge", "run", *self._flags()), env=self._environment()
-        )
+        process = await asyncio.create_subprocess_exec(*(sys.executable, "-m", "edge", "run", *self._flags()))
         try:
             if self.site:
                 await self.site.start_nginx()
-            async with asyncio.timeout(START_S):
+            async with asyncio.timeout(PATIENCE_S):
                 while not await self._is_ready():
                     await asyncio.sleep(0.01)
             yield time.monotonic() - started_at - _waited_s(process.pid)
@@ -53,7 +48,7 @@ class RestartedNode:
             process.kill()
             if self.site:
                 await self.site.kill_nginx()
-            async with asyncio.timeout(10):
+            async with asyncio.timeout(PATIENCE_S):
                 await process.wait()
 
     async def get(self, path):
@@ -75,11 +70,6 @@ class RestartedNode:
         return [
             f"--{name.replace('_', '-').replace('--', '-')}={value}" for name, value in self._settings.items()
         ]
-
-    def _environment(self):
-        """Let Python store compiled modules, as in the image, so that only the first start compiles them."""
-        environment = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
-        return {**environment, "PYTHONPYCACHEPREFIX": str(self._folder / "compiled")}
 
     async def _is_ready(self):
         try:

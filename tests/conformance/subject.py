@@ -1,6 +1,7 @@
 """A node with one of the two cache backends, as the tests see it."""
 
-import socket
+import asyncio
+from contextlib import closing, suppress
 from dataclasses import dataclass
 
 import aiohttp
@@ -9,6 +10,7 @@ from yarl import URL
 from edge.app import Node
 from edge.nginx.backend import NginxBackend
 from http_client import Viewer
+from wait import PATIENCE_S
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,15 +67,12 @@ class Subject:
         """Send a request as a viewer."""
         return await Viewer(self.http, self.url).get(path, method, **fields)
 
-    def raw(self, path, timeout_s=5.0):
-        """Return all bytes of a response until the connection is closed or reset. Blocks."""
-        host, port = URL(self.url).host or "", URL(self.url).port or 80
-        received = b""
-        with socket.create_connection((host, port), timeout_s) as sock:
-            sock.sendall(f"GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n".encode())
-            try:
-                while piece := sock.recv(65536):
-                    received += piece
-            except ConnectionResetError:
-                pass
+    async def raw(self, path):
+        """Return all bytes of a response until the connection is closed or reset."""
+        url, received = URL(self.url), b""
+        reader, writer = await asyncio.open_connection(url.host, url.port)
+        writer.write(f"GET {path} HTTP/1.1\r\nHost: {url.host}\r\nConnection: close\r\n\r\n".encode())
+        with closing(writer), suppress(ConnectionResetError):
+            while piece := await asyncio.wait_for(reader.read(1 << 20), PATIENCE_S):
+                received += piece
         return received

@@ -8,6 +8,7 @@ from email.utils import formatdate
 import pytest
 
 from cache.fake_origin import SEGMENT
+from wait import PATIENCE_S
 
 FILM = "/films/one.mp4"
 DATA = os.urandom(100_000)
@@ -39,7 +40,7 @@ async def test_expired_object_is_revalidated(subject, origin):
     origin.serve(FILM, DATA, {"Cache-Control": "max-age=1, stale-if-error=0", "ETag": '"1"'})
     await subject.get(FILM)
     await asyncio.sleep(2.1)
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         while origin.counts[FILM] == 1:  # nginx may serve it stale while it revalidates
             assert (await subject.get(FILM)).body == DATA
             await asyncio.sleep(0.05)

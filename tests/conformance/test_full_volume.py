@@ -10,9 +10,9 @@ from aiohttp import web
 from conformance.conftest import BACKENDS, started
 from needs import needs
 from nginx.site import Site
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = [needs("mount", "umount"), pytest.mark.timeout(90)]
+pytestmark = [pytest.mark.integration, needs("mount", "umount")]
 
 VOLUME_MIB = 24
 BODY_BYTES = 100_000
@@ -97,7 +97,7 @@ async def test_more_objects_than_fit_on_the_volume(subject, origin):
     assert origin.counts.total() == len(paths)
 
     subject.node.events.create_purge({"prefix": "/"})
-    await asyncio.wait_for(subject.node.events.wait_until_recorded(), 10)
+    await asyncio.wait_for(subject.node.events.wait_until_recorded(), PATIENCE_S)
     assert subject.stored == 0
     await until(lambda: not subject.disk_full, RECOVERY_MAX_S)
     fresh = films(10_000, 20)

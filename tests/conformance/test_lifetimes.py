@@ -41,7 +41,9 @@ async def test_media_without_a_lifetime_is_stored(subject, origin, name):
 
 @pytest.mark.parametrize("sent", ["validators", "an hour", "nothing"])
 @pytest.mark.parametrize("first", [0, 400], ids=["early", "late"])
-async def test_restarted_encoder_is_seen_within_two_target_durations(subject, origin, first, sent):
+async def test_restarted_encoder_is_seen_within_two_target_durations(
+    subject, origin, first, sent, speed_limit
+):
     """It uses the names of its first segments again."""
     fields = {"Cache-Control": "max-age=3600"} if sent == "an hour" else {}
     run = 1
@@ -67,7 +69,7 @@ async def test_restarted_encoder_is_seen_within_two_target_durations(subject, or
     restarted_at = time.monotonic()
     while (await subject.get("/live/main.m3u8")).body != playlist(0, 1):
         await asyncio.sleep(0.1)
-        assert time.monotonic() < restarted_at + 2 * TARGET_S
+    speed_limit(time.monotonic() - restarted_at, 2 * TARGET_S)
     await asyncio.sleep(0.3)
     if first or sent == "an hour":
         assert await watch() == ["run 2", "run 2"]
@@ -89,7 +91,9 @@ LIVE_MPD = b'<?xml version="1.0"?><MPD xmlns="urn:mpeg:dash:schema:mpd:2011" typ
         ("/live/not-parsed", HLS, b"?"),
     ],
 )
-async def test_live_playlist_is_used_for_half_a_target_duration(subject, origin, path, content_type, body):
+async def test_live_playlist_is_used_for_half_a_target_duration(
+    subject, origin, path, content_type, body, speed_limit
+):
     """Whatever its name is, and its max-age."""
     fields = {"Cache-Control": "max-age=3600", **({"Content-Type": content_type} if content_type else {})}
     origin.serve(path, body, fields)
@@ -100,7 +104,7 @@ async def test_live_playlist_is_used_for_half_a_target_duration(subject, origin,
     since = time.monotonic()
     while (await subject.get(path)).body == body:
         await asyncio.sleep(0.05)
-    assert time.monotonic() - since < TARGET_S / 2 + 1.2  # nginx counts whole seconds
+    speed_limit(time.monotonic() - since, TARGET_S / 2 + 1.2)  # nginx counts whole seconds
 
 
 async def test_live_playlist_does_not_go_back(subject, origin):

@@ -7,6 +7,7 @@ import pytest
 from aiohttp import web
 
 from cache.fake_origin import SEGMENT
+from wait import PATIENCE_S
 
 DATA = os.urandom(300_000)
 MEDIA = {"Content-Type": "video/mp4", "Cache-Control": "max-age=1", "ETag": '"1"'}
@@ -29,7 +30,7 @@ async def test_truncated_response_of_the_origin_is_not_stored(subject, origin, d
         return response
 
     origin.on(SEGMENT, truncated)
-    received = await asyncio.to_thread(subject.raw, SEGMENT)
+    received = await subject.raw(SEGMENT)
     head, _, body = received.partition(b"\r\n\r\n")
     assert _is_failure(head) or not _is_complete(head, body)
     await asyncio.sleep(0.5)  # longer than a failure is remembered
@@ -41,7 +42,7 @@ async def test_truncated_response_of_the_origin_is_not_stored(subject, origin, d
 
 async def test_slow_origin_causes_a_timeout(subject, origin):
     release = origin.hold(SEGMENT, DATA, {"Cache-Control": "max-age=60"})
-    async with asyncio.timeout(15):
+    async with asyncio.timeout(PATIENCE_S):
         answer = await subject.get(SEGMENT)
     assert answer.status in (502, 503, 504)
     assert answer.headers["Cache-Control"] == "no-store"
@@ -62,7 +63,7 @@ async def test_stale_object_is_served_while_the_origin_is_down(subject, origin):
         await asyncio.sleep(0.1)
     await origin.start()
     origin.serve(SEGMENT, DATA[::-1], MEDIA | {"ETag": '"2"'})
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         while (await subject.get(SEGMENT)).body != DATA[::-1]:
             await asyncio.sleep(0.05)
 
@@ -75,7 +76,7 @@ async def test_soft_purged_objects_are_served_while_the_origin_is_down(subject, 
     await origin.stop()
     told = subject.node.events.create_purge({"prefix": "/", "soft": True})
     assert told["body"] == "soft"
-    await asyncio.wait_for(subject.node.events.wait_until_recorded(), 5)
+    await asyncio.wait_for(subject.node.events.wait_until_recorded(), PATIENCE_S)
     fills = origin.counts.total()
     for path in paths:
         answer = await subject.get(path)

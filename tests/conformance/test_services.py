@@ -15,7 +15,7 @@ from http_client import fetch
 from nginx.site import Site
 from public.signing.signer import Signer
 from running_node import joined
-from wait import until
+from wait import PATIENCE_S, until
 
 LIVE, ARCHIVE = "live.example.com", "archive.example.com"
 SERVICES = """
@@ -97,7 +97,7 @@ async def start(request, origin, running, http, tmp_path, settings):
             site = Site(tmp_path / name, origin.url, http, **own)
             context = started(request.param, site, running, http, by_script=True, **own)
             subject = await stack.enter_async_context(context)
-            async with asyncio.timeout(10):
+            async with asyncio.timeout(PATIENCE_S):
                 while not await subject.has_services():
                     await asyncio.sleep(0.05)
             return subject
@@ -236,7 +236,7 @@ async def test_changed_file_applies_without_a_failed_request(subject, origins):
 async def test_wrong_file_changes_nothing(subject, origins):
     before = await body(subject, LIVE, "/a.ts")
     origins.file.write_text(origins.file.read_text().replace("only quality", "some"))
-    await until(lambda: subject.node.services.files.failures == 1, 10)
+    await until(lambda: subject.node.services.files.failures == 1)
     assert await body(subject, LIVE, "/b.ts") == before.replace("a.ts", "b.ts")
     assert await subject.has_services()
 

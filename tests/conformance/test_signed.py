@@ -116,7 +116,7 @@ class TestServicesOfOneOrigin:
     async def subject(self, request, origin, running, http, tmp_path, settings):
         site = Site(tmp_path / "shared", origin.url, http, **settings)
         async with started(request.param, site, running, http, by_script=True, **settings) as subject:
-            await until(subject.has_services, 10)
+            await until(subject.has_services)
             yield subject
 
     @pytest.mark.parametrize(

@@ -11,6 +11,7 @@ import pytest
 from cache.fake_origin import SEGMENT
 from cache.large_files import FILM, MIB, LargeFile
 from cache.tap import Tap
+from wait import PATIENCE_S
 
 BODY = random.Random(7).randbytes(3_000_000)
 HOUR = {"Cache-Control": "max-age=3600"}
@@ -33,14 +34,15 @@ async def test_a_long_transfer_is_not_cut(subject, origin, size):
     assert origin.counts[SEGMENT] == 1
 
 
-async def test_a_silent_transfer_is_cut(subject, origin):
+async def test_a_silent_transfer_is_cut(subject, origin, speed_limit):
     tap = Tap(len(BODY), HOUR)
     origin.on(SEGMENT, tap)
     tap.let(BODY[:2_000_000])
     started_at = time.monotonic()
     with pytest.raises(aiohttp.ClientPayloadError):
         await subject.get(SEGMENT)
-    assert 3 < time.monotonic() - started_at < 8
+    assert time.monotonic() - started_at > 3
+    speed_limit(time.monotonic() - started_at, 8)
 
 
 @pytest.mark.parametrize("settings", [SHORT], ids=["fills begin within 1 s"])
@@ -65,7 +67,7 @@ async def test_a_growing_file_plays_to_its_end(subject, origin):
         film.fields |= {"ETag": f'"{known}"', "Last-Modified": formatdate(time.time(), usegmt=True)}
         film.fields["Date"] = formatdate(time.time(), usegmt=True)
         origin.on(FILM, film)
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(PATIENCE_S):
             while True:
                 part = await subject.get(FILM, Range=f"bytes={known - 1000}-{known - 1}")
                 if part.status == 206 and len(part.body) == 1000:

@@ -9,6 +9,7 @@ import pytest
 
 from edge.demo.processes import ProcessSettings, SupervisedProcess, describe_exit, edge_command
 from edge.model import ConfigError
+from wait import PATIENCE_S
 
 WAITS = "import sys; print('up', flush=True); sys.stdin.read()"
 IGNORES_SIGTERM = """
@@ -39,12 +40,12 @@ class Child(SupervisedProcess):
         super().__init__("child", [sys.executable, "-c", code], settings, self._handle_line)
 
     async def wait_for_line(self, text="up"):
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(PATIENCE_S):
             while await self.lines.get() != text:
                 pass
 
     async def wait_for_message(self, text):
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(PATIENCE_S):
             while text not in await self.messages.get():
                 pass
 
@@ -100,7 +101,7 @@ async def test_process_that_ignores_sigterm_is_killed(start):
 async def test_stop_does_not_wait_for_a_pending_restart(start):
     child = await start("print('up')", restart_after_s=60)
     await child.wait_for_message("child died")
-    await asyncio.wait_for(child.stop(), 10)
+    await asyncio.wait_for(child.stop(), PATIENCE_S)
     assert not child.running
 
 
@@ -119,10 +120,10 @@ asyncio.run(main())
     parent = await asyncio.create_subprocess_exec(
         sys.executable, "-c", script, stdout=asyncio.subprocess.PIPE
     )
-    child = psutil.Process(int(await asyncio.wait_for(parent.stdout.readline(), 10)))
+    child = psutil.Process(int(await asyncio.wait_for(parent.stdout.readline(), PATIENCE_S)))
     parent.kill()
     await parent.wait()
-    await asyncio.to_thread(psutil.wait_procs, [child], timeout=5)
+    await asyncio.to_thread(psutil.wait_procs, [child], timeout=PATIENCE_S)
     assert not child.is_running() or child.status() == psutil.STATUS_ZOMBIE
 
 
@@ -178,6 +179,6 @@ async def test_suspended_process_can_be_stopped(start):
     child = await start(SAYS_GOODBYE)
     child.suspend()
     await child.wait_for_message("child is stopped")
-    await asyncio.wait_for(child.stop(), 10)
+    await asyncio.wait_for(child.stop(), PATIENCE_S)
     assert not child.running
     assert child.restarts == 0

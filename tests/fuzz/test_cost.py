@@ -25,6 +25,7 @@ def cpu_s(target, data, attempts):
     return min(times)
 
 
+@pytest.mark.speed
 @pytest.mark.parametrize("name", TARGETS)
 def test_time_is_linear(name):
     target = TARGETS[name]

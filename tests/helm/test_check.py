@@ -9,6 +9,7 @@ import pytest
 from cache.fake_origin import SEGMENT
 from certificates import Authority
 from helm.render import CHART
+from wait import PATIENCE_S
 
 
 @pytest.fixture
@@ -42,7 +43,7 @@ async def check(name, env, **changed):
     command = [sys.executable, "-I", "-S", str(CHART / "files/check.py"), name]  # standard library only
     pipes = {"stdout": asyncio.subprocess.PIPE, "stderr": asyncio.subprocess.PIPE}
     process = await asyncio.create_subprocess_exec(*command, env=os.environ | env | changed, **pipes)
-    out, errors = await asyncio.wait_for(process.communicate(), 20)
+    out, errors = await asyncio.wait_for(process.communicate(), PATIENCE_S)
     return process.returncode, out.decode(), errors.decode()
 
 

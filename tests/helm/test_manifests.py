@@ -12,6 +12,7 @@ from helm.render import MANIFESTS, NEWEST, OLDEST, ROOT, Rendered, parse, render
 from helm.validate import errors, restricted_violations, schema_errors
 from loadtest.drive.command import drive_command
 from needs import needs
+from wait import PATIENCE_S
 
 README = (MANIFESTS / "README.md").read_text("utf-8")
 
@@ -116,7 +117,7 @@ def test_promtool_accepts_the_plain_prometheus(tmp_path):
     scrapes = [{key: one[key] for key in one if key != "kubernetes_sd_configs"} for one in SCRAPES]
     (tmp_path / "prometheus.yml").write_text(yaml.safe_dump({"scrape_configs": scrapes}), "utf-8")
     command = ["promtool", "check", "config", "--syntax-only", tmp_path / "prometheus.yml"]
-    done = subprocess.run(command, check=False, capture_output=True, text=True, timeout=30)
+    done = subprocess.run(command, check=False, capture_output=True, text=True, timeout=PATIENCE_S)
     assert done.returncode == 0, done.stdout + done.stderr
 
 

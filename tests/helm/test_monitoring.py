@@ -8,6 +8,7 @@ import yaml
 from helm.alerts import CASES, RULES, alerts, checks, promtool_test
 from helm.render import MANIFESTS, ROOT, example, render, values_of
 from needs import needs
+from wait import PATIENCE_S
 
 
 def test_nothing_by_default():
@@ -125,6 +126,6 @@ def test_the_queries_for_autoscalers(tmp_path):
     file = tmp_path / "queries.yaml"
     file.write_text(yaml.safe_dump({"tests": [{"input_series": series, "promql_expr_test": samples}]}))
     done = subprocess.run(
-        ["promtool", "test", "rules", file], capture_output=True, text=True, timeout=60, check=False
+        ["promtool", "test", "rules", file], capture_output=True, text=True, timeout=PATIENCE_S, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr

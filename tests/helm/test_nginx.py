@@ -13,6 +13,7 @@ from edge.config.nginx import NginxConfig
 from edge.nginx.config import render as nginx_config
 from helm.render import CHART, CI, example, mounts, render
 from needs import needs
+from wait import PATIENCE_S
 
 
 def nginx(values=""):
@@ -79,7 +80,7 @@ def test_nginx_accepts_the_configuration_of_the_example_values(path, tmp_path):
         replaced |= zip(("EDGE_PUBLIC_TLS_CERT_FILE", "EDGE_PUBLIC_TLS_KEY_FILE"), files, strict=True)
     (tmp_path / "nginx.conf").write_text(nginx_config(made.config(**replaced)), "utf-8")
     command = ["nginx", "-t", "-p", tmp_path, "-c", tmp_path / "nginx.conf"]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
     assert done.returncode == 0, done.stderr
 
 

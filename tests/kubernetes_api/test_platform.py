@@ -11,7 +11,7 @@ from edge.kubernetes.platform import connect_kubernetes, with_kubernetes_zone
 from edge.model import Address, ConfigError
 from kubernetes_api.conftest import OWN, settings
 from kubernetes_api.fake_apiserver import SERVICE, pod
-from wait import until
+from wait import PATIENCE_S, until
 
 
 @pytest.fixture(autouse=True)
@@ -199,7 +199,7 @@ async def test_configured_zone_is_used_if_kubernetes_has_none(server, monkeypatc
     assert await zone(node__zone="configured", kubernetes__node_name="kubelet-1") == "configured"
     await server.stop()
     monkeypatch.setattr(platform, "ZONE_WAIT_S", 0.2)
-    async with asyncio.timeout(3):
+    async with asyncio.timeout(PATIENCE_S):
         assert await zone(node__zone="configured", kubernetes__node_name="kubelet-1") == "configured"
 
 
@@ -218,4 +218,4 @@ async def test_missing_settings_and_credentials_are_rejected(monkeypatch, tmp_pa
 
 def test_client_library_is_imported_only_if_it_is_used():
     code = "import sys, edge.cli.node; sys.exit('kubernetes' in sys.modules)"
-    assert subprocess.run([sys.executable, "-c", code], timeout=30, check=False).returncode == 0
+    assert subprocess.run([sys.executable, "-c", code], timeout=PATIENCE_S, check=False).returncode == 0

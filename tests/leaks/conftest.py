@@ -25,7 +25,7 @@ async def http():
 @pytest.fixture(params=range(int(os.environ.get("LEAK_SEEDS", "1"))))
 def rng(request):
     """Seeded by the name of the test, which has layout, backend and a number."""
-    return random.Random(request.node.name)
+    return random.Random(request.node.name + os.environ.get("TEST_SEED", ""))
 
 
 @pytest.fixture(params=LAYOUTS)

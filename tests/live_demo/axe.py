@@ -6,6 +6,8 @@ import shutil
 import subprocess
 import tarfile
 
+from wait import PATIENCE_S
+
 VERSION = "4.14.1"
 SHA512 = "FHfa+lmNjQZfJz1q8wKqIDwC6DExcHt/pkjNQb09a3NPjCKg2rhu5qb2S4r76ASyFNNtuFooJpZe37OgudVGtQ=="
 # A place on the map shows its number of nodes within its name, so its label does not begin with the visible text.
@@ -26,7 +28,7 @@ def download_axe(folder):
         return ""
     try:
         command = [npm, "pack", "--silent", f"axe-core@{VERSION}"]
-        subprocess.run(command, cwd=folder, check=True, capture_output=True, timeout=30)
+        subprocess.run(command, cwd=folder, check=True, capture_output=True, timeout=PATIENCE_S)
     except (subprocess.SubprocessError, OSError):
         return ""
     package = folder / f"axe-core-{VERSION}.tgz"

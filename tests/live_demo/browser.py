@@ -15,9 +15,9 @@ _RECORD_STALLS = """() => {
 }"""
 
 
-async def wait_for(page, expression, within_s=30):
+async def wait_for(page, expression):
     """Wait until a JavaScript expression is true. Playwright's function uses eval, which the page's policy forbids."""
-    await until(lambda: page.evaluate(expression), within_s, every_s=0.1)
+    await until(lambda: page.evaluate(expression), every_s=0.1)
 
 
 async def play(page, seconds):
@@ -35,3 +35,8 @@ async def record_stalls(page):
 async def longest_stall_s(page):
     """The longest stall since `record_stalls`, seconds."""
     return await page.evaluate("window.longestStallMs") / 1000
+
+
+async def block_stream(page):
+    """For tests that need no video: decoding it takes much of a small machine."""
+    await page.route("**/live/**", lambda route: route.abort())

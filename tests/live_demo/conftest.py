@@ -1,9 +1,14 @@
 import shutil
+import signal
 
 import pytest
 from playwright.async_api import async_playwright
 
+from clusters.conftest import cluster
 from live_demo.demo import Demo
+from wait import PATIENCE_S
+
+__all__ = ["cluster"]  # a fixture
 
 
 @pytest.fixture
@@ -12,20 +17,27 @@ async def page():
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(
             executable_path=shutil.which("chromium"),
-            args=["--no-sandbox", "--autoplay-policy=no-user-gesture-required"],
+            args=["--disable-gpu", "--autoplay-policy=no-user-gesture-required"],
         )
         page = await browser.new_page(viewport={"width": 1440, "height": 900})
-        page.set_default_timeout(30_000)
+        page.set_default_timeout(1000 * PATIENCE_S)
         yield page
         await browser.close()
 
 
-@pytest.fixture
-async def demo(tmp_path):
-    """A running `edge demo`."""
-    demo = Demo(tmp_path)
+@pytest.fixture(scope="module")
+def shared_demo(tmp_path_factory):
+    """One `edge demo` for the tests of a module. Ctrl-C must end all its processes."""
+    demo = Demo(tmp_path_factory.mktemp("demo"))
     try:
-        await demo.wait_until_running()
         yield demo
+        if demo.running:
+            demo.end(signal.SIGINT)
     finally:
         demo.kill()
+
+
+@pytest.fixture
+async def demo(shared_demo):
+    await shared_demo.wait_until_running()
+    return shared_demo

@@ -1,13 +1,10 @@
 """Runs `edge demo` as a user does."""
 
-import asyncio
 import re
-import signal
 import sys
 
-import psutil
-
-from programs import Process
+from programs import Process, has_ended
+from wait import PATIENCE_S
 
 
 class Demo(Process):
@@ -21,18 +18,31 @@ class Demo(Process):
 
     async def wait_until_running(self):
         """Wait until all nodes are running, and read the URL of the live page."""
-        await self.wait_for_output("eight cities started", 60)
+        await self.wait_for_output("eight cities started")
         self.url = re.search(r"live page +(http://\S+)", self.output)[1]
 
     def children(self):
         return self.popen.children(recursive=True)
 
-    async def end(self, number=signal.SIGINT):
-        """Send a signal; returns the exit status. All child processes must have ended."""
+    def end(self, number):
+        """Send a signal, which must end the demo and all its processes in good order."""
         children = self.children()
         assert len(children) == 10  # eight nodes, the origin, the viewers
         self.popen.send_signal(number)
-        status = await asyncio.to_thread(self.popen.wait, 20)
-        _, remaining = psutil.wait_procs(children, timeout=5)
-        assert not remaining
-        return status
+        assert self.popen.wait(PATIENCE_S) == 0
+        assert all(map(has_ended, children))
+        assert self.output.endswith("all processes have stopped\n")
+        assert "Traceback" not in self.output
+
+
+async def press_fault(page, fault):
+    button = f'#faults button[data-fault="{fault}"]'
+    await page.click(button)
+    await page.wait_for_selector(f"{button}[aria-pressed=true]")
+
+
+async def nodes_on_side(page, side):
+    """Names that the table shows on this side of the partition; the map must show as many."""
+    rows = await page.locator(f'#nodes tr[data-side="{side}"] th').all_inner_texts()
+    assert await page.locator(f'#map g[data-side="{side}"]').count() == len(rows)
+    return [row.split(" ")[0] for row in rows]

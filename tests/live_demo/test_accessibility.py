@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 
 from live_demo.axe import download_axe, find_violations
-from live_demo.browser import wait_for
+from live_demo.browser import block_stream, wait_for
 from live_demo.page_checks import accessibility_tree, controls_without_name, texts_with_contrast_below
 from live_demo.simulated_members import CLUSTER, simulated_members
 from needs import needs
 
-pytestmark = [needs("chromium"), pytest.mark.timeout(180)]
+pytestmark = needs("chromium")
 
 MEMBERS = 40
 CONTRAST_MIN = 4.5  # WCAG 2, level AA
@@ -37,12 +37,11 @@ def axe(pytestconfig):
     return download_axe(Path(pytestconfig.cache.mkdir("axe-core")))
 
 
-@pytest.mark.parametrize("scheme", ["light", "dark"])
-async def test_page_is_accessible_before_and_during_a_partition(cluster, page, axe, scheme):
+async def test_page_is_accessible_before_and_during_a_partition(cluster, page, axe):
     await cluster.start_origin()
     node = await cluster.start_node("mumbai", node_cluster=CLUSTER, node_tags="lat=19.07,lon=72.88")
-    await page.emulate_media(color_scheme=scheme, reduced_motion="reduce")
-    await page.route("**/live/**", lambda route: route.abort())
+    await page.emulate_media(reduced_motion="reduce")
+    await block_stream(page)
     async with simulated_members(node, MEMBERS) as members:
         await page.goto(node.admin)
         await wait_for(page, f"document.querySelector('#total-members').textContent === ' of {MEMBERS + 1}'")
@@ -51,14 +50,16 @@ async def test_page_is_accessible_before_and_during_a_partition(cluster, page, a
         await check_keyboard(page)
         lost = [name for city in ("delhi", "chennai", "bangalore") for name in members.names_in(city)]
         members.silence(*lost)
-        await page.wait_for_selector('body:not([data-partition=""])', timeout=60_000)
+        await page.wait_for_selector('body:not([data-partition=""])')
         await wait_for(page, "document.querySelector('#announcement').textContent.includes('partition')")
         assert await page.locator('#nodes tr[data-side="far"] .side').first.inner_text() == "other side"
         await check_structure(page)
-        assert await texts_with_contrast_below(page, CONTRAST_MIN) == []
         symbols = await page.evaluate(_STATUS_SYMBOLS)
         assert len(set(symbols)) == len(symbols) == 4  # statuses differ without colours
-        assert not axe or await find_violations(page, axe) == []
+        for scheme in ("light", "dark"):
+            await page.emulate_media(color_scheme=scheme)
+            assert await texts_with_contrast_below(page, CONTRAST_MIN) == []
+            assert not axe or await find_violations(page, axe) == []
 
 
 async def check_that_screen_readers_stay_silent(page):

@@ -6,7 +6,7 @@ from live_demo.browser import longest_stall_s, play, record_stalls
 from needs import needs
 from wait import until
 
-pytestmark = [needs("chromium"), pytest.mark.timeout(150)]
+pytestmark = needs("chromium")
 LEVEL, ALLOWED = 3, {"v240", "v360"}  # at this level, 400 kbit/s are allowed
 
 
@@ -37,20 +37,20 @@ async def cap_bitrate(cluster):
     assert status == 202
 
 
-async def test_player_switches_down_without_a_stall(cluster, page, player, requested):
+async def test_player_switches_down_without_a_stall(cluster, page, player, requested, speed_limit):
     errors = []
     page.on("pageerror", lambda error: errors.append(str(error)))
     await page.goto(player)
-    await play(page, 4)
-    await until(lambda: video_tracks(requested[-12:]) - ALLOWED, 60)
+    await play(page, 1)
+    await until(lambda: video_tracks(requested[-12:]) - ALLOWED)
     await record_stalls(page)
     await cap_bitrate(cluster)
     await play(page, 8)
     requested.clear()
-    await play(page, 8)
-    assert video_tracks(requested) <= ALLOWED
+    await play(page, 4)
+    assert set() < video_tracks(requested) <= ALLOWED
     assert "; mumbai allows 400 kbit/s" in await page.inner_text("#player-state")
-    assert await longest_stall_s(page) < 1
+    speed_limit(await longest_stall_s(page), 1)
     assert await cluster.metric("mumbai", "edge_admission_refused_total", reason="capped") >= 1
     assert errors == []
 
@@ -58,6 +58,6 @@ async def test_player_switches_down_without_a_stall(cluster, page, player, reque
 async def test_new_session_is_offered_only_allowed_bitrates(cluster, page, player, requested):
     await cap_bitrate(cluster)
     await page.goto(player)
-    await play(page, 6)
-    assert video_tracks(requested) <= ALLOWED
+    await play(page, 3)
+    assert set() < video_tracks(requested) <= ALLOWED
     assert await cluster.metric("mumbai", "edge_admission_refused_total", reason="capped") == 0

@@ -1,42 +1,61 @@
-"""`edge demo` starts a whole cluster, and leaves no process behind."""
+"""`edge demo` starts a whole cluster, has buttons for a match and for faults, and leaves no process behind."""
 
-import asyncio
-import signal
+import re
 
 import orjson
-import psutil
-import pytest
 
-from live_demo.demo import Demo
-from programs import run_edge
+from live_demo.browser import block_stream, play, wait_for
+from live_demo.demo import Demo, press_fault
+from needs import needs
+from programs import has_ended, run_edge
+from wait import until
 
-pytestmark = pytest.mark.timeout(120)
 
-
-async def test_all_cities_are_listed_and_ctrl_c_ends_all_processes(demo):
+async def test_all_cities_are_listed(demo):
     table = (await run_edge("members", "--admin", demo.url)).output
     assert "8 of 8 alive, as mumbai sees cluster demo" in table
     assert max(map(len, table.splitlines())) <= 80
     view = (await run_edge("view", "--admin", demo.url, "--output", "json")).output
     assert orjson.loads(view)["totals"]["alive"] == 8
     assert "HOT SEGMENT" in (await run_edge("view", "--admin", demo.url)).output
-    assert await demo.end() == 0
-    assert demo.output.endswith("all processes have stopped\n")
-    assert "Traceback" not in demo.output
 
 
-async def test_second_demo_uses_other_ports(demo, tmp_path):
+@needs("chromium")
+async def test_match_buttons_bring_and_take_viewers(demo, page):
+    await block_stream(page)
+    await page.goto(demo.url)
+    await wait_for(page, "Number(document.querySelector('#total-streams').textContent) >= 40")
+    await page.click('#match button[data-moment="star-walks-in"]')
+    await page.wait_for_selector('#match button[data-moment="star-walks-in"][aria-current=true]')
+    await wait_for(page, "Number(document.querySelector('#total-streams').textContent) >= 50")
+    story = await page.inner_text("#match .story")
+    assert re.match(
+        r"A star walks in: \d\d viewers, \d+ more than before\. The nodes (prefetched|had) ", story
+    )
+    await page.wait_for_selector("#events li:has-text('crowd')")
+    await page.click('#match button[data-moment="rain"]')
+    await wait_for(page, "Number(document.querySelector('#total-streams').textContent) <= 25")
+    await wait_for(page, "document.querySelector('#match .story').textContent.includes(' fewer than before')")
+
+
+@needs("chromium")
+async def test_playback_resumes_with_the_origin(demo, page):
+    await page.goto(demo.url)
+    await play(page, 2)
+    await press_fault(page, "origin origin")
+    await demo.wait_for_output("origin is stopped")
+    await page.wait_for_selector('#nodes tr[data-node="mumbai"][data-level="2"]')
+    await page.click("#end-faults")
+    await demo.wait_for_output("origin is running again")
+    await play(page, 5)
+
+
+async def test_second_demo_uses_other_ports_and_its_children_end_when_it_is_killed(demo, tmp_path):
     second = Demo(tmp_path, "second")
     try:
         await second.wait_until_running()
         assert second.url != demo.url
-        assert await second.end(signal.SIGTERM) == 0
+        children = second.children()
     finally:
         second.kill()
-
-
-async def test_children_end_when_the_demo_is_killed(demo):
-    children = demo.children()
-    demo.kill()
-    _, remaining = await asyncio.to_thread(psutil.wait_procs, children, 10)
-    assert not remaining
+    await until(lambda: all(map(has_ended, children)))

@@ -7,18 +7,18 @@ import statistics
 
 import pytest
 
-from live_demo.browser import wait_for
+from live_demo.browser import block_stream, wait_for
 from live_demo.page_checks import controls_smaller_than, overflowing_elements
 from live_demo.simulated_members import CAPACITY, CLUSTER, simulated_members
 from loadtest.sim.measure import percentile
 from needs import needs
+from wait import until
 
-pytestmark = [needs("chromium"), pytest.mark.timeout(180)]
+pytestmark = needs("chromium")
 
 NODES = 300
 FRAMES_PER_S, FRAME_P95_S = 30, 0.034  # two frames of a 60 Hz screen
 UPDATES_PER_S = 1.6  # of two that arrive
-ATTEMPTS = 3  # the machine may be busy with other things
 UPDATE_MAX_BYTES = 100_000
 PHONE = {"width": 360, "height": 740}
 TOUCH_MIN = 44  # pixels
@@ -66,6 +66,7 @@ async def members(cluster, page):
         node_tags="lat=19.07,lon=72.88",
         node_capacity=CAPACITY,
     )
+    await block_stream(page)
     async with simulated_members(node, NODES - 1) as members:
         await page.goto(node.admin)
         await wait_for(page, f"document.querySelector('#total-members').textContent === ' of {NODES}'")
@@ -98,39 +99,49 @@ async def scroll_and_zoom(page):
     return len(gaps) / sum(gaps), percentile(gaps, 0.95), updates / sum(gaps)
 
 
+@pytest.mark.speed
 async def test_page_stays_smooth_while_updates_arrive(members, page):
     await page.click("#map g[data-place=mumbai]")
-    for _ in range(ATTEMPTS):
-        await asyncio.sleep(1)
-        frames_per_s, p95_s, updates_per_s = await scroll_and_zoom(page)
-        log.info("%.1f frames/s, p95 %.0f ms, %.1f updates/s", frames_per_s, 1000 * p95_s, updates_per_s)
-        if frames_per_s >= FRAMES_PER_S and p95_s <= FRAME_P95_S and updates_per_s >= UPDATES_PER_S:
-            return
-    pytest.fail(f"{frames_per_s:.1f} frames/s, p95 {p95_s:.3f} s, {updates_per_s:.1f} updates/s")
+    await asyncio.sleep(1)
+    frames_per_s, p95_s, updates_per_s = await scroll_and_zoom(page)
+    log.info("%.1f frames/s, p95 %.0f ms, %.1f updates/s", frames_per_s, 1000 * p95_s, updates_per_s)
+    assert frames_per_s >= FRAMES_PER_S
+    assert p95_s <= FRAME_P95_S
+    assert updates_per_s >= UPDATES_PER_S
 
 
-async def test_updates_are_compressed(members, page):
+async def test_page_is_usable(members, page):
+    """One test, because so many members take long to join."""
+    await check_updates_are_compressed(page)
+    await check_table_has_pages_search_and_sorting(members, page)
+    await check_map_zooms_by_wheel_keys_buttons_and_touch(page)
+    await page.reload()
+    await wait_for(page, f"document.querySelector('#total-members').textContent === ' of {NODES}'")
+    await check_map_groups_nodes_by_place(members, page)
+    await page.select_option("#find-state", index=0)
+    await check_page_fits_a_phone(page)
+
+
+async def check_updates_are_compressed(page):
     session = await page.context.new_cdp_session(page)
     await session.send("Network.enable")
     sizes = []  # of each received part: uncompressed, compressed
     session.on(
         "Network.dataReceived", lambda part: sizes.append((part["dataLength"], part["encodedDataLength"]))
     )
-    await page.route("**/live/**", lambda route: route.abort())
     await page.reload()
     await wait_for(page, f"document.querySelector('#total-members').textContent === ' of {NODES}'")
     sizes.clear()
-    await asyncio.sleep(3)
-    uncompressed, compressed = map(sum, zip(*sizes, strict=True))
     update_bytes = len(await (await page.request.get(f"{page.url}v1/view")).body())
+    await until(lambda: sum(size for size, _ in sizes) > 4 * update_bytes)
+    uncompressed, compressed = map(sum, zip(*sizes, strict=True))
     log.info(
         "an update has %d bytes, %.0f compressed", update_bytes, compressed * update_bytes / uncompressed
     )
-    assert uncompressed > 4 * update_bytes
     assert compressed * update_bytes / uncompressed < UPDATE_MAX_BYTES
 
 
-async def test_map_groups_nodes_by_place(members, page):
+async def check_map_groups_nodes_by_place(members, page):
     counts = await page.evaluate(_PLACES)
     assert (len(counts), sum(counts)) == (8, NODES)
     assert await page.locator("#map .link").count() == 7
@@ -155,7 +166,7 @@ async def test_map_groups_nodes_by_place(members, page):
     assert 1 <= len(await page.evaluate(_ROWS)) <= 2
 
 
-async def test_table_has_pages_search_and_sorting(members, page):
+async def check_table_has_pages_search_and_sorting(members, page):
     assert await page.evaluate(_ROWS) == [f"edge-{number}" for number in range(50)]
     await page.click("#page-next")
     assert (await page.evaluate(_ROWS))[0] == "edge-50"
@@ -170,11 +181,11 @@ async def test_table_has_pages_search_and_sorting(members, page):
     assert statistics.fmean(loads) > 85
 
 
-async def test_map_zooms_by_wheel_keys_buttons_and_touch(members, page):
+async def check_map_zooms_by_wheel_keys_buttons_and_touch(page):
     svg = page.locator("#map svg")
 
     async def zoom():
-        await page.wait_for_timeout(100)
+        await page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
         return float(await svg.get_attribute("data-zoom") or 1)
 
     await svg.hover()
@@ -201,7 +212,7 @@ async def test_map_zooms_by_wheel_keys_buttons_and_touch(members, page):
     assert await zoom() > 2
 
 
-async def test_page_fits_a_phone(members, page):
+async def check_page_fits_a_phone(page):
     await page.set_viewport_size(PHONE)
     for place in ("", "mumbai"):
         await page.select_option("#find-place", place)

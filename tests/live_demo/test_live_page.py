@@ -1,16 +1,17 @@
 """The live page and its player in headless Chromium."""
 
 import asyncio
-import re
+import signal
 
 import pytest
 
 from cluster import reserve_address
-from live_demo.browser import play, wait_for
+from live_demo.browser import block_stream, play, wait_for
+from live_demo.demo import nodes_on_side, press_fault
 from needs import needs
 from wait import until
 
-pytestmark = [needs("chromium"), pytest.mark.timeout(120)]
+pytestmark = needs("chromium")
 CITIES = ("mumbai", "pune", "delhi")
 
 
@@ -43,10 +44,15 @@ async def test_player_fetches_segments_from_several_nodes(cluster, nodes, page, 
         shown = set((await page.get_attribute("#player", "data-nodes")).split())
         assert len(shown) >= 2
         assert shown <= set(CITIES)
+        await nodes["pune"].crash()
+        await play(page, 8)  # more than its buffer
+    assert await page.is_hidden("#faults")  # only the demo has these buttons
+    assert await page.is_hidden("#match")
     assert errors == []
 
 
 async def test_page_shows_failed_nodes_even_its_own(nodes, page):
+    await block_stream(page)
     await page.goto(nodes["mumbai"].admin)
     await page.wait_for_selector("body[data-connection=live]")
     await wait_for(page, "document.querySelector('#total-alive').textContent === '3'")
@@ -54,21 +60,13 @@ async def test_page_shows_failed_nodes_even_its_own(nodes, page):
         assert await page.locator(f'#nodes tr[data-node="{name}"][data-status="alive"]').count() == 1
         assert await page.locator(f'#map g[data-node="{name}"]').count() == 1
 
-    nodes["pune"].kill()
+    await nodes["pune"].crash()
     await page.wait_for_selector('#nodes tr[data-node="pune"][data-status="unreachable"]')
     await page.wait_for_selector('#events li[data-kind="unreachable"][data-node="pune"]')
 
-    nodes["mumbai"].kill()  # the page continues with another node
+    await nodes["mumbai"].crash()  # the page continues with another node
     await page.wait_for_selector("body[data-connection=live]")
     await page.wait_for_selector('#nodes tr[data-node="mumbai"]:not([data-status="alive"])')
-
-
-async def test_playback_continues_when_a_node_dies(nodes, page):
-    await page.goto(f"{nodes['mumbai'].admin}/?player=hlsjs")
-    await play(page, 2)
-    nodes["pune"].kill()
-    await asyncio.sleep(1)
-    await play(page, 8)
 
 
 async def test_player_retries_until_there_is_a_stream(nodes, page):
@@ -77,14 +75,6 @@ async def test_player_retries_until_there_is_a_stream(nodes, page):
     await wait_for(page, "document.querySelector('video').error !== null")
     await page.unroute("**/live/main.m3u8")
     await play(page, 2)
-
-
-async def test_only_the_demo_has_buttons_for_faults_and_a_match(nodes, page):
-    await page.goto(nodes["mumbai"].admin)
-    await page.wait_for_selector("#nodes tr[data-node]")
-    await asyncio.sleep(3)  # longer than the page searches for the fault API
-    assert await page.is_hidden("#faults")
-    assert await page.is_hidden("#match")
 
 
 async def test_page_shows_the_services_with_the_most_requests(cluster, page, tmp_path):
@@ -102,25 +92,13 @@ async def test_page_shows_the_services_with_the_most_requests(cluster, page, tmp
         rows = await page.locator("#services tr[data-service=channel-19]").all_inner_texts()
         return rows and float(rows[0].split()[1]) > 0
 
-    await until(has_figures, 20, every_s=0.2)
+    await until(has_figures, every_s=0.2)
     assert await page.locator("#services tbody tr").count() == 12
     assert "8 more" in await page.inner_text("#services")
 
 
-async def press_fault(page, fault):
-    button = f'#faults button[data-fault="{fault}"]'
-    await page.click(button)
-    await page.wait_for_selector(f"{button}[aria-pressed=true]")
-
-
-async def nodes_on_side(page, side):
-    """Names that the table shows on this side of the partition; the map must show as many."""
-    rows = await page.locator(f'#nodes tr[data-side="{side}"] th').all_inner_texts()
-    assert await page.locator(f'#map g[data-side="{side}"]').count() == len(rows)
-    return [row.split(" ")[0] for row in rows]
-
-
 async def test_page_shows_a_disconnected_city_and_its_recovery(demo, page, http):
+    await block_stream(page)
     await page.goto(demo.url)
     await page.wait_for_selector('body[data-connection=live][data-partition=""]')
     assert await page.is_hidden("#banner")
@@ -144,6 +122,7 @@ async def test_page_shows_a_disconnected_city_and_its_recovery(demo, page, http)
     await page.reload()
     await page.wait_for_selector("#events li")
     await check_that_one_event_tells_the_partition(page)
+    demo.end(signal.SIGTERM)
 
 
 async def check_that_one_event_tells_the_partition(page):
@@ -165,41 +144,4 @@ async def check_that_a_purge_reaches_all_nodes(http, admin):
             [event] = (await response.json())["events"]
             return len(event["reached"]) == 8
 
-    await until(has_reached_all, 10, every_s=0.2)
-
-
-async def test_disconnected_region_stays_connected_in_itself(demo, page):
-    await page.goto(demo.url)
-    await press_fault(page, "region west")
-    await wait_for(page, "document.querySelector('#banner').textContent.includes('3 of 8 nodes')")
-    assert await nodes_on_side(page, "near") == ["ahmedabad", "mumbai", "pune"]
-    assert await nodes_on_side(page, "far") == ["bangalore", "chennai", "delhi", "hyderabad", "kolkata"]
-
-
-async def test_playback_resumes_with_the_origin(demo, page):
-    await page.goto(demo.url)
-    await play(page, 2)
-    await press_fault(page, "origin origin")
-    await demo.wait_for_output("origin is stopped")
-    await page.wait_for_selector('#nodes tr[data-node="mumbai"][data-level="2"]')
-    await page.click("#end-faults")
-    await demo.wait_for_output("origin is running again")
-    await play(page, 5)
-
-
-async def test_match_buttons_bring_and_take_viewers(demo, page):
-    # Decoding the video would take much of a small machine.
-    await page.route("**/live/**", lambda route: route.abort())
-    await page.goto(demo.url)
-    await wait_for(page, "Number(document.querySelector('#total-streams').textContent) >= 40")
-    await page.click('#match button[data-moment="star-walks-in"]')
-    await page.wait_for_selector('#match button[data-moment="star-walks-in"][aria-current=true]')
-    await wait_for(page, "Number(document.querySelector('#total-streams').textContent) >= 50", 50)
-    story = await page.inner_text("#match .story")
-    assert re.match(
-        r"A star walks in: \d\d viewers, \d+ more than before\. The nodes (prefetched|had) ", story
-    )
-    await page.wait_for_selector("#events li:has-text('crowd')")
-    await page.click('#match button[data-moment="rain"]')
-    await wait_for(page, "Number(document.querySelector('#total-streams').textContent) <= 25", 50)
-    await wait_for(page, "document.querySelector('#match .story').textContent.includes(' fewer than before')")
+    await until(has_reached_all, every_s=0.2)

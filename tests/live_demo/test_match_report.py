@@ -6,7 +6,7 @@ from loadtest.report import page as report_page
 from needs import needs
 from reports import driven, simulated
 
-pytestmark = [needs("chromium"), pytest.mark.timeout(60)]
+pytestmark = needs("chromium")
 _PLOT_HEIGHTS = "[...document.querySelectorAll('svg')].map((plot) => plot.getBoundingClientRect().height)"
 _OVERFLOW = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
 _BACKGROUND = "getComputedStyle(document.body).backgroundColor"

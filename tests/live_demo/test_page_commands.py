@@ -3,25 +3,26 @@
 import pytest
 
 from cluster import reserve_address
-from live_demo.browser import wait_for
+from live_demo.browser import block_stream, wait_for
 from needs import needs
 
-pytestmark = [needs("chromium"), pytest.mark.timeout(180)]
+pytestmark = needs("chromium")
 
 TOKEN = "a long random token for the page"
 
 
 @pytest.fixture
-async def nodes(cluster, tmp_path):
+async def nodes(cluster, page, tmp_path):
     """Two nodes whose admin ports require a token, with an origin: without one they would degrade their service."""
     await cluster.start_origin()
     file = tmp_path / "token"
     file.write_text(TOKEN)
     file.chmod(0o600)
-    page = reserve_address()
+    await block_stream(page)
+    address = reserve_address()
     cluster.http.headers["Authorization"] = f"Bearer {TOKEN}"
-    await cluster.start_node("mumbai", admin_bind=page, admin_token_file=file)
-    await cluster.start_node("pune", admin_token_file=file, admin_page_origins=f"http://{page}")
+    await cluster.start_node("mumbai", admin_bind=address, admin_token_file=file)
+    await cluster.start_node("pune", admin_token_file=file, admin_page_origins=f"http://{address}")
     await cluster.wait_until_joined("mumbai", "pune")
     return cluster.nodes
 
@@ -59,7 +60,7 @@ async def test_token_is_requested_once_and_kept_in_the_tab_only(nodes, page):
     assert TOKEN not in page.url
     assert await page.evaluate("Object.keys(localStorage).length + document.cookie.length") == 0
 
-    nodes["mumbai"].kill()  # the page continues with the other node
+    await nodes["mumbai"].crash()  # the page continues with the other node
     await wait_for(page, "document.querySelector('#source').textContent === 'as seen by pune'")
     await page.fill("#purge [name=value]", "/live/9.m4s")
     await page.click("#purge button")
@@ -93,5 +94,5 @@ async def test_command_without_a_response_has_failed(cluster, page):
     await page.goto(node.admin)
     await page.wait_for_selector("body[data-connection=live]")
     assert await page.is_hidden("#token-section")
-    node.kill()
+    await node.crash()
     await submit(page, "purge", "failed", "did not respond", value="/live/7.m4s")

@@ -9,14 +9,15 @@ from contextlib import asynccontextmanager
 from typing import NamedTuple
 
 import orjson
-import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from edge.demo.cities import CITIES
+from live_demo.browser import block_stream, wait_for
+from live_demo.demo import nodes_on_side, press_fault
 from needs import needs
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = [needs("chromium"), pytest.mark.timeout(180)]
+pytestmark = needs("chromium")
 
 REPORTED_WITHIN_S = 2.0  # after mumbai has detected the partition, and between the first report and the last
 START_TOLERANCE_S = 1.5  # the page shows whole seconds
@@ -111,19 +112,8 @@ async def read_page(page, reports):
         await asyncio.sleep(0.2)
 
 
-async def disconnect_west(http, admin):
-    """Use the fault that a button of the page controls; returns the time, seconds since 1970."""
-    async with http.get(f"{admin}/v1/view") as response:
-        members = {member["name"]: member for member in (await response.json())["members"]}
-    at = time.time()
-    fault = {"kind": "region", "name": "west", "on": True}
-    async with http.post(f"{members['mumbai']['tags']['faults']}/v1/faults", json=fault) as response:
-        assert response.status == 200
-    return at
-
-
-async def test_partition_is_reported_alike_everywhere(demo, page, http):
-    await page.route("**/live/**", lambda route: route.abort())  # playback would use most of the processor
+async def test_partition_is_reported_alike_everywhere(demo, page, http, speed_limit):
+    await block_stream(page)
     await page.goto(demo.url)
     await page.wait_for_selector('body[data-connection=live][data-partition=""]')
     await page.evaluate(_RECORD)
@@ -141,11 +131,12 @@ async def test_partition_is_reported_alike_everywhere(demo, page, http):
         return all(any(report.lost == LOST for report in list_) for list_ in reports.values())
 
     try:
-        async with asyncio.timeout(30):
+        async with asyncio.timeout(PATIENCE_S):
             await top_connected.wait()
             await events_connected.wait()
-        disconnected_at = await disconnect_west(http, demo.url)
-        await until(all_complete, 60, every_s=0.1)
+        disconnected_at = time.time()
+        await press_fault(page, "region west")
+        await until(all_complete, every_s=0.1)
     finally:
         for task in tasks:
             task.cancel()
@@ -158,9 +149,12 @@ async def test_partition_is_reported_alike_everywhere(demo, page, http):
     for name in reports:
         delays = first[name].at - detected_at, complete[name].at - detected_at
         log.info("%s: reported %.2f s later, with all lost nodes %.2f s later", name, *delays)
-        assert delays[0] < REPORTED_WITHIN_S, name
+        speed_limit(delays[0], REPORTED_WITHIN_S)
         assert first[name].partition == complete[name].partition == "mumbai-1"
-        assert abs(complete[name].since - detected_at) < START_TOLERANCE_S, name
+        speed_limit(abs(complete[name].since - detected_at), START_TOLERANCE_S)
     for moment in (first, complete):
         times = [report.at for report in moment.values()]
-        assert max(times) - min(times) < REPORTED_WITHIN_S
+        speed_limit(max(times) - min(times), REPORTED_WITHIN_S)
+    await wait_for(page, "document.querySelector('#banner').textContent.includes('3 of 8 nodes')")
+    assert await nodes_on_side(page, "near") == ["ahmedabad", "mumbai", "pune"]
+    assert await nodes_on_side(page, "far") == sorted(LOST)

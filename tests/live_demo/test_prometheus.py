@@ -21,13 +21,13 @@ from monitoring.boards import BOARDS, filled
 from monitoring.prometheus import Prometheus, Settings, seen_by, started
 from needs import needs
 from programs import Process
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = [needs("prometheus"), pytest.mark.timeout(180)]
+pytestmark = needs("prometheus")
 
 ROOT = Path(__file__).resolve().parents[2]
 NAMES = {city.name for city in CITIES}
-SCRAPES = 12  # of every node before the first query
+SCRAPES = 3  # of every node before the first query
 # Queries without data while nothing fails, by panel and legend; the test causes the first two faults.
 WITH_JUNK_AND_HANGING_ORIGIN = {
     ("Datagrams dropped", "{{reason}}"),
@@ -52,7 +52,7 @@ async def wait_for_scrapes(prometheus, count):
     async def all_scraped():
         return len(await prometheus.ask(f"count_over_time(edge_node_info[2m]) >= {count}")) == len(CITIES)
 
-    await until(all_scraped, 60, every_s=0.5)
+    await until(all_scraped, every_s=0.5)
 
 
 async def queries_without_data(prometheus):
@@ -99,7 +99,7 @@ async def test_all_panels_have_data_and_all_alerts_are_evaluated(demo, http, tmp
             return await queries_without_data(prometheus) <= ONLY_WITH_FAULTS
 
         async with events_and_redirects(http, demo.url):
-            await until(all_have_data, 60, every_s=1)
+            await until(all_have_data, every_s=1)
         await check_alerts(prometheus)
         await check_panels_with_faults(prometheus, demo)
 
@@ -138,7 +138,7 @@ async def check_alerts(prometheus):
         rules = await prometheus.rules()
         return None if any(rule["health"] == "unknown" for rule in rules) else rules
 
-    rules = await until(evaluated, 30, every_s=0.5)
+    rules = await until(evaluated, every_s=0.5)
     assert {rule["name"] for rule in rules} == {alert["alert"] for alert in alerts()}
     for rule in rules:
         assert rule["health"] == "ok", rule.get("lastError")
@@ -162,7 +162,7 @@ async def check_panels_with_faults(prometheus, demo):
 
     origin.suspend()
     try:
-        await until(panels_have_data, 60, every_s=1)
+        await until(panels_have_data, every_s=1)
     finally:
         origin.resume()
 
@@ -171,11 +171,11 @@ async def test_make_monitoring_prints_its_url_and_ends_with_ctrl_c(demo, http, t
     script = str(ROOT / ".ci/monitor.py")
     monitor = Process("monitor", tmp_path, sys.executable, script, f"--admin={demo.url}", "--every-s=1")
     try:
-        await monitor.wait_for_output("Ctrl-C ends it", 40)
+        await monitor.wait_for_output("Ctrl-C ends it")
         url = re.search(r"Prometheus +(http://\S+)", monitor.output)[1]
         await wait_for_scrapes(Prometheus(http, url), 1)
         monitor.popen.send_signal(signal.SIGINT)
-        assert await asyncio.to_thread(monitor.popen.wait, 20) == 0
+        assert await asyncio.to_thread(monitor.popen.wait, PATIENCE_S) == 0
         with pytest.raises(aiohttp.ClientConnectionError):
             await http.get(f"{url}/-/ready")
         assert monitor.output.endswith("Prometheus has ended\n")

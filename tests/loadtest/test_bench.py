@@ -59,9 +59,9 @@ def test_node_applies_the_loads_that_it_receives():
     assert 950 <= feed.applied == feed.sent
 
 
-async def test_scrape_of_a_busy_node_in_a_large_cluster_is_cheap_and_small():
+async def test_scrape_of_a_busy_node_in_a_large_cluster_is_cheap_and_small(speed_limit):
     scrapes = await scrape_busy_node(NODES, 8)
-    assert 1000 * min(scrapes.cpu_s) < COST_MAX_MS  # other processes only make it slower
+    speed_limit(1000 * min(scrapes.cpu_s), COST_MAX_MS)
     assert 20 < len(scrapes.text.encode()) / 1000 < SIZE_MAX_KB
     families = {one.name: one.samples for one in text_string_to_metric_families(scrapes.text)}
     assert sum(one.value for one in families["edge_members"]) == NODES

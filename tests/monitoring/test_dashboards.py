@@ -13,6 +13,7 @@ from helm.alerts import alerts
 from helm.render import Where, render
 from monitoring.boards import BOARDS, filled
 from needs import needs
+from wait import PATIENCE_S
 
 METRICS = (Path(__file__).resolve().parents[2] / "docs/METRICS.md").read_text("utf-8")
 VARIABLES = {"cluster": "x", "zone": "x", "node": "x", "__rate_interval": "1m"}
@@ -39,7 +40,7 @@ def test_queries_are_valid_promql(tmp_path):
     path = tmp_path / "rules.yaml"
     path.write_text(yaml.safe_dump({"groups": [{"name": "dashboards", "rules": rules}]}))
     done = subprocess.run(
-        ["promtool", "check", "rules", path], capture_output=True, text=True, timeout=30, check=False
+        ["promtool", "check", "rules", path], capture_output=True, text=True, timeout=PATIENCE_S, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
 

@@ -11,6 +11,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from edge.metrics.collector import exposition
 from needs import needs
+from wait import PATIENCE_S
 
 TOOL = runpy.run_path(str(Path(__file__).resolve().parents[2] / ".ci/metrics.py"))
 # Metrics whose unit is not a base unit, and why they keep it.
@@ -102,5 +103,7 @@ def test_no_series_is_exposed_twice(exposed):
 def test_promtool_accepts_the_metrics(exposed):
     for text in exposed[1]:
         command = ["promtool", "check", "metrics"]
-        done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=30, check=False)
+        done = subprocess.run(
+            command, input=text, capture_output=True, text=True, timeout=PATIENCE_S, check=False
+        )
         assert done.returncode == 0, done.stdout + done.stderr

@@ -11,6 +11,7 @@ import yaml
 from edge.model import ConfigError
 from loadtest.nodes.ports import reserve_port
 from monitoring.prometheus import Seen, Settings, configuration, port_for, rules, started
+from wait import PATIENCE_S
 
 COMMAND = Path(__file__).resolve().parents[2] / ".ci/monitor.py"
 SEEN = Seen("demo", {"pune": "http://127.0.0.1:7701", "delhi": "http://[::1]:7711"})
@@ -22,7 +23,7 @@ async def test_without_a_demo_it_says_how_to_start_one():
     process = await asyncio.create_subprocess_exec(
         sys.executable, str(COMMAND), f"--admin={admin}", stderr=asyncio.subprocess.PIPE
     )
-    _, errors = await asyncio.wait_for(process.communicate(), 50)
+    _, errors = await asyncio.wait_for(process.communicate(), PATIENCE_S)
     assert process.returncode == 2
     assert errors.decode().startswith(
         f"edge: --admin: no demo node answers at {admin}; start the demo with `make run`"

@@ -14,10 +14,11 @@ import aiohttp
 from http_client import metric_value
 from netns.hosts import HOSTS, ORIGIN
 from programs import Process, output_of
+from wait import PATIENCE_S
 
 GOSSIP_PORT, ADMIN_PORT, BACKUP_PORT, PUBLIC_PORT, ORIGIN_PORT = 7700, 7701, 7702, 7780, 7790
 
-_REQUEST_TIMEOUT = aiohttp.ClientTimeout(total=5)
+_REQUEST_TIMEOUT = aiohttp.ClientTimeout(total=PATIENCE_S)
 _SEEDS = ("mumbai-1", "pune-1", "delhi-1")
 _SETTINGS = """
 [node]
@@ -31,6 +32,8 @@ writes_per_s = 1000  # a test creates hundreds of events at once
 writes_burst = 1000
 [cache]
 origin = "http://{origin}:{port}"
+[monsoon]
+dwell_s = 2  # so that nodes recover quickly between tests
 [log]
 format = "json"
 """
@@ -83,7 +86,7 @@ class HostCluster:
         """Start the origin, unless it is running."""
         if ORIGIN not in self.running:
             self._start(ORIGIN, "origin", f"--bind={ORIGIN.address}:{ORIGIN_PORT}")
-            await self.running[ORIGIN].wait_for_output("live at", 60)
+            await self.running[ORIGIN].wait_for_output("live at")
 
     async def stop(self, host):
         """Stop the program on a host gracefully."""
@@ -101,7 +104,7 @@ class HostCluster:
         """The output of an `edge` command that runs on a host and sends its requests to the node there."""
         options = (f"--admin=http://{host.address}:{ADMIN_PORT}", f"--token-file={self.folder}/token")
         prefix = self.network.command_prefix(host)
-        return await output_of(*prefix, sys.executable, "-m", "edge", *arguments, *options, within_s=20)
+        return await output_of(*prefix, sys.executable, "-m", "edge", *arguments, *options)
 
     async def get(self, host, path):
         """The JSON response of a node's admin port."""
@@ -126,7 +129,7 @@ class HostCluster:
             assert response.status == 200, path
             return float(response.headers["Age"])
 
-    async def wait_until_equal(self, expected, ask, hosts, within_s):
+    async def wait_until_equal(self, expected, ask, hosts):
         """Wait until `ask(host)` returns `expected` for all hosts at the same time.
 
         Returns the time that it took, seconds.
@@ -140,10 +143,10 @@ class HostCluster:
                 return took_s
             for host, process in self.running.items():
                 assert process.running, f"{host.name} ended: {process.output}"
-            assert took_s < within_s, f"after {took_s:.1f} s not {expected} but {others}"
+            assert took_s < PATIENCE_S, f"after {took_s:.1f} s not {expected} but {others}"
             await asyncio.sleep(0.2)
 
-    async def wait_until_alive(self, within_s, observers=HOSTS, alive=HOSTS):
+    async def wait_until_alive(self, observers=HOSTS, alive=HOSTS):
         """Wait until all `observers` know exactly the nodes `alive` as alive; returns the seconds that it took."""
 
         async def names_of_alive(host):
@@ -154,21 +157,21 @@ class HostCluster:
             return sorted(name for name, member in members.items() if member["status"] == "alive")
 
         expected = sorted(host.name for host in alive)
-        return await self.wait_until_equal(expected, names_of_alive, observers, within_s)
+        return await self.wait_until_equal(expected, names_of_alive, observers)
 
     async def level(self, host):
         """The degradation level of a node."""
         return (await self.get(host, "/v1/monsoon"))["level"]
 
-    async def wait_until_clear(self, within_s):
+    async def wait_until_clear(self):
         """Wait until no node degrades its service or is about to; returns the time that it took, seconds."""
 
         async def mode(host):
             return (await self.get(host, "/v1/monsoon"))["mode"]
 
-        return await self.wait_until_equal("clear", mode, HOSTS, within_s)
+        return await self.wait_until_equal("clear", mode, HOSTS)
 
-    async def wait_until_applied(self, event, observers, applied_by, within_s):
+    async def wait_until_applied(self, event, observers, applied_by):
         """Wait until all `observers` know that exactly `applied_by` have applied a durable event.
 
         Returns the time that it took, seconds.
@@ -180,7 +183,7 @@ class HostCluster:
             return [one["reached"] for one in same]
 
         expected = [sorted(host.name for host in applied_by)]
-        return await self.wait_until_equal(expected, names, observers, within_s)
+        return await self.wait_until_equal(expected, names, observers)
 
     def events(self, observers, about, kinds, since=0.0):
         """Logged events of these kinds at `observers` about the nodes `about`, by time; also from earlier processes."""
@@ -199,10 +202,6 @@ class HostCluster:
             ),
             key=lambda event: event.at,
         )
-
-    def suspicions(self, observers, about):
-        """Events in which `observers` suspected the nodes `about`, or took them for unreachable."""
-        return self.events(observers, about, ("suspect", "unreachable"))
 
     def losses(self, observers, about):
         """Events in which `observers` took the nodes `about` for unreachable."""

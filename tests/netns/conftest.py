@@ -7,12 +7,10 @@ from netns.cluster import ADMIN_PORT, PUBLIC_PORT, HostCluster
 from netns.hosts import HOSTS, ORIGIN, VIEWER_HOSTS
 from netns.network import Network
 
-STARTED_WITHIN_S = 120.0  # twelve processes start at once
 
-
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def shared_cluster(tmp_path_factory):
-    """Sixteen connected hosts, with nodes on twelve."""
+    """Connected hosts, and the nodes on them."""
     network = Network((*HOSTS, ORIGIN, *VIEWER_HOSTS), (ADMIN_PORT, PUBLIC_PORT))
     cluster = HostCluster(tmp_path_factory.mktemp("cluster"), network)
     try:
@@ -28,7 +26,7 @@ def shared_cluster(tmp_path_factory):
 async def cluster(shared_cluster):
     """The nodes, which all see each other. Faults end with the test."""
     shared_cluster.start(*(host for host in HOSTS if host not in shared_cluster.running))
-    await shared_cluster.wait_until_alive(STARTED_WITHIN_S)
+    await shared_cluster.wait_until_alive()
     shared_cluster.since = time.time()
     yield shared_cluster
     shared_cluster.network.reset()

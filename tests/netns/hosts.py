@@ -1,4 +1,4 @@
-"""Twelve hosts with nodes in three cities, one host per city for viewers, and one for the origin."""
+"""Nine hosts with nodes in three cities, one host per city for viewers, and one for the origin."""
 
 from typing import NamedTuple
 
@@ -14,7 +14,7 @@ class Host(NamedTuple):
 
 
 _REGIONS = {"mumbai": "west", "pune": "west", "delhi": "north"}
-_ISPS = ("jio", "jio", "airtel", "airtel")
+_ISPS = ("jio", "jio", "airtel")
 
 HOSTS = tuple(
     Host(f"{zone}-{number}", zone, region, isp, f"10.77.{subnet}.{number}")

@@ -16,7 +16,7 @@ from netns.hosts import Host
 from wait import until
 
 PROGRAMS = ("ip", "mount", "nft", "nsenter", "setpriv", "unshare")
-ALL, GOSSIP, TCP = "", "udp dport 7700", "meta l4proto tcp"
+ALL, TCP = "", "meta l4proto tcp"
 ALL_BUT_BACKUP = "th dport != 7702"  # without the nodes' backup path
 ICMP_ERRORS = ("host-unreachable", "net-unreachable", "admin-prohibited")  # of routers
 
@@ -33,19 +33,17 @@ _END_WITH_PARENT = ("setpriv", "--pdeathsig", "KILL")  # must come last: a chang
 
 @dataclass(frozen=True)
 class Loss:
-    """Packets from `sources` to `targets` are dropped at random, or rejected."""
+    """Packets from `sources` to `targets` are dropped or rejected."""
 
     sources: tuple[Host, ...]
     targets: tuple[Host, ...]
-    percent: int = 100
     traffic: str = ALL
     icmp: str = ""  # error that the router answers with
 
     def as_rule(self):
-        chance = f"numgen random mod 100 < {self.percent}" if self.percent < 100 else ""
         match = _match(self.sources, self.targets)
         verdict = f"reject with icmp type {self.icmp}" if self.icmp else "drop"
-        return f"add rule ip edge faults {match} {self.traffic} {chance} counter {verdict}"
+        return f"add rule ip edge faults {match} {self.traffic} counter {verdict}"
 
 
 class Network:
@@ -115,9 +113,9 @@ class Network:
         """The path of the Unix socket that is connected to a port of `host`."""
         return str(Path(self._folder.name, f"{host.address}:{port}"))
 
-    def drop(self, percent, sources, targets, traffic=ALL):
+    def drop(self, sources, targets, traffic=ALL):
         """Drop packets in one direction; returns the fault."""
-        return self._add_fault(Loss(sources, targets, percent, traffic))
+        return self._add_fault(Loss(sources, targets, traffic))
 
     def disconnect(self, hosts, others, traffic=ALL):
         """Drop all packets between two groups of hosts; returns the fault."""

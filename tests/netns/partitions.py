@@ -6,7 +6,7 @@ from wait import until
 DETECTED, ENDED = "partition", "healed"  # kinds of events
 
 
-async def wait_for_event(cluster, kind, within_s):
+async def wait_for_event(cluster, kind):
     """Wait until every node has logged such an event; returns when the last one did, seconds since 1970."""
 
     def first_times():
@@ -16,10 +16,10 @@ async def wait_for_event(cluster, kind, within_s):
                 times.setdefault(event.observer, event.at)
         return times if len(times) == len(HOSTS) else None
 
-    return max((await until(first_times, within_s, every_s=0.2)).values())
+    return max((await until(first_times, every_s=0.2)).values())
 
 
-async def wait_until_reported(cluster, side, lost, within_s):
+async def wait_until_reported(cluster, side, lost):
     """Wait until all nodes of one side report who is on it, who is lost, and whether it is the majority."""
 
     async def partition(host):
@@ -27,13 +27,13 @@ async def wait_until_reported(cluster, side, lost, within_s):
         return partition and (partition["island"], partition["lost"], partition["majority"])
 
     names = [sorted(host.name for host in hosts) for hosts in (side, lost)]
-    await cluster.wait_until_equal((*names, len(side) > len(lost)), partition, side, within_s)
+    await cluster.wait_until_equal((*names, len(side) > len(lost)), partition, side)
 
 
-async def wait_until_over(cluster, within_s):
+async def wait_until_over(cluster):
     """Wait until no node reports a partition."""
 
     async def partition(host):
         return (await cluster.get(host, "/v1/view"))["partition"]
 
-    await cluster.wait_until_equal(None, partition, HOSTS, within_s)
+    await cluster.wait_until_equal(None, partition, HOSTS)

@@ -15,7 +15,7 @@ import orjson
 from edge.demo.viewers import Viewer, ViewerContext, ViewerCounts, ViewerSettings
 
 COUNTS_EVERY_S = 1.0
-_ARRIVE_S = 4.0
+_ARRIVE_S = 2.0
 _TIMEOUT = aiohttp.ClientTimeout(total=6, sock_connect=1)  # as in the demo
 _HEADERS = ("Cache-Status", "Cache-Control", "Age", "Last-Modified")
 

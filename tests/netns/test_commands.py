@@ -8,16 +8,14 @@ from needs import needs
 from netns.hosts import HOSTS, MUMBAI, OUTSIDE_MUMBAI
 from netns.network import ALL, ALL_BUT_BACKUP, PROGRAMS
 
-DETECTED_WITHIN_S, APPLIED_WITHIN_S = 20.0, 20.0  # on a busy machine; `make bench` measures the targets
-
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
-pytestmark = [needs(*PROGRAMS), pytest.mark.timeout(240)]
+pytestmark = needs(*PROGRAMS)
 
 
-async def check_sides(cluster, within_s=0):
+async def check_sides(cluster):
     """Each side knows only its own nodes as alive."""
     for side in (MUMBAI, OUTSIDE_MUMBAI):
-        await cluster.wait_until_alive(within_s, observers=side, alive=side)
+        await cluster.wait_until_alive(observers=side, alive=side)
 
 
 @pytest.mark.parametrize(
@@ -33,23 +31,23 @@ async def test_purge_and_override_cross_a_partition(cluster, traffic, path):
         return await cluster.post(host, "/v1/monsoon", body)
 
     cluster.network.disconnect(MUMBAI, OUTSIDE_MUMBAI, traffic)
-    await check_sides(cluster, DETECTED_WITHIN_S)
+    await check_sides(cluster)
     purge = await cluster.post(MUMBAI[1], "/v1/purge", {"url": path})
     override = await set_override(OUTSIDE_MUMBAI[1], 3)
     if not backup:
-        await cluster.wait_until_applied(purge, MUMBAI, MUMBAI, APPLIED_WITHIN_S)
-        await cluster.wait_until_applied(override, OUTSIDE_MUMBAI, OUTSIDE_MUMBAI, APPLIED_WITHIN_S)
+        await cluster.wait_until_applied(purge, MUMBAI, MUMBAI)
+        await cluster.wait_until_applied(override, OUTSIDE_MUMBAI, OUTSIDE_MUMBAI)
         assert 3 not in [await cluster.level(host) for host in MUMBAI]
         cluster.network.repair()
     for event in (purge, override):
-        took_s = await cluster.wait_until_applied(event, HOSTS, HOSTS, APPLIED_WITHIN_S)
+        took_s = await cluster.wait_until_applied(event, HOSTS, HOSTS)
         log.info("%s applied by all after %.1f s", event["kind"], took_s)
     assert {host.zone for host in HOSTS if await cluster.level(host) == 3} == {"mumbai"}
     assert [await cluster.level(host) for host in MUMBAI] == [3] * len(MUMBAI)
     end = await set_override(MUMBAI[0], None)
-    await cluster.wait_until_applied(end, HOSTS, HOSTS, APPLIED_WITHIN_S)
+    await cluster.wait_until_applied(end, HOSTS, HOSTS)
     assert 3 not in [await cluster.level(host) for host in MUMBAI]
     if backup:
         await check_sides(cluster)  # the partition has not ended
         cluster.network.repair()
-    await cluster.wait_until_alive(APPLIED_WITHIN_S)
+    await cluster.wait_until_alive()

@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import os
 import statistics
 import sys
 import time
@@ -14,11 +13,11 @@ from needs import needs
 from netns.cluster import PUBLIC_PORT
 from netns.hosts import HOSTS, ORIGIN
 from netns.network import PROGRAMS
-from netns.test_viewers import VIEWERS, viewers  # noqa: F401  (a fixture)
+from netns.test_viewers import FAULT_S, viewers  # noqa: F401  (a fixture)
 from programs import Process
 
-FOR_S = float(os.environ.get("EDGE_NETNS_DISRUPTED_S", "30"))
-CLIENTS = 3  # 5% of all viewers, rounded up
+FOR_S = FAULT_S / 2
+CLIENTS = 2  # 5% of all viewers, rounded up
 SLOWDOWN_MAX = 2.0
 NOISE_S = 0.05  # of a busy machine
 
@@ -32,9 +31,9 @@ def hits(groups, since, until):
     return [one.took_s for one in requests if "; hit" in one.cache_status]
 
 
-async def test_viewers_notice_nothing_of_disruptive_clients(cluster, viewers):  # noqa: F811
+async def test_viewers_notice_nothing_of_disruptive_clients(cluster, viewers, speed_limit):  # noqa: F811
     quiet_from = time.time()
-    await asyncio.sleep(FOR_S)
+    await asyncio.sleep(FOR_S / 2)
     disrupted_from = time.time()
     script = str(Path(__file__).with_name("run_disruptive_viewers.py"))
     urls = [f"http://{node.address}:{PUBLIC_PORT}" for node in HOSTS]
@@ -53,7 +52,7 @@ async def test_viewers_notice_nothing_of_disruptive_clients(cluster, viewers):  
         for times in ((quiet_from, disrupted_from), (disrupted_from, ended))
     )
     log.info("p99 of hits: %.0f ms without and %.0f ms with them", 1000 * quiet_s, 1000 * disrupted_s)
-    assert disrupted_s <= SLOWDOWN_MAX * quiet_s + NOISE_S
+    speed_limit(disrupted_s, SLOWDOWN_MAX * quiet_s + NOISE_S)
     assert [place for place in quality["places"] if place["cap_kbps"]] == []
     assert [node["name"] for node in view["members"] if node.get("quarantined")] == []
     assert {node["load"]["level"] for node in view["members"] if node["load"]} == {0}

@@ -1,11 +1,10 @@
 """Nodes lose the origin, get ICMP errors of routers, or pause, all at random; viewers of other nodes notice nothing.
 
-EDGE_NETNS_FAULTS_S=600 makes a long run. EDGE_NETNS_SEED repeats the faults of a run, whose test name ends with it.
+TEST_SEED selects other faults, and NETNS_FAULT_S more of them.
 """
 
 import asyncio
 import logging
-import os
 import random
 import statistics
 import time
@@ -16,11 +15,9 @@ import pytest
 from needs import needs
 from netns.hosts import DELHI, HOSTS, MUMBAI, ORIGIN, PUNE, Host
 from netns.network import ICMP_ERRORS, PROGRAMS
-from netns.test_viewers import viewers  # noqa: F401  (a fixture)
+from netns.test_viewers import FAULT_S, viewers  # noqa: F401  (a fixture)
 
-FAULTS_S = float(os.environ.get("EDGE_NETNS_FAULTS_S", "60"))
-SEED = int(os.environ.get("EDGE_NETNS_SEED") or random.randrange(10**6))
-QUIET_S = 20.0
+QUIET_S = FAULT_S / 4
 AFFECTED_MAX = len(HOSTS) // 3  # nodes at the same time
 PAUSE, HANG = "pause", "hang"  # kinds of faults, besides the ICMP errors
 LINKS = {PAUSE: ((),), HANG: ((ORIGIN,),)}  # that a fault may affect, by kind
@@ -28,12 +25,11 @@ LINKS |= dict.fromkeys(ICMP_ERRORS, ((ORIGIN,), MUMBAI, PUNE, DELHI, HOSTS))
 FAULT_MIN_S, FAULT_MAX_S, BETWEEN_MAX_S = 3.0, 10.0, 4.0
 RECOVERED_WITHIN_S = 5.0  # after its fault, a node is healthy
 REPORTED_WITHIN_S = FAULT_MAX_S + RECOVERED_WITHIN_S  # after a pause, a node logs earlier losses
-ALIVE_WITHIN_S = 60.0
 NEW_SEGMENT_MAX_S = 1.5  # p99, on a quiet machine
 BUSY_MACHINE_FACTOR = 5.0  # or that many times the p99 before the faults
 
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
-pytestmark = [needs(*PROGRAMS), pytest.mark.timeout(420 + QUIET_S + FAULTS_S + ALIVE_WITHIN_S)]
+pytestmark = [needs(*PROGRAMS), pytest.mark.timeout(420 + QUIET_S + FAULT_S)]
 
 
 class Fault(NamedTuple):
@@ -103,8 +99,7 @@ def p99_s(requests):
     return statistics.quantiles([request.took_s for request in requests], n=100)[98]
 
 
-@pytest.mark.parametrize("seed", [SEED])
-async def test_viewers_of_healthy_nodes_notice_no_faults(cluster, viewers, seed):  # noqa: F811
+async def test_viewers_of_healthy_nodes_notice_no_faults(cluster, viewers, speed_limit):  # noqa: F811
     async def refusals():
         return [await cluster.metric(host, "edge_gossip_refusals_total") for host in HOSTS]
 
@@ -113,10 +108,10 @@ async def test_viewers_of_healthy_nodes_notice_no_faults(cluster, viewers, seed)
     await asyncio.sleep(QUIET_S)
     faults_from = time.time()
     faults = await asyncio.gather(
-        *(inflict(cluster, fault) for fault in random_faults(random.Random(seed), FAULTS_S))
+        *(inflict(cluster, fault) for fault in random_faults(random.Random(), FAULT_S))
     )
     ended_at = time.time()
-    alive_s = await cluster.wait_until_alive(ALIVE_WITHIN_S)
+    alive_s = await cluster.wait_until_alive()
 
     def faults_at(request):
         """Faults of the node that may affect a request."""
@@ -127,12 +122,12 @@ async def test_viewers_of_healthy_nodes_notice_no_faults(cluster, viewers, seed)
     new = [request for request in first_of_segments(requests) if not faults_at(request)]
     quiet_s = p99_s([request for request in new if quiet_from <= request.at < faults_from])
     faulty_s = p99_s([request for request in new if request.at >= faults_from])
-    log.info("seed %d: %d faults; all alive %.1f s after them", seed, len(faults), alive_s)
+    log.info("%d faults; all alive %.1f s after them", len(faults), alive_s)
     log.info("p99 of new segments: %.2f s before the faults, %.2f s during them", quiet_s, faulty_s)
     failed = [request for request in requests if request.at >= quiet_from and not request.succeeded]
     # A node without the origin, or without some of the others, gets everything from those that remain.
     assert [one for one in failed if all(fault.kind != PAUSE for fault in faults_at(one))] == []
-    assert faulty_s < max(NEW_SEGMENT_MAX_S, BUSY_MACHINE_FACTOR * quiet_s)
+    speed_limit(faulty_s, max(NEW_SEGMENT_MAX_S, BUSY_MACHINE_FACTOR * quiet_s))
     assert await refusals() == refusals_before  # errors of routers do not mean that a process has ended
     for loss in cluster.losses(HOSTS, HOSTS):
         assert any(

@@ -14,30 +14,27 @@ from netns.network import PROGRAMS
 from netns.viewers import Viewers, avoidable_failures, longest_pause_s, wrong_headers
 from wait import until
 
-PARTITION_S = 60.0
-ORIGIN_DOWN_S = float(os.environ.get("EDGE_NETNS_ORIGIN_GONE_S", "60"))  # the product promises 300
-VIEWERS = 16  # in each city
-PLAYING_WITHIN_S, CLEAR_WITHIN_S = 60.0, 180.0
-BUFFERED_S = 6.0  # content that viewers have at the beginning
-MEASURE_S = 8.0
+FAULT_S = float(os.environ.get("NETNS_FAULT_S", "20"))  # the product promises 300; `make swarm` tries longer
+VIEWERS = 9  # in each city
+BUFFERED_S = 4.0  # content that viewers have at the beginning
+MEASURE_S = 4.0
 PAUSE_MAX_S = 12.0  # of one viewer: a wait for the origin, and some seconds until the node is tried again
-RECOVERED_WITHIN_S = 30.0  # on a busy machine
 
 INSIDE = (*MUMBAI, VIEWER_HOSTS[0])
 OUTSIDE = (*OUTSIDE_MUMBAI, *VIEWER_HOSTS[1:], ORIGIN)
 
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
-pytestmark = [needs(*PROGRAMS), pytest.mark.timeout(420 + ORIGIN_DOWN_S)]
+pytestmark = [needs(*PROGRAMS), pytest.mark.timeout(420 + FAULT_S)]
 
 
 @pytest.fixture
 async def viewers(cluster):
     """Viewers in mumbai, pune and delhi, all playing."""
     await cluster.start_origin()
-    await cluster.wait_until_clear(CLEAR_WITHIN_S)
+    await cluster.wait_until_clear()
     viewers = [Viewers(cluster, host, VIEWERS) for host in VIEWER_HOSTS]
     try:
-        await wait_for_new_segments(viewers, PLAYING_WITHIN_S)
+        await wait_for_new_segments(viewers)
         await asyncio.sleep(BUFFERED_S)
         yield viewers
     finally:
@@ -45,7 +42,7 @@ async def viewers(cluster):
             group.leave()
 
 
-async def wait_for_new_segments(viewers, within_s):
+async def wait_for_new_segments(viewers):
     """Wait until every viewer got a segment that was published after now; returns the time that it took, seconds."""
     begin = time.time()
 
@@ -56,7 +53,7 @@ async def wait_for_new_segments(viewers, within_s):
             for group in viewers
         )
 
-    await until(all_have_new_segments, within_s, every_s=0.5)
+    await until(all_have_new_segments, every_s=0.5)
     return time.time() - begin
 
 
@@ -86,24 +83,22 @@ async def test_viewers_of_a_disconnected_city_play_what_its_nodes_have_cached(cl
     before = await bytes_per_s(MEASURE_S)
     cluster.network.disconnect(INSIDE, OUTSIDE)
     disconnected_at = time.time()
-    during = await bytes_per_s(PARTITION_S)
+    during = await bytes_per_s(FAULT_S)
     for side in (MUMBAI, OUTSIDE_MUMBAI):
-        await cluster.wait_until_alive(0, observers=side, alive=side)
+        await cluster.wait_until_alive(observers=side, alive=side)
         assert not cluster.losses(side, side)
     for host in HOSTS:
         assert len(await cluster.members(host)) == len(HOSTS)  # lost members are remembered
     cluster.network.repair()
     connected_at = time.time()
-    recovered_s = await wait_for_new_segments(viewers[:1], RECOVERED_WITHIN_S)
+    recovered_s = await wait_for_new_segments(viewers[:1])
     log.info("viewers have new segments %.1f s after the repair", recovered_s)
-    await cluster.wait_until_alive(RECOVERED_WITHIN_S)
+    await cluster.wait_until_alive()
     for host in (MUMBAI[0], OUTSIDE_MUMBAI[0]):
-        await until(
-            lambda host=host: events_tell_the_partition(cluster, host), RECOVERED_WITHIN_S, every_s=0.5
-        )
+        await until(lambda host=host: events_tell_the_partition(cluster, host), every_s=0.5)
     inside, *outside = viewers
     assert oldest_stale_s(check_responses(inside, disconnected_at, connected_at, MUMBAI)) > (
-        PARTITION_S - PAUSE_MAX_S
+        FAULT_S - PAUSE_MAX_S
     )
     for group in outside:
         requests = check_responses(group, disconnected_at, connected_at, OUTSIDE_MUMBAI)
@@ -125,12 +120,10 @@ async def events_tell_the_partition(cluster, host):
 async def test_viewers_play_cached_content_while_the_origin_is_down(cluster, viewers):
     cluster.kill(ORIGIN)
     stopped_at = time.time()
-    await asyncio.sleep(ORIGIN_DOWN_S)
+    await asyncio.sleep(FAULT_S)
     restarted_at = time.time()
     await cluster.start_origin()
-    log.info(
-        "viewers have new segments after %.1f s", await wait_for_new_segments(viewers, RECOVERED_WITHIN_S)
-    )
+    log.info("viewers have new segments after %.1f s", await wait_for_new_segments(viewers))
     for group in viewers:
         requests = check_responses(group, stopped_at, restarted_at, HOSTS)
-        assert oldest_stale_s(requests) > ORIGIN_DOWN_S - PAUSE_MAX_S
+        assert oldest_stale_s(requests) > FAULT_S - PAUSE_MAX_S

@@ -13,6 +13,7 @@ import orjson
 from netns.cluster import PUBLIC_PORT
 from netns.hosts import HOSTS
 from programs import Process
+from wait import PATIENCE_S
 
 SEGMENT_S = 2.0  # a new segment, and so a new playlist, every two seconds
 MEDIA_FRESH_S, PLAYLIST_FRESH_S = 3600, 1  # by the origin's Cache-Control
@@ -100,7 +101,7 @@ class Viewers(Process):
         """Let the viewers leave; fails if one of them had an exception."""
         try:
             self.popen.stdin.close()
-            assert self.popen.wait(10) == 0, self.output[-2000:]
+            assert self.popen.wait(PATIENCE_S) == 0, self.output[-2000:]
         finally:
             self.kill()
 

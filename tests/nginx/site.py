@@ -15,7 +15,7 @@ from edge.nginx.backend import NginxBackend
 from edge.nginx.config import render
 from http_client import Viewer
 from loadtest.nodes.ports import reserve_ports
-from wait import until
+from wait import PATIENCE_S, until
 
 SCRIPT = Path(__file__).resolve().parents[2] / "helm/edge/files/nginx.sh"
 TLS_FILES = ("public__tls_cert_file", "public__tls_key_file")
@@ -70,7 +70,7 @@ class Site:
         self.nginx = await asyncio.create_subprocess_exec(
             *command, env=os.environ | env, start_new_session=True
         )
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(PATIENCE_S):
             while not await self._is_up():
                 await asyncio.sleep(0.02)
 
@@ -81,7 +81,7 @@ class Site:
         try:
             if self.nginx.returncode is None:
                 self.nginx.send_signal(how)
-                async with asyncio.timeout(10):
+                async with asyncio.timeout(PATIENCE_S):
                     await self.nginx.wait()
         finally:
             await self.kill_nginx()
@@ -91,7 +91,7 @@ class Site:
         if self.nginx:
             with suppress(ProcessLookupError):
                 os.killpg(self.nginx.pid, signal.SIGKILL)
-            async with asyncio.timeout(10):
+            async with asyncio.timeout(PATIENCE_S):
                 await self.nginx.wait()
 
     async def start_node(self, running):
@@ -108,14 +108,14 @@ class Site:
         flags = [f"--{name.replace('_', '-').replace('--', '-')}={value}" for name, value in settings.items()]
         process = await asyncio.create_subprocess_exec(sys.executable, "-m", "edge", "run", *flags)
         try:
-            async with asyncio.timeout(20):
+            async with asyncio.timeout(PATIENCE_S):
                 while (await self.get("/v1/route")).status == 503:
                     await asyncio.sleep(0.05)
             yield process
         finally:
             with suppress(ProcessLookupError):
                 process.kill()
-            async with asyncio.timeout(10):
+            async with asyncio.timeout(PATIENCE_S):
                 await process.wait()
 
     async def get(self, path, method="GET", **fields):

@@ -8,6 +8,7 @@ from edge.config import Source, load
 from edge.model import ConfigError
 from edge.nginx.config import render
 from needs import needs
+from wait import PATIENCE_S
 
 USED = {"node.name": "pune", "cache.backend": "nginx", "nginx.folder": "/shared"}
 
@@ -17,6 +18,7 @@ def rendered(**settings):
     return render(load(Source.flags({**USED, **settings})))
 
 
+@pytest.mark.integration
 @needs("nginx")
 @pytest.mark.parametrize(
     "settings",
@@ -36,7 +38,7 @@ def test_nginx_accepts_the_configuration(tmp_path, settings):
     shared.mkdir()
     conf.write_text(rendered(**settings, nginx__folder=str(shared), nginx__user=getpass.getuser()))
     command = ["nginx", "-t", "-p", str(shared), "-c", str(conf)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
     assert done.returncode == 0, done.stderr
     assert "[warn]" not in done.stderr
     assert "[alert]" not in done.stderr
@@ -71,20 +73,22 @@ def test_command_prints_the_configuration(tmp_path):
     file = tmp_path / "edge.toml"
     file.write_text('[node]\nname = "pune"\n[nginx]\nfolder = "/shared"\n')
     command = [sys.executable, "-m", "edge", "nginx-config", "--config", str(file)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=20, check=True)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=True)
     assert done.stdout == rendered()
 
 
 def test_command_writes_the_configuration_to_a_file(tmp_path):
     command = [sys.executable, "-m", "edge", "nginx-config", "--node-name=pune", "--nginx-folder=/shared"]
     file = tmp_path / "nginx.conf"
-    done = subprocess.run([*command, f"--to={file}"], capture_output=True, text=True, timeout=20, check=True)
+    done = subprocess.run(
+        [*command, f"--to={file}"], capture_output=True, text=True, timeout=PATIENCE_S, check=True
+    )
     assert (done.stdout, file.read_text()) == ("", rendered())
     done = subprocess.run(
         [*command, f"--to={tmp_path}/none/nginx.conf"],
         capture_output=True,
         text=True,
-        timeout=20,
+        timeout=PATIENCE_S,
         check=False,
     )
     assert (done.returncode, done.stderr.count("\n")) == (2, 1)

@@ -11,9 +11,9 @@ from http_client import metric_lines
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import Site, backend
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = [needs("nginx"), pytest.mark.timeout(60)]
+pytestmark = [pytest.mark.integration, needs("nginx")]
 
 
 async def test_hits_and_misses_are_counted_once(site, running):
@@ -83,7 +83,8 @@ def playlist(first):
     return f"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MEDIA-SEQUENCE:{first}\n{names}".encode()
 
 
-async def test_first_viewer_of_a_new_segment_gets_a_hit(site, running, origin):
+async def test_first_viewer_of_a_new_segment_gets_a_hit(site, running, origin, monkeypatch):
+    monkeypatch.setattr("edge.nginx.prefetch.WAIT_S", PATIENCE_S)  # the playlist waits, however slow nginx is
     for number in range(20):
         origin.serve(f"/live/v240/{number}.m4s", b"media", MEDIA)
     node = await site.start_node(running)
@@ -96,10 +97,10 @@ async def test_first_viewer_of_a_new_segment_gets_a_hit(site, running, origin):
     for first in (2, 3):
         origin.serve(PLAYLIST, playlist(first))
         newest = f"{first + 2}.m4s"
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(PATIENCE_S):
             while newest.encode() not in (await site.get(PLAYLIST)).body:
                 await asyncio.sleep(0.05)
-        assert (await site.get(f"/live/v240/{newest}")).cache.startswith("hit")  # of nginx or of this process
+        assert (await site.get(f"/live/v240/{newest}")).cache == "hit"
         assert origin.counts[f"/live/v240/{newest}"] == 1
     figures = backend(node).figures().totals
     assert (figures["nginx_warmed"], figures["nginx_warm_errors"]) == (2, 0)
@@ -127,7 +128,7 @@ async def test_at_level_3_nginx_refuses_recorded_paths(origin, http, running, tm
         node = await site.start_node(running)
         assert (await site.get("/vod/1.m4s")).status == 200
         await force_level(node, 3)
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(PATIENCE_S):
             while (await site.get("/vod/1.m4s")).status != 503:
                 await asyncio.sleep(0.05)
         assert (await site.get(SEGMENT)).status == 200

@@ -5,7 +5,7 @@ from needs import needs
 from nginx.site import backend
 from wait import until
 
-pytestmark = [needs("nginx"), pytest.mark.timeout(60)]
+pytestmark = [pytest.mark.integration, needs("nginx")]
 
 
 async def test_announced_object_is_in_nginx_before_the_first_viewer(site, running, origin):

@@ -13,9 +13,9 @@ from edge.nginx.shared_folder import OFFLINE_MAX_S, open_folder
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import Site, backend, cached_files
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = [needs("nginx"), pytest.mark.timeout(60)]
+pytestmark = [pytest.mark.integration, needs("nginx")]
 
 OTHER = "/live/v480/7.m4s"
 
@@ -25,7 +25,7 @@ async def purged(node, purge):
     matches = node.backend.purge(purge)
     done = asyncio.Event()
     node.backend.when_recorded(done.set)
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         await done.wait()
     assert node.backend.recorded
     return matches
@@ -87,7 +87,7 @@ async def test_soft_purge_serves_stale_once_then_the_new_object(site, running, o
     stale = await site.get(SEGMENT)
     assert (stale.body, stale.cache) == (b"media", "hit; detail=stale")
     await until(lambda: origin.counts[SEGMENT] == 2)
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         while (fresh := await site.get(SEGMENT)).cache != "hit":
             pass
     assert fresh.body == b"newer"
@@ -110,7 +110,7 @@ async def test_soft_purged_objects_are_served_while_the_origin_is_down(site, run
             assert answer.cache.endswith(("detail=stale", "fwd=stale; detail=connect")), answer.cache
         await asyncio.sleep(0.3)
     await origin.start()
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(PATIENCE_S):
         for path in paths:
             while (await site.get(path)).cache != "hit":
                 await asyncio.sleep(0.05)

@@ -14,9 +14,9 @@ from edge.nginx.cache_files import PARTIAL_FILE_MIN_AGE_S
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import backend, cached_files
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = [needs("nginx"), pytest.mark.timeout(60)]
+pytestmark = [pytest.mark.integration, needs("nginx")]
 
 PATHS = [f"/live/v{number % 2}/{number}.m4s" for number in range(6)]
 PURGES = [
@@ -68,7 +68,7 @@ class Versions:
             version, done = self.current, asyncio.Event()
             node.backend.purge(purge)
             node.backend.when_recorded(done.set)
-            async with asyncio.timeout(10):  # wait_for in Python 3.11 can swallow the cancellation
+            async with asyncio.timeout(PATIENCE_S):  # wait_for in Python 3.11 can swallow the cancellation
                 await done.wait()
             for path in PATHS:
                 if matches(purge, path, [path.split("/")[2]]):

@@ -5,7 +5,9 @@ import os
 import signal
 import subprocess
 import time
+from contextlib import suppress
 
+import aiohttp
 import pytest
 
 from cache.fake_origin import PLAYLIST, SEGMENT
@@ -13,10 +15,11 @@ from edge.cli.settings import load_settings
 from edge.nginx.config import render
 from needs import needs
 from nginx.site import SCRIPT, Site
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = needs("nginx")
+pytestmark = [pytest.mark.integration, needs("nginx")]
 LEAVE_S = 1.0
+HANGS_S = 2
 
 
 @pytest.fixture
@@ -44,14 +47,15 @@ async def test_nginx_serves_while_the_node_drains(scripted, running, how):
     await scripted.get(SEGMENT)
     started_at = time.monotonic()
     process(scripted).send_signal(how)
-    while time.monotonic() < started_at + LEAVE_S - 0.2:
-        assert (await scripted.get(SEGMENT)).cache.startswith("hit")
-        await asyncio.sleep(0.02)
-    assert await asyncio.wait_for(process(scripted).wait(), 5) == 0
+    with suppress(aiohttp.ClientConnectionError):
+        while True:
+            assert (await scripted.get(SEGMENT)).cache.startswith("hit")
+            await asyncio.sleep(0.02)
     assert time.monotonic() - started_at >= LEAVE_S
+    assert await asyncio.wait_for(process(scripted).wait(), PATIENCE_S) == 0
 
 
-async def test_shutdown_waits_for_responses_for_a_limited_time(scripted, running, origin):
+async def test_shutdown_waits_for_responses_for_a_limited_time(scripted, running, origin, speed_limit):
     """The viewer does not read a response that is larger than all buffers."""
     origin.serve("/big.m4s", bytes(30_000_000), {"Cache-Control": "max-age=300"})
     await scripted.start_node(running)
@@ -61,22 +65,23 @@ async def test_shutdown_waits_for_responses_for_a_limited_time(scripted, running
     assert await reader.readline() == b"HTTP/1.1 200 OK\r\n"
     started_at = time.monotonic()
     process(scripted).terminate()
-    assert await asyncio.wait_for(process(scripted).wait(), 10) == 0
-    assert LEAVE_S + 1 < time.monotonic() - started_at < LEAVE_S + 4
+    assert await asyncio.wait_for(process(scripted).wait(), PATIENCE_S) == 0
+    assert time.monotonic() - started_at > LEAVE_S + 1
+    speed_limit(time.monotonic() - started_at, LEAVE_S + 4)
     writer.close()
 
 
 async def test_script_ends_when_nginx_is_killed(scripted):
     """The kubelet then restarts the container."""
     os.kill(master(scripted), signal.SIGKILL)
-    assert await asyncio.wait_for(process(scripted).wait(), 5) == 128 + signal.SIGKILL
+    assert await asyncio.wait_for(process(scripted).wait(), PATIENCE_S) == 128 + signal.SIGKILL
 
 
 async def test_script_ends_if_the_configuration_is_invalid(tmp_path):
     conf = tmp_path / "nginx.conf"
     conf.write_text("nonsense;\n")
     done = await asyncio.create_subprocess_exec("/bin/sh", str(SCRIPT), str(conf), str(tmp_path / "shared"))
-    assert await asyncio.wait_for(done.wait(), 5) == 1
+    assert await asyncio.wait_for(done.wait(), PATIENCE_S) == 1
 
 
 async def test_changed_configuration_is_reloaded(scripted, running):
@@ -85,7 +90,7 @@ async def test_changed_configuration_is_reloaded(scripted, running):
     before = master(scripted)
     text = render(load_settings(None, {**scripted.settings, "node__name": "delhi"}))
     scripted.folder.with_suffix(".conf").write_text(text)
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         while not (await scripted.get(SEGMENT)).headers["Cache-Status"].startswith('"delhi"; hit'):
             await asyncio.sleep(0.02)
     assert master(scripted) == before
@@ -97,7 +102,7 @@ async def test_access_log_stays_small_without_a_node(scripted, running):
     await scripted.get(SEGMENT)
     await running.crash("pune")
     sizes = [0, 0]
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(PATIENCE_S):
         while sizes[-1] >= sizes[-2]:
             await scripted.get(SEGMENT)
             sizes.append(log.stat().st_size)
@@ -105,7 +110,7 @@ async def test_access_log_stays_small_without_a_node(scripted, running):
 
 
 def test_posix_shell_accepts_the_script():
-    subprocess.run(["/bin/sh", "-n", str(SCRIPT)], check=True, timeout=10)
+    subprocess.run(["/bin/sh", "-n", str(SCRIPT)], check=True, timeout=PATIENCE_S)
 
 
 async def test_viewers_go_to_another_node_while_the_node_hangs(origin, http, running, tmp_path):
@@ -115,7 +120,7 @@ async def test_viewers_go_to_another_node_while_the_node_hangs(origin, http, run
 
     async def answers(status, *paths):
         try:
-            async with asyncio.timeout(2):  # a request from before the change hangs, too
+            async with asyncio.timeout(HANGS_S):  # a request from before the change hangs, too
                 return [(await site.get(path)).status for path in paths] == [status] * len(paths)
         except TimeoutError:
             return False
@@ -125,13 +130,13 @@ async def test_viewers_go_to_another_node_while_the_node_hangs(origin, http, run
             await until(lambda: (site.folder / "heartbeat").read_text() == other.member.public)
             assert await answers(200, PLAYLIST, SEGMENT)
             node.send_signal(signal.SIGSTOP)
-            await until((site.folder / "elsewhere.conf").exists, 10)
-            await until(lambda: answers(302, PLAYLIST, "/live/v240/8.m4s", "/v1/route?path=/a.m3u8"), 20)
+            await until((site.folder / "elsewhere.conf").exists)
+            await until(lambda: answers(302, PLAYLIST, "/live/v240/8.m4s", "/v1/route?path=/a.m3u8"))
             moved = await site.get(PLAYLIST + "?a=1")
             assert moved.headers["Location"] == f"{other.member.public}{PLAYLIST}?a=1"
             assert moved.headers["Access-Control-Allow-Origin"] == "*"
             assert (await site.get(SEGMENT)).cache.startswith("hit")
             node.send_signal(signal.SIGCONT)
-            await until(lambda: answers(200, PLAYLIST), 20)
+            await until(lambda: answers(200, PLAYLIST))
     finally:
         await site.stop_nginx()

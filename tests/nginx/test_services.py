@@ -19,9 +19,9 @@ from loadtest.nodes.ports import reserve_port
 from needs import needs
 from nginx.site import Site, backend, cached_files
 from public.signing.signer import Signer
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = [needs("nginx"), pytest.mark.timeout(60)]
+pytestmark = [pytest.mark.integration, needs("nginx")]
 SERVICES = """
 [[services]]
 name = "live"
@@ -89,7 +89,7 @@ async def key_of(tmp_path):
     await until((tmp_path / "nginx.pid").exists)
     yield ask
     nginx.terminate()
-    await asyncio.wait_for(nginx.wait(), 10)
+    await asyncio.wait_for(nginx.wait(), PATIENCE_S)
 
 
 async def test_nginx_and_the_node_have_the_same_cache_keys(key_of):
@@ -150,7 +150,7 @@ async def reload(site):
 
 async def reloaded(site, node):
     """Wait until nginx knows the services of the node."""
-    await until(lambda: backend(node).services.version == backend(node).status.services, 10)
+    await until(lambda: backend(node).services.version == backend(node).status.services)
 
 
 async def test_purge_of_a_service_removes_its_files(hosted, running):
@@ -187,7 +187,7 @@ async def test_tokens_are_checked_before_nginx_knows_that_a_service_needs_them(h
     assert await served(hosted) == SERVED
     file = tmp_path / "services.toml"
     file.write_text(f'{HOSTED}signing = true\nsigning_keys_file = "{signer.file}"\n')
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(PATIENCE_S):
         while (await hosted.get("/1.ts", Host="b.example.com")).status != 403:
             await asyncio.sleep(0.02)
     token = signer.token(cdniuc=claim_for_prefix("http://b.example.com/"))

@@ -12,11 +12,11 @@ from cache.tap import Tap
 from edge.cache.purge import Purge
 from needs import needs
 from nginx.site import backend, cached_files, nodes_for_viewers
-from wait import until
+from wait import PATIENCE_S, until
 
 LARGE = random.Random(7).randbytes(600_000)
 
-pytestmark = [needs("nginx"), pytest.mark.timeout(60)]
+pytestmark = [pytest.mark.integration, needs("nginx")]
 
 
 async def test_hits_do_not_reach_the_node(site, running, origin):
@@ -87,7 +87,7 @@ async def test_playlist_is_stored_for_a_second_and_multivariant_playlist_not_at_
     misses = len(answers) - [answer.cache for answer in answers].count("hit")
     assert misses <= 3
     first = node.cache.counters.requests
-    async with asyncio.timeout(3):
+    async with asyncio.timeout(PATIENCE_S):
         while node.cache.counters.requests == first:
             await site.get(PLAYLIST)
 
@@ -145,7 +145,7 @@ async def test_error_is_not_stored(site, running, origin):
     answer = await site.get("/broken.m4s")
     assert (answer.status, answer.headers["Cache-Control"]) == (502, "no-store")
     origin.serve("/broken.m4s", b"whole", {"Cache-Control": "max-age=60"})
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         while (await site.get("/broken.m4s")).body != b"whole":
             pass
 
@@ -179,7 +179,7 @@ async def test_nginx_serves_hits_while_the_node_is_down(site, origin):
     for _ in range(3):
         hit = await site.get(SEGMENT)
         assert (hit.body, hit.cache) == (b"media", "hit")
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         while (await site.get("/short.m4s")).cache != "hit; detail=stale":
             pass
     assert (await site.get("/short.m4s")).body == b"short"
@@ -217,7 +217,7 @@ async def test_body_is_streamed_and_stored_only_if_complete(site, running, origi
         tap = Tap(size, {"Cache-Control": "max-age=3600"})
         origin.on(SEGMENT, tap)
         tap.let(LARGE[:half])  # nginx sends the headers with the first part of the body
-        async with asyncio.timeout(10), http.get(site.url + SEGMENT) as found:
+        async with asyncio.timeout(PATIENCE_S), http.get(site.url + SEGMENT) as found:
             assert await found.content.readexactly(100_000) == LARGE[:100_000]  # nginx has buffered the rest
             if ends:
                 tap.let(LARGE[half:])

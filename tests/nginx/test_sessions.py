@@ -5,9 +5,9 @@ import pytest
 from cache.fake_origin import SEGMENT
 from needs import needs
 from public.test_sessions import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = [needs("nginx"), pytest.mark.timeout(60)]
+pytestmark = [pytest.mark.integration, needs("nginx")]
 
 
 @pytest.fixture(autouse=True)
@@ -42,7 +42,7 @@ async def test_bitrate_cap_applies_to_new_and_running_sessions(site, running):
     capped = await site.get(MAIN)
     assert (capped.status, b"v240/" in capped.body, b"v720/" in capped.body) == (200, True, False)
     assert capped.headers["CMSD-Dynamic"] == '"pune";mb=800'
-    async with asyncio.timeout(5):  # nginx stores a playlist for about a second
+    async with asyncio.timeout(PATIENCE_S):  # nginx stores a playlist for about a second
         while (await site.get(HIGH)).status != 404:
             await asyncio.sleep(0.1)
     assert (await site.get(LOW)).status == 200

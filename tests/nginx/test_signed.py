@@ -13,7 +13,7 @@ from needs import needs
 from nginx.site import Site
 from public.signing.signer import HOST, Signer
 
-pytestmark = needs("nginx")
+pytestmark = [pytest.mark.integration, needs("nginx")]
 
 PUBLIC, SAME_FOLDER, OTHER_FOLDER = "/free/a.m4s", "/live/v240/8.m4s", "/live/v480/7.m4s"
 MEDIA = {"Content-Type": "video/mp4", "Cache-Control": "max-age=3600"}
@@ -106,9 +106,9 @@ async def test_token_for_one_object_is_not_valid_for_its_folder(viewer, signer):
 async def test_stored_answer_expires_with_the_token(viewer, signer):
     ends = int(time.time()) + 1
     token = signer.token(exp=ends)  # plus five seconds of leeway
-    while (left_s := ends + 5 - time.time()) > 0.2:
-        assert (await viewer.get(signed(SEGMENT, token))).status == 200, left_s
-    await asyncio.sleep(0.3)
+    while time.time() < ends + 5.1:
+        assert (await viewer.get(signed(SEGMENT, token))).status == 200 or time.time() >= ends + 5
+        await asyncio.sleep(0.05)
     assert refusal(await viewer.get(signed(SEGMENT, token))) == "expired"
 
 

@@ -8,7 +8,7 @@ from needs import needs
 from nginx.site import backend, cached_files, nodes_for_viewers
 from wait import until
 
-pytestmark = [needs("nginx"), pytest.mark.timeout(60)]
+pytestmark = [pytest.mark.integration, needs("nginx")]
 PATH = "/v1/steering/hls/west/3"
 MPD = b'<MPD type="dynamic" minimumUpdatePeriod="PT2S"><Period id="1"/></MPD>'
 
@@ -22,14 +22,6 @@ async def site(site):
 def names(answer):
     found: list[str] = orjson.loads(answer.body)["PATHWAY-PRIORITY"]
     return found
-
-
-async def seconds_until(condition, within_s):
-    started_at = time.monotonic()
-    async with asyncio.timeout(within_s):
-        while not await condition():
-            await asyncio.sleep(0.005)
-    return time.monotonic() - started_at
 
 
 async def manifest_count(node):
@@ -50,13 +42,14 @@ async def test_manifest_is_stored_for_a_second_for_all_queries(site, running):
             internal = ("X-Accel-Expires", "Edge-Fill", "Edge-Control")
             assert not [name for name in internal if name in answer.headers]
             seen.append(answer.cache)
+        await asyncio.sleep(0.02)
     assert await manifest_count(node) <= 4
     assert seen.count("hit") >= len(seen) - 4
     assert backend(node).fill_responder.stored == 0
     assert node.traffic.requests_total == 0
 
 
-async def test_stored_manifest_is_replaced_when_a_node_fails(site, running):
+async def test_stored_manifest_is_replaced_when_a_node_fails(site, running, speed_limit):
     node = await site.start_node(running)
     other = await running.start("goa", node__zone="west")
     await until(lambda: nodes_for_viewers(node) == nodes_for_viewers(other) == 2)
@@ -76,19 +69,21 @@ async def test_stored_manifest_is_replaced_when_a_node_fails(site, running):
     async def is_left_out():
         return "goa" not in names(await site.get(PATH))
 
-    assert await seconds_until(is_left_out, 2) < 0.5
+    begun = time.monotonic()
+    await until(is_left_out)
+    speed_limit(time.monotonic() - begun, 0.5)
     assert backend(node).manifest_cache.purges >= 1
 
 
-async def test_purge_removes_the_file_at_once(site, running):
+async def test_purge_removes_the_file_at_once(site, running, speed_limit):
     node = await site.start_node(running)
     steering = backend(node).manifest_cache
     for _ in range(5):
-        await seconds_until(lambda: _stored(site), 5)
+        await until(lambda: _stored(site))
         begun = time.monotonic()
         steering.purge()
-        await until(lambda: not cached_files(site.folder), 2)
-        assert time.monotonic() - begun < 0.5
+        await until(lambda: not cached_files(site.folder))
+        speed_limit(time.monotonic() - begun, 0.5)
 
 
 async def _stored(site):

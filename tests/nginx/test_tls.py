@@ -14,9 +14,9 @@ from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from edge.net.file_watcher import CHECK_EVERY_S
 from needs import needs
 from nginx.site import Site, backend, nodes_for_viewers
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = needs("nginx")
+pytestmark = [pytest.mark.integration, needs("nginx")]
 
 
 def create_site(authority, http, folder, origin, **more):
@@ -80,7 +80,7 @@ async def test_prefetch_works_with_tls(site, running, origin):
     for _ in range(20):
         await site.get(SEGMENT)
     origin.serve(PLAYLIST, MEDIA_PLAYLIST + b"#EXTINF:2,\n8.m4s\n")
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         while b"8.m4s" not in (await site.get(PLAYLIST)).body:
             await asyncio.sleep(0.05)
     assert (await site.get(newest)).cache == "hit"
@@ -98,7 +98,7 @@ async def test_http_2_is_offered(site, running):
             subprocess.run,
             [*command, *shown, site.url + SEGMENT],
             capture_output=True,
-            timeout=10,
+            timeout=PATIENCE_S,
             check=True,
         )
         assert done.stdout == b"media 2 200"
@@ -120,7 +120,7 @@ async def test_renewed_certificate_is_used_without_closing_connections(site, run
     ):
         await download.content.readexactly(1000)
         authority.sign("pune", "127.0.0.1")
-        async with asyncio.timeout(5):  # for a moment, old workers accept connections as well
+        async with asyncio.timeout(PATIENCE_S):  # for a moment, old workers accept connections as well
             while (await connect(site))[0] != serial_number(cert):
                 await asyncio.sleep(0.05)
         assert len(await download.content.read()) == 20_000_000 - 1000
@@ -137,7 +137,7 @@ async def test_mismatched_certificate_files_are_ignored(site, running, authority
     assert (await connect(site))[0] == old
     assert (await site.get(SEGMENT)).status == 200
     authority.sign("pune", "127.0.0.1")
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         while (await connect(site))[0] == old:
             await asyncio.sleep(0.05)
 
@@ -154,9 +154,8 @@ async def test_nodes_fill_from_each_other_through_tls(site, running, authority, 
             await until(lambda: all(nodes_for_viewers(node) == 2 for node in nodes))
             for server in (site, other):
                 assert {(await server.get(path)).status for path in paths} == {200}
-            extra = origin.counts.total() - len(paths)
-            assert extra <= 2  # the origin is asked as well if a node is slow
-            assert sum(node.cache.counters.peer_fills for node in nodes) >= len(paths) - extra
+            assert origin.counts.total() == len(paths)
+            assert sum(node.cache.counters.peer_fills for node in nodes) == len(paths)
             assert not any(node.cache.counters.peer_errors for node in nodes)
         finally:
             await other.stop_nginx()

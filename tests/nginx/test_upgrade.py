@@ -12,7 +12,7 @@ from nginx.site import Site, backend
 from public.signing.signer import HOST, Signer
 from wait import until
 
-pytestmark = needs("nginx")
+pytestmark = [pytest.mark.integration, needs("nginx")]
 RELEASED = Path(__file__).with_name("released.conf")  # what `edge nginx-config` of the release printed
 
 

@@ -1,9 +1,9 @@
 """Measuring event-loop lag."""
 
 import asyncio
-import time
 
 from edge.node.lag import LagMeter
+from virtual_time import CLOCK
 from wait import until
 
 
@@ -11,7 +11,7 @@ async def test_blocked_event_loop_raises_the_lag_for_a_moment():
     meter = LagMeter()
     task = asyncio.create_task(meter.run())
     await asyncio.sleep(0)  # until it measures
-    time.sleep(0.5)  # noqa: ASYNC251  (that is the point)
+    CLOCK.advance(0.5)  # as a blocking call does
     blocked = await until(lambda: meter.lag_s)
     assert blocked > 0.05
     await until(lambda: meter.lag_s < blocked / 2)

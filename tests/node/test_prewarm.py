@@ -24,8 +24,6 @@ LIVE = b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MEDIA-SEQUENCE:4\n" + b"".join
 )
 LONG = {"Cache-Control": "max-age=300"}
 
-pytestmark = pytest.mark.timeout(60)
-
 
 @pytest.fixture(autouse=True)
 def short_intervals(monkeypatch):

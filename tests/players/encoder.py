@@ -34,11 +34,11 @@ class Encoder:
         codec = ("-c:v", "libx264", "-preset", "ultrafast", "-tune", "zerolatency", "-g", "25")
         command = ("ffmpeg", "-v", "error", "-nostdin", *source, *codec, *FORMATS[name], *options, name)
         self.process = Process("encoder", self.folder, *command, cwd=self.folder)
-        await until(lambda: playlist.exists() and playlist.stat().st_mtime_ns > before, 20)
+        await until(lambda: playlist.exists() and playlist.stat().st_mtime_ns > before)
 
     async def wait_for_segments(self, count):
         """Wait until this many segments have been written."""
-        await until(lambda: len(self.media) > count, 20)  # one more file: the initialization segment
+        await until(lambda: len(self.media) > count)  # one more file: the initialization segment
 
     @property
     def media(self):

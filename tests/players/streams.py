@@ -5,6 +5,7 @@ import subprocess
 
 from players.packages import shaka_packager
 from programs import output_of
+from wait import PATIENCE_S
 
 DURATION_S = 6
 FRAMES = 150
@@ -67,7 +68,7 @@ async def count_frames(url, *options):
 def run_ffmpeg(folder, *arguments):
     """Run ffmpeg in a folder until it ends."""
     command = ["ffmpeg", "-v", "error", "-nostdin", *arguments]
-    subprocess.run(command, cwd=folder, check=True, timeout=50)
+    subprocess.run(command, cwd=folder, check=True, timeout=PATIENCE_S)
 
 
 def _segment(playlist, source, *options):
@@ -96,4 +97,4 @@ def _package(folder, source, output):
     streams = [f"in={source},stream={kind},{output.format(kind)}" for kind in ("video", "audio")]
     command = [shaka_packager(), *streams, "--segment_duration=1", "--generate_static_live_mpd", "--quiet"]
     outputs = ("--hls_master_playlist_output=main.m3u8", "--mpd_output=main.mpd")
-    subprocess.run([*command, *outputs], cwd=folder, check=True, timeout=50)
+    subprocess.run([*command, *outputs], cwd=folder, check=True, timeout=PATIENCE_S)

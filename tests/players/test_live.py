@@ -80,7 +80,5 @@ async def test_player_continues_if_the_encoder_continues_its_playlist(server, en
     assert await page.evaluate(COLOUR) == "red"
     encoder.process.kill()
     await encoder.start("main.m3u8", "blue", "-hls_flags", "append_list")
-    await wait_for(
-        page, f"({COLOUR})() === 'blue'", 5 * SEGMENT_S
-    )  # players are three target durations behind
+    await wait_for(page, f"({COLOUR})() === 'blue'")
     assert await page.evaluate("errors") == []

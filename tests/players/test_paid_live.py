@@ -17,7 +17,7 @@ from programs import Process, output_of
 from public.signing.signer import Signer
 from wait import until
 
-pytestmark = [needs("chromium", "ffmpeg", "mediamtx", "nginx", "npm"), pytest.mark.timeout(120)]
+pytestmark = needs("chromium", "ffmpeg", "mediamtx", "nginx", "npm")
 
 PLAYLIST = "/live/index.m3u8"
 PLAYED_S = 10  # more than the playlist has when a player starts

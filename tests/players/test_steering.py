@@ -17,7 +17,7 @@ from players.browser import start_player
 from public.signing.signer import Signer
 from wait import until
 
-pytestmark = [needs("ffmpeg", "nginx", "npm", "chromium"), pytest.mark.timeout(120)]
+pytestmark = needs("ffmpeg", "nginx", "npm", "chromium")
 
 # Shaka Player avoids a host, whatever the port, for a minute after a request has failed.
 NODES = {"pune": "127.0.0.2", "goa": "127.0.0.3"}

@@ -11,6 +11,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from loadtest.nodes.ports import reserve_ports
+from wait import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[2]
 STORED = Path(__file__).resolve().parent / "stored"
@@ -33,7 +34,7 @@ def process(*command, code=ROOT, variables=None):
         finally:
             started.stdin.close()
             try:
-                started.wait(10)
+                started.wait(PATIENCE_S)
             finally:
                 started.kill()
 
@@ -53,7 +54,7 @@ def node(name, *flags, seeds="", **how):
         yield SimpleNamespace(gossip=f"127.0.0.1:{gossip}", admin=admin, public=public)
 
 
-def until(check, problem, within_s=30):
+def until(check, problem, within_s=PATIENCE_S):
     """Wait until `check` is true; connection errors count as false."""
     end = time.monotonic() + within_s
     while time.monotonic() < end:
@@ -66,7 +67,7 @@ def until(check, problem, within_s=30):
 
 def ask(port, path, method="GET", body=None, token=TOKEN):
     """One request to loopback: status, headers, body, and `json`, which is None for other types."""
-    connection = HTTPConnection("127.0.0.1", port, timeout=10)
+    connection = HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
     headers = {"Authorization": f"Bearer {token}"} if token else {}
     try:
         connection.request(method, path, json.dumps(body), headers | {"Content-Type": "application/json"})

@@ -23,6 +23,7 @@ def today():
     return json.loads(run.stdout)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("release", RELEASES)
 def test_nothing_released_is_gone_or_differs(today, release):
     found = differences(json.loads(RELEASES[release].read_text("utf-8")), today)

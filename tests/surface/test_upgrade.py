@@ -15,6 +15,8 @@ from surface import two_nodes
 from surface.processes import COMMITS, RELEASES, ROOT, STORED, ask, node, until
 from surface.static import read_scenario
 
+pytestmark = pytest.mark.integration
+
 NOWHERE = "http://127.0.0.1:1"  # an origin that never answers: what is served comes from the disk
 
 

@@ -12,7 +12,6 @@ from loadtest.swarm.generate import FULL, SMALL, random_scenario
 from loadtest.swarm.mutants import MUTANTS
 from loadtest.swarm.scenario import Crash, CreateEvents, Join, Leave, Partition, Pause, Scenario, Skew
 
-pytestmark = pytest.mark.timeout(300)
 LAST_ALONE = (4,), (0, 1, 2, 3)
 
 

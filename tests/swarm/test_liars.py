@@ -10,7 +10,6 @@ from loadtest.sim.identities import all_sign
 from loadtest.sim.world import World
 
 LIAR = f"edge-{NODES - 1}"
-pytestmark = pytest.mark.timeout(300)  # a run takes half a minute on a busy machine
 
 
 @pytest.mark.parametrize("name", ["empty", "huge", "deaths", "slander"])

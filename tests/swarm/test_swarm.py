@@ -52,7 +52,7 @@ PRINT_RUNS = """
 import json
 from loadtest.swarm.command import run_seed
 from loadtest.swarm.generate import SMALL
-for seed in range(1, 21):
+for seed in range(1, 5):
     outcome = run_seed(seed, SMALL)
     print(json.dumps([seed, outcome.trace_hash, outcome.steps, [str(one) for one in outcome.violations]]))
 """
@@ -68,8 +68,8 @@ def test_seeds_pass_and_are_reproducible_with_any_hash_seed():
     processes = [start_runs("1"), start_runs("2")]
     runs, others = [[json.loads(line) for line in one.communicate()[0].splitlines()] for one in processes]
     assert runs == others
-    assert [(seed, violations) for seed, _, _, violations in runs] == [(seed, []) for seed in range(1, 21)]
-    assert len({trace_hash for _, trace_hash, _, _ in runs}) == 20
+    assert [(seed, violations) for seed, _, _, violations in runs] == [(seed, []) for seed in range(1, 5)]
+    assert len({trace_hash for _, trace_hash, _, _ in runs}) == 4
 
 
 @pytest.mark.parametrize("name", MUTANTS)

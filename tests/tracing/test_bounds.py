@@ -10,7 +10,7 @@ from edge.config import Source, TracingConfig, load
 from edge.model import ConfigError
 from edge.tracing.exporter import QUEUE_MAX
 from http_client import fetch, metric_lines
-from wait import until
+from wait import PATIENCE_S, until
 
 _PRINT_LOADED_MODULES = """
 import sys
@@ -32,7 +32,7 @@ main()
 
 def python(program):
     return subprocess.run(
-        [sys.executable, "-c", program], capture_output=True, text=True, timeout=30, check=False
+        [sys.executable, "-c", program], capture_output=True, text=True, timeout=PATIENCE_S, check=False
     )
 
 
@@ -81,9 +81,9 @@ async def test_spans_over_the_queue_limit_are_dropped_and_counted(start, collect
         tracer.start_span("test").end()
     assert spans(sent=0, failed=0, dropped=100) <= await metric_lines(http, pune)
     collector.response_gate.set()
-    await until(lambda: len(collector.spans) == QUEUE_MAX, 8)
+    await until(lambda: len(collector.spans) == QUEUE_MAX)
     expected = spans(sent=QUEUE_MAX, failed=0, dropped=100)
-    async with asyncio.timeout(8):  # until the exporter has read the last response
+    async with asyncio.timeout(PATIENCE_S):  # until the exporter has read the last response
         while not expected <= await metric_lines(http, pune):
             await asyncio.sleep(0.05)
 

@@ -8,6 +8,8 @@ from edge.demo.match.controller import MatchController
 from edge.demo.match.moments import MatchAudience
 from wait import until
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.parametrize(
     ("moment", "scheduled"), [("toss", {"play"}), ("last-over", {"crowd"}), ("rain", set())]
@@ -25,7 +27,7 @@ async def test_crowds_are_announced_to_the_cluster(cluster, moment, scheduled):
             return {event["name"] for event in (await cluster.get("mumbai", "/v1/schedule"))["events"]}
 
         if scheduled:
-            await until(lambda: match.to_json()["story"].count("prefetched"), 10)
+            await until(lambda: match.to_json()["story"].count("prefetched"))
         assert await names() == scheduled
         assert match.to_json()["latest"] == moment
     finally:

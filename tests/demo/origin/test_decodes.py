@@ -6,6 +6,7 @@ import pytest
 
 from edge.demo.origin.media import MEDIA_EPOCH_S
 from needs import needs
+from wait import PATIENCE_S
 
 SEGMENTS = range(MEDIA_EPOCH_S // 2 + 3, MEDIA_EPOCH_S // 2 + 13)  # segment 8 begins the second loop
 
@@ -24,7 +25,7 @@ def file(tmp_path, library, track):
 
 def run(*command):
     """The output of a program; it must not print any warning."""
-    result = subprocess.run(command, capture_output=True, text=True, timeout=30, check=True)
+    result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=True)
     assert result.stderr == ""
     return result.stdout
 

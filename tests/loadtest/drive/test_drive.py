@@ -13,6 +13,7 @@ from edge.model import ConfigError
 from loadtest.drive.command import drive_command
 from loadtest.drive.faults import skipped_faults
 from loadtest.scenario.load import load
+from wait import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[3]
 SCENARIO = """\
@@ -34,6 +35,7 @@ rung = [{ name = "240p", kbps = 300, share = 0.5 }, { name = "540p", kbps = 900,
 """
 
 
+@pytest.mark.integration
 def test_viewers_watch_real_nodes(tmp_path):
     scenario, out = tmp_path / "short.toml", tmp_path / "out"
     scenario.write_text(SCENARIO)
@@ -50,6 +52,7 @@ def test_viewers_watch_real_nodes(tmp_path):
     assert [one["kind"] for one in report["left_out"]] == ["cut"]
 
 
+@pytest.mark.integration
 def test_an_overflow_cdn_gets_the_viewers_for_whom_nodes_have_no_room(tmp_path):
     scenario, out = tmp_path / "short.toml", tmp_path / "out"
     scenario.write_text(re.sub(r"fault = \[.*?\n\]\n", "", SCENARIO, flags=re.DOTALL))
@@ -94,11 +97,14 @@ print(*sorted({one for name in sys.modules for one in known.get(name.partition("
 """
 
 
+@pytest.mark.integration
 def test_drive_needs_only_the_packages_of_its_image():
     locked = set()
     for name in ("requirements.lock", "loadtest/requirements.lock"):
         locked |= set(re.findall(r"^([a-z0-9-]+)==", (ROOT / name).read_text("utf-8"), re.MULTILINE))
     command = [sys.executable, "-c", LOADED_PACKAGES]
-    output = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=60, check=True).stdout
+    output = subprocess.run(
+        command, cwd=ROOT, capture_output=True, text=True, timeout=PATIENCE_S, check=True
+    ).stdout
     loaded = {name.lower().replace("_", "-") for name in output.split()} - {"edge-coordinator"}
     assert {"aiohttp", "hdrhistogram"} <= loaded <= locked

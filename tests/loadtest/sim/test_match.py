@@ -27,7 +27,6 @@ from loadtest.match.views import RouterView
 from loadtest.report.files import holds
 from loadtest.scenario.load import FOLDER, load, names
 
-pytestmark = pytest.mark.timeout(300)  # a match takes half a minute on a busy machine
 DAY = date(2026, 1, 1)
 
 

@@ -20,6 +20,7 @@ from loadtest.match.packet_windows import (
 from loadtest.match.periods import Period, complete, with_windows
 from loadtest.match.run import SHORT_NODES, Run, Setting
 from loadtest.scenario.load import load
+from wait import PATIENCE_S
 
 NODES = 8
 
@@ -94,7 +95,7 @@ def test_processes_end_with_a_command_that_is_terminated(tmp_path):
             children = psutil.Process(process.pid).children()
         time.sleep(2)  # until they simulate
         process.terminate()
-    _, running = psutil.wait_procs(children, timeout=20)
+    _, running = psutil.wait_procs(children, timeout=PATIENCE_S)
     for one in running:
         one.kill()
     assert not running

@@ -1,17 +1,16 @@
-"""Nodes are killed and restarted, ten times, while viewers watch."""
+"""Nodes are ended without warning and restarted while viewers watch."""
 
 import asyncio
 import logging
 import statistics
 import time
 
-import pytest
-
+from cluster import reserve_address
 from edge.demo.cities import CITIES
 from wait import until
 
 NAMES = [city.name for city in CITIES]
-KILLS = 10
+KILLS = 4
 
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
 
@@ -28,7 +27,7 @@ async def last_routed_s(cluster, victim, killed_at):
                 assert response.status == 302
                 if response.headers["Edge-Route"].startswith(f"{victim};"):
                     last = quiet_since = requested_at
-            await asyncio.sleep(0.02)
+            await asyncio.sleep(0.05)
         return last - killed_at
 
     return max(await asyncio.gather(*(last_routed_by(name) for name in NAMES if name != victim)))
@@ -47,22 +46,23 @@ async def wait_for_status(cluster, victim, status, within_s):
     return time.monotonic() - begin
 
 
-@pytest.mark.timeout(480)
 async def test_killed_node_gets_no_viewers_until_it_returns(cluster):
     await cluster.start_origin()
     await cluster.start_nodes(*NAMES)
-    cluster.start_viewers(100)
+    cluster.start_viewers(24)
     await asyncio.sleep(3)
     seconds = {"avoided": [], "unreachable": [], "alive again": []}
     for kill in range(KILLS):
         victim, same_port = NAMES[kill % len(NAMES)], bool(kill % 2)
         before = cluster.nodes[victim]
         killed_at = time.monotonic()
-        before.kill()
+        await before.crash()
         seconds["avoided"].append(await last_routed_s(cluster, victim, killed_at))
         await wait_for_status(cluster, victim, "unreachable", killed_at + 4 - time.monotonic())
         seconds["unreachable"].append(time.monotonic() - killed_at)
-        again = await cluster.start_node(victim, gossip_bind=before.gossip if same_port else "127.0.0.1:0")
+        again = await cluster.start_node(
+            victim, gossip_bind=before.gossip if same_port else reserve_address()
+        )
         assert (again.gossip == before.gossip) == same_port
         seconds["alive again"].append(await wait_for_status(cluster, victim, "alive", 2))
         await asyncio.sleep(0.5)

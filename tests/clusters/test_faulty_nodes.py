@@ -6,10 +6,8 @@ import time
 from contextlib import suppress
 from itertools import accumulate
 
-import pytest
-
-from live_demo.faulty_node import FaultyNode
-from live_demo.routed_viewers import FIRST_WITHIN_S, RoutedViewers
+from clusters.routed_viewers import FIRST_WITHIN_S, RoutedViewers
+from faulty_node import FaultyNode
 from loadtest.nodes.client import http_clients
 from wait import until
 
@@ -37,7 +35,7 @@ async def wait_for_quarantine(cluster, name, *, quarantined, within_s):
                 return False
         return True
 
-    await until(all_agree, within_s, every_s=0.1)
+    await until(all_agree, within_s, every_s=0.25)
 
 
 async def cause_fault(cluster, viewers, fault, usual_share):
@@ -46,9 +44,9 @@ async def cause_fault(cluster, viewers, fault, usual_share):
     Returns when the fault ended.
     """
     name, begin = FAULTY[fault], time.monotonic()
-    cluster.nodes[name].set_fault(fault)
+    cluster.nodes[name].node.fault = fault
     await wait_for_quarantine(cluster, name, quarantined=True, within_s=QUARANTINED_WITHIN_S)
-    cluster.nodes[name].set_fault("")
+    cluster.nodes[name].node.fault = ""
     end = time.monotonic()
     routed = viewers.routed_since(begin)
     attracted = max(accumulate(((node == name) - usual_share for node in routed), initial=0.0))
@@ -60,7 +58,6 @@ async def cause_fault(cluster, viewers, fault, usual_share):
     return end
 
 
-@pytest.mark.timeout(150)
 async def test_faulty_nodes_are_quarantined_until_they_behave(cluster):
     cluster.node_classes = dict.fromkeys(FAULTY.values(), FaultyNode)
     await cluster.start_origin()

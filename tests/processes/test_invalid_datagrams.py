@@ -4,7 +4,6 @@ import base64
 import random
 import socket
 
-import pytest
 import zstandard
 
 from edge.wire.compress import Compressor
@@ -64,7 +63,6 @@ def invalid_datagrams():
     return datagrams
 
 
-@pytest.mark.timeout(120)
 async def test_invalid_datagrams_are_counted_and_dropped(cluster, tmp_path):
     keys = tmp_path / "cluster.keys"
     keys.write_text(base64.b64encode(KEY).decode())
@@ -79,7 +77,7 @@ async def test_invalid_datagrams_are_counted_and_dropped(cluster, tmp_path):
         async def reached():
             return await dropped() >= count
 
-        await until(reached, 10)
+        await until(reached)
 
     async def check_playlist():
         async with cluster.http.get(f"{pune.public}/live/v240/playlist.m3u8") as response:

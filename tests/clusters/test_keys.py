@@ -5,8 +5,6 @@ import base64
 import logging
 import time
 
-import pytest
-
 from edge.wire.keys import KEY_BYTES, key_id
 from wait import until
 
@@ -49,8 +47,8 @@ async def wait_for_keys(cluster, names, ids, within_s=10):
     return time.monotonic() - begin
 
 
-@pytest.mark.timeout(120)
-async def test_keys_rotate_without_losing_datagrams(cluster, tmp_path):
+async def test_keys_rotate_without_losing_datagrams(cluster, tmp_path, caplog):
+    caplog.set_level(logging.INFO)
     await cluster.start_origin()
     files = {name: tmp_path / f"{name}.keys" for name in NAMES}
     for file in files.values():
@@ -58,7 +56,7 @@ async def test_keys_rotate_without_losing_datagrams(cluster, tmp_path):
     for group in (NAMES[:1], NAMES[1:3], NAMES[3:5], NAMES[5:]):
         await asyncio.gather(*(cluster.start_node(name, gossip_keys_file=files[name]) for name in group))
     await cluster.wait_until_joined(*NAMES)
-    cluster.start_viewers(60)
+    cluster.start_viewers(20)
     others = tuple(name for name in NAMES if name != DOWN)
     await wait_for_keys(cluster, NAMES, (OLD_ID,))
 
@@ -69,7 +67,7 @@ async def test_keys_rotate_without_losing_datagrams(cluster, tmp_path):
         return all([(await cluster.statuses(name))[DOWN] == "unreachable" for name in others])
 
     down = cluster.nodes[DOWN]
-    down.kill()
+    await down.crash()
     await until(others_miss_it, 15, every_s=0.1)
     received_before = await sum_over(others, "edge_gossip_datagrams_received_total")
     assert (await cluster.post(NAMES[0], "/v1/keys", install=as_text(NEW)))[0] == 202
@@ -95,6 +93,7 @@ async def test_keys_rotate_without_losing_datagrams(cluster, tmp_path):
         "installed after %.1f s, used after %.1f s, known to the returned node after %.1f s, removed after %.1f s",
         *(installed_s, used_s, returned_s, removed_s),
     )
-    for name, file in files.items():
+    for file in files.values():
         await until(lambda file=file: has_only_new_key(file))
-        assert as_text(NEW) not in cluster.nodes[name].output
+    assert NEW_ID in caplog.text
+    assert as_text(NEW) not in caplog.text

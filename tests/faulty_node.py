@@ -1,27 +1,16 @@
-"""A node that misbehaves on command.
-
-`FaultyNode` starts it and selects the fault by writing its name to a file. The node runs as
-`python -m live_demo.faulty_node run …`; it is `edge run` with the additions below. As it has the cluster's key, other
-nodes accept its datagrams.
-"""
+"""A node that misbehaves on command. It has the cluster's key, so other nodes accept its datagrams."""
 
 import asyncio
-import os
 import time
 from contextlib import suppress
-from pathlib import Path
-from unittest.mock import patch
 
 from msgspec import structs
 
 from edge.app import Node
-from edge.cli import main, node
 from edge.gossip.events import EventRejectedError
 from edge.model import Address, EventKind, Load, Status
 from edge.node.publishing import PUBLISH_EVERY_S
 from edge.wire.messages import Announce, Claim, LoadRow, Loads, encode
-from programs import ENVIRONMENT
-from programs import Node as NodeProcess
 
 PURGES_PER_S = 200
 FAKE_MEMBERS = 100
@@ -30,28 +19,11 @@ _FLOOD_EVERY_S = 0.01
 _FLOOD_PAYLOAD_ROWS = 10
 
 
-class FaultyNode(NodeProcess):
-    """The process of a faulty node.
-
-    Faults: `no load`, `false suspicions`, `fake members`, `purges`, `flood ADDRESS`; empty ends the fault.
-    """
-
-    module = "live_demo.faulty_node"
-
-    def __init__(self, name, folder, *flags):
-        self._fault_file = folder / f"{name}.fault"
-        super().__init__(name, folder, *flags, env=ENVIRONMENT | {"EDGE_FAULT_FILE": str(self._fault_file)})
-
-    def set_fault(self, fault):
-        new_file = self._fault_file.with_suffix(".new")
-        new_file.write_text(fault)
-        new_file.replace(self._fault_file)
-
-
-class _Node(Node):
+class FaultyNode(Node):
     """Applies the fault each time it publishes its load."""
 
-    _fault = ""
+    fault = ""  # `no load`, `false suspicions`, `fake members`, `purges` or `flood ADDRESS`
+    flooded = 0  # datagrams
     _publications = 0
     _flood_task = None
 
@@ -60,7 +32,7 @@ class _Node(Node):
         publish = publisher.publish
 
         def update_load_by_fault(load, now):
-            if self._fault == "no load":
+            if self.fault == "no load":
                 load = structs.replace(load, streams=0, kbps=0, rps=0)
             update_load(load, now)
 
@@ -73,9 +45,7 @@ class _Node(Node):
 
     def _apply_fault(self):
         self._publications += 1
-        with suppress(FileNotFoundError):
-            self._fault = Path(os.environ["EDGE_FAULT_FILE"]).read_text()
-        match self._fault.split():
+        match self.fault.split():
             case ["false", "suspicions"]:
                 self._suspect_all()
             case ["fake", "members"]:
@@ -117,16 +87,12 @@ class _Node(Node):
         rows = [LoadRow(f"nobody-{number}", version + number, load) for number in range(_FLOOD_PAYLOAD_ROWS)]
         payload = b"[" + encode(Loads(rows)) + b"]"
         begin, sent = time.monotonic(), 0
-        while self._fault.startswith("flood "):
+        while self.fault.startswith("flood "):
             due = int((time.monotonic() - begin) * FLOOD_PER_S) - sent
             for _ in range(min(due, FLOOD_PER_S // 10)):
                 with suppress(OSError):
                     sock.sendto(encryptor.encrypt(payload), target)
+                    self.flooded += 1
             sent += due
             await asyncio.sleep(_FLOOD_EVERY_S)
         self._flood_task = None
-
-
-if __name__ == "__main__":
-    with patch.object(node, "Node", _Node):
-        main()

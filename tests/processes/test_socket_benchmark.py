@@ -9,14 +9,15 @@ import pytest
 from loadtest.bench.sockets import SocketRun, run
 from needs import needs
 from programs import Process, has_ended
-from wait import until
+from wait import PATIENCE_S, until
 
 pytestmark = needs("setpriv", "unshare")
 
 
-def test_figures_are_plausible():
+def test_figures_are_plausible(speed_limit):
     figures = run(SocketRun(nodes=6, processes=2, seconds=2.0))
-    assert 0.3 < figures.age_p95_s <= figures.age_p99_s < 3  # a load changes once a second
+    assert 0.3 < figures.age_p95_s <= figures.age_p99_s  # a load changes once a second
+    speed_limit(figures.age_p99_s, 3)
     assert 300 < figures.sent_bytes < 200_000
     assert 0 < figures.cpu_s < 0.3
 
@@ -27,10 +28,10 @@ async def test_all_processes_end_with_the_first(number, tmp_path):
     benchmark = "from loadtest.bench.sockets import *; run(SocketRun(nodes=4, processes=2, seconds=60))"
     process = Process("benchmark", tmp_path, sys.executable, "-c", f"{handler}; {benchmark}")
     try:  # unshare, the process that measures, and two with nodes
-        await until(lambda: len(process.popen.children(recursive=True)) >= 4, 15)
+        await until(lambda: len(process.popen.children(recursive=True)) >= 4)
         children = process.popen.children(recursive=True)
         process.popen.send_signal(number)
-        await asyncio.to_thread(process.popen.wait, 10)
+        await asyncio.to_thread(process.popen.wait, PATIENCE_S)
         await until(lambda: all(map(has_ended, children)))
     finally:
         process.kill()

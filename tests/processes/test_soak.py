@@ -10,9 +10,8 @@ import sys
 import pytest
 
 from programs import Process, has_ended
-from wait import until
+from wait import PATIENCE_S, until
 
-pytestmark = pytest.mark.timeout(120)
 NODES = 3
 
 
@@ -45,11 +44,11 @@ def test_short_soak_records_samples_of_all_processes(tmp_path):
 async def test_all_processes_end_with_the_soak(number, tmp_path):
     soak = Process("soak", tmp_path, *soak_command("5", tmp_path))
     try:
-        await until(lambda: len(soak.popen.children(recursive=True)) == NODES + 1, 20)
+        await until(lambda: len(soak.popen.children(recursive=True)) == NODES + 1)
         children = soak.popen.children(recursive=True)
-        await until((tmp_path / "samples.csv").exists, 40)
+        await until((tmp_path / "samples.csv").exists)
         soak.popen.send_signal(number)
-        await asyncio.to_thread(soak.popen.wait, 30)
-        await until(lambda: all(map(has_ended, children)), 20)
+        await asyncio.to_thread(soak.popen.wait, PATIENCE_S)
+        await until(lambda: all(map(has_ended, children)))
     finally:
         soak.kill()

@@ -2,8 +2,6 @@
 
 import asyncio
 
-import pytest
-
 from wait import until
 
 UNSIGNED, SIGNED = "chennai", ("pune", "delhi", "kochi")
@@ -14,7 +12,6 @@ async def keys(cluster, name):
     return {member: fields["key"] for member, fields in (await cluster.members(name)).items()}
 
 
-@pytest.mark.timeout(120)
 async def test_name_cannot_be_taken_over_but_its_owner_may_restart(cluster, tmp_path):
     def signing(key):
         return {"identity_signatures": "verify", "identity_file": tmp_path / f"{key}.pem"}
@@ -36,10 +33,10 @@ async def test_name_cannot_be_taken_over_but_its_owner_may_restart(cluster, tmp_
     assert await keys(cluster, "pune") == await keys(cluster, "delhi") == known
     assert (await cluster.statuses("pune"))["kochi"] == "alive"
     assert owner.running  # without signatures, the second process of a name ends the first
-    impostor.kill()
+    await impostor.crash()
 
-    owner.kill()
+    await owner.crash()
     restarted = await cluster.start_node("kochi", gossip_bind=owner.gossip, **signing("kochi"))
     await cluster.wait_until_joined(*names)
     assert await keys(cluster, "delhi") == known
-    assert restarted.stop() == 0
+    await restarted.stop()

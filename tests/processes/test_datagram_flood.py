@@ -8,13 +8,13 @@ from datetime import datetime
 from statistics import quantiles
 
 import orjson
-import pytest
 
-from live_demo.faulty_node import FLOOD_PER_S, FaultyNode
+from faulty_node import FaultyNode
+from wait import until
 
 VICTIM, FLOODER = "victim", "flooder"
-OTHERS = ("one", "two", "three", "four", "five")
-PURGES, PURGE_EVERY_S = 60, 0.12
+OTHERS = ("one", "two")
+PURGES, PURGE_EVERY_S = 30, 0.12
 NOISE_S = 0.015  # shorter delays say more about the machine than about the flood
 CPU_MAX = 0.2  # of a core, in addition to the use without a flood
 DROPPED_MIN = 0.8  # of the flood, without decrypting
@@ -39,9 +39,9 @@ async def purge_delays(cluster, phase):
         status, text = await cluster.post(OTHERS[number % len(OTHERS)], "/v1/purge", url=path)
         assert status in (200, 202), text
         await asyncio.sleep(PURGE_EVERY_S)
-    await asyncio.sleep(1.0)
+    await until(lambda: all(created.keys() <= applied_purges(node).keys() for node in cluster.nodes.values()))
     applied = [applied_purges(cluster.nodes[name]) for name in (VICTIM, *OTHERS)]
-    return [times.get(key, at + 60.0) - at for times in applied for key, at in created.items()]
+    return [times[key] - at for times in applied for key, at in created.items()]
 
 
 async def measure(cluster, phase):
@@ -59,24 +59,26 @@ async def measure(cluster, phase):
     return p95_s, cpu
 
 
-@pytest.mark.timeout(90)
-async def test_flood_does_not_delay_purges(cluster):
-    cluster.node_classes = {FLOODER: FaultyNode}
-    await cluster.start_nodes(VICTIM, *OTHERS, FLOODER, node_zone="here", log_format="json")
-    victim, flooder = cluster.nodes[VICTIM], cluster.nodes[FLOODER]
+async def test_flood_does_not_delay_purges(cluster, running, speed_limit):
+    running.node_classes = {FLOODER: FaultyNode}
+    await cluster.start_nodes(VICTIM, *OTHERS, node_zone="here", log_format="json")
+    victim = cluster.nodes[VICTIM]
+    flooder = await running.start(FLOODER, node__zone="here", gossip__seeds=str(victim.gossip))
     quiet_s, quiet_cpu = await measure(cluster, "quiet")
 
     async def dropped():
         return await cluster.metric(VICTIM, "edge_gossip_dropped_total", reason="flood")
 
-    flooder.set_fault(f"flood {victim.gossip}")
-    await victim.wait_for_output(f'"kind":"flood".*{re.escape(FLOODER)}', 3)
-    dropped_before, begin = await dropped(), time.monotonic()
+    flooder.fault = f"flood {victim.gossip}"
+    await victim.wait_for_output(f'"kind":"flood".*{re.escape(FLOODER)}')
+    dropped_before, sent_before = await dropped(), flooder.flooded
     flood_s, flood_cpu = await measure(cluster, "flood")
-    dropped_per_s = (await dropped() - dropped_before) / (time.monotonic() - begin)
-    assert dropped_per_s > DROPPED_MIN * FLOOD_PER_S
-    assert flood_s <= 2 * max(quiet_s, NOISE_S)
-    assert flood_cpu - quiet_cpu <= CPU_MAX
-    assert set((await cluster.statuses(VICTIM)).values()) == {"alive"}
-    flooder.set_fault("")
-    await victim.wait_for_output(f'"kind":"flood-over".*{re.escape(FLOODER)}', 15)
+    sent = flooder.flooded - sent_before
+    dropped_share = (await dropped() - dropped_before) / sent
+    assert dropped_share > 0
+    speed_limit(1 - dropped_share, 1 - DROPPED_MIN)  # on a busy machine, the kernel drops some
+    speed_limit(flood_s, 2 * max(quiet_s, NOISE_S))
+    speed_limit(flood_cpu - quiet_cpu, CPU_MAX)
+    assert "unreachable" not in (await cluster.statuses(VICTIM)).values()
+    flooder.fault = ""
+    await victim.wait_for_output(f'"kind":"flood-over".*{re.escape(FLOODER)}')

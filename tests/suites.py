@@ -1,0 +1,59 @@
+"""A pytest plugin that divides the tests into the suites of `make test`, `integration`, `sim` and `speed`."""
+
+from pathlib import Path
+
+import pytest
+
+from virtual_time import CLOCK
+
+TESTS = Path(__file__).parent
+# All tests in these folders get the marker. Elsewhere, a test has it itself.
+FOLDERS = {
+    "integration": ("helm", "live_demo", "netns", "players", "processes"),
+    "sim": ("clusters", "leaks", "loadtest/report", "loadtest/sim", "swarm"),
+}
+_MARKERS = {TESTS / folder: marker for marker, folders in FOLDERS.items() for folder in folders}
+# Tests with the same one of these fixtures run one after another: it is shared, uses fixed ports, or takes a core.
+_SERIAL_FIXTURES = ("shared_cluster", "demo", "recorded", "today", "page")
+
+
+def pytest_addoption(parser):
+    parser.addoption(
+        "--suite", choices=("test", *FOLDERS, "speed"), help="run only the tests of this make target"
+    )
+
+
+def pytest_ignore_collect(collection_path, config):
+    """`make test` need not import browsers and Helm."""
+    return (config.option.suite == "test" and collection_path in _MARKERS) or None
+
+
+def pytest_itemcollected(item):
+    for folder in _MARKERS.keys() & item.path.parents:
+        item.add_marker(_MARKERS[folder])
+    if shared := next((name for name in _SERIAL_FIXTURES if name in item.fixturenames), None):
+        item.add_marker(pytest.mark.xdist_group(shared))
+
+
+def pytest_collection_modifyitems(config, items):
+    if config.option.suite == "speed":
+        items[:] = [
+            item for item in items if "speed_limit" in item.fixturenames or _suite_of(item) == "speed"
+        ]
+    elif config.option.suite and config.args_source != config.ArgsSource.ARGS:
+        items[:] = [item for item in items if _suite_of(item) == config.option.suite]
+
+
+def _suite_of(item):
+    return next((marker for marker in ("speed", *FOLDERS) if item.get_closest_marker(marker)), "test")
+
+
+@pytest.fixture
+def speed_limit(pytestconfig):
+    """Checks an upper limit for a duration: in virtual time, and in `make speed`, which needs an idle machine."""
+
+    def check(measured, limit):
+        if CLOCK.is_virtual or pytestconfig.option.suite == "speed":
+            assert measured <= limit, f"measured {measured:.3g}; the limit is {limit:.3g}"
+
+    return check
