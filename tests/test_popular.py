@@ -8,6 +8,7 @@ import pytest
 
 from edge.decide import popularity
 from edge.decide.placement import ORIGIN, fill_sources
+from edge.decide.source_health import SourceHealth
 from edge.node import prewarm
 from http_client import fetch
 from running_node import joined
@@ -64,7 +65,8 @@ async def test_popular_segment_has_several_owners_and_costs_one_origin_request(
     assert not any(node.cache.counters.peer_errors for node in nodes)
 
 
-async def test_failure_of_the_first_owner_costs_one_more_origin_request(running, origin, http):
+async def test_failure_of_the_first_owner_costs_one_more_origin_request(running, origin, http, monkeypatch):
+    monkeypatch.setattr(SourceHealth, "patience_s", 30)  # no hedging: the origin holds its response for long
     settings = {"cache__hot_rate": "1", "prewarm__enabled": "false"}
     nodes = [
         await running.start(f"{zone}-{number}", node__zone=zone, **settings)

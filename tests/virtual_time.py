@@ -19,7 +19,7 @@ from contextlib import contextmanager, suppress
 
 import pytest
 
-_READING_S = 1e-7  # so that no two readings of the clock are equal
+_READING_S = 1e-6  # so that no two readings of the clock are equal
 _ITERATION_S = 2e-4  # of the event loop, so that time passes for a test that never waits
 _STEP_S = 0.005  # of real waits
 _SIOCOUTQNSD = 0x894B  # asks Linux for the number of unsent bytes of a TCP socket

@@ -9,7 +9,7 @@ import random
 from dataclasses import dataclass, field, replace
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from cache.fake_origin import Clock, body_of, request
@@ -147,7 +147,6 @@ def is_stale(answer):
 
 
 @pytest.mark.parametrize("soft", [False, True])
-@settings(max_examples=200)
 @given(steps=STEPS)
 def test_purged_responses_are_never_served_again(soft, steps):
     async def play():

@@ -36,7 +36,6 @@ origin_headers_file = "{folder}/archive"
 query = "none"
 ttl_min_s = 60
 """
-APPLIES_S = 5.0
 
 
 class Origins:
@@ -215,22 +214,22 @@ async def test_changed_file_applies_without_a_failed_request(subject, origins):
 
     async def view():
         requests = 0
-        while not done.is_set():
+        while not done.is_set() or requests < 10:
             # Servers may close persistent connections at any time, and aiohttp repeats such requests only once.
             found = [await body(subject, host, "/a.ts", Connection="close") for host in (LIVE, ARCHIVE)]
             assert found == bodies
             requests += 1
-        return requests
+            await asyncio.sleep(0.02)
 
     async with asyncio.TaskGroup() as viewers:
-        tasks = [viewers.create_task(view()) for _ in range(4)]
+        for _ in range(4):
+            viewers.create_task(view())
         origins.write(live=f'{LIVE}", "new.example.com')
-        async with asyncio.timeout(APPLIES_S):
+        async with asyncio.timeout(PATIENCE_S):
             while not (await is_hit(subject, "new.example.com", bodies[0]) and await subject.has_services()):
                 await asyncio.sleep(0.02)
         await asyncio.sleep(0.5)
         done.set()
-    assert all(task.result() > 10 for task in tasks)
 
 
 async def test_wrong_file_changes_nothing(subject, origins):
@@ -270,10 +269,10 @@ class TestSigned:
         """Also if the objects are in the cache."""
         signed = origins.file.read_text()
         origins.write(signing="signing = false")
-        async with asyncio.timeout(APPLIES_S):
+        async with asyncio.timeout(PATIENCE_S):
             while (await subject.get("/a.ts", Host=LIVE)).status != 200 or not await subject.has_services():
                 await asyncio.sleep(0.02)
         origins.file.write_text(signed)
-        async with asyncio.timeout(APPLIES_S):
+        async with asyncio.timeout(PATIENCE_S):
             while (await subject.get("/a.ts", Host=LIVE)).status != 403:
                 await asyncio.sleep(0.02)

@@ -21,6 +21,7 @@ def final(second):
     return before + (after - before) * min(1.0, 4 * rest)
 
 
+@pytest.mark.sim
 @pytest.mark.parametrize("nodes", [3, 12])
 def test_only_new_sessions_are_rejected_when_the_cluster_is_full(nodes):
     sessions, capacity = Sessions(nodes, 1000), 1000 * nodes
@@ -41,6 +42,7 @@ def test_no_session_is_rejected_below_the_capacity():
     assert sessions.peak >= 7580
 
 
+@pytest.mark.sim
 def test_flash_crowd_fills_the_nodes_exactly():
     sessions = Sessions(4, 500)
     sessions.run(lambda _: 5000, 30)

@@ -3,6 +3,7 @@
 import math
 from dataclasses import replace
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -112,6 +113,7 @@ def test_no_node_gets_more_viewers_than_the_load_bound_allows(loads, load_bound,
         assert viewers[name] <= math.ceil(load_max * capacities[name] + 1e-6)
 
 
+@pytest.mark.sim
 @settings(max_examples=25)
 @given(st.integers(4, 30), st.integers(0, 29), st.floats(0.2, 0.9))
 def test_losing_a_node_moves_few_viewers(size, lost, load):

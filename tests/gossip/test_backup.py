@@ -12,6 +12,8 @@ from edge.wire.messages import Claim, encode, join
 from loadtest.sim.partition import two_sides
 from loadtest.sim.world import CLUSTER, SATELLITE_S, World
 
+pytestmark = pytest.mark.sim
+
 NODES = 12
 DAY_S = 86_400
 

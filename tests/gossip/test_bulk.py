@@ -133,6 +133,7 @@ def test_joining_node_fetches_all_records_in_one_transfer():
     assert len(list(iter(second.next_durable, None))) == 5000
 
 
+@pytest.mark.sim
 def test_bulk_sync_needs_far_fewer_bytes_than_datagrams():
     sizes = []
     for bulk_from in (128, 0):

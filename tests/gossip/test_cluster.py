@@ -108,6 +108,7 @@ def test_suspected_node_refutes_when_it_is_reachable_again(network):
     assert network.nodes["5"].counters.refutations > 0
 
 
+@pytest.mark.sim
 def test_loss_of_a_quarter_of_all_datagrams_makes_no_node_unreachable():
     network = Network(loss=0.25)
     network.start_cluster(20)
@@ -118,6 +119,7 @@ def test_loss_of_a_quarter_of_all_datagrams_makes_no_node_unreachable():
         assert "unreachable" not in kinds
 
 
+@pytest.mark.sim
 @pytest.mark.parametrize("seconds", [3, 60, 300])
 def test_partition_into_halves_heals_by_itself(seconds):
     network = Network()
@@ -237,6 +239,7 @@ def test_latest_load_reaches_all_nodes():
     )
 
 
+@pytest.mark.sim
 def test_load_spreads_while_many_nodes_join():
     network = Network()
     network.start_cluster(30)

@@ -28,6 +28,7 @@ def spread_s(network, report):
     )
 
 
+@pytest.mark.sim
 def test_only_the_start_of_draining_is_urgent(network):
     normal_s = spread_s(network, load(2))
     draining_s = spread_s(network, load(2, health=0))

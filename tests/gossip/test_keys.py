@@ -201,6 +201,7 @@ STEPS = st.lists(
 )
 
 
+@pytest.mark.sim
 @settings(max_examples=6)
 @given(STEPS, st.sampled_from([0.0, 0.1, 0.3]), st.integers(0, 5))
 def test_no_order_of_changes_makes_datagrams_undecryptable(steps, loss, seed):

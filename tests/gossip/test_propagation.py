@@ -39,6 +39,7 @@ def create_event(world, host):
     world.flush(host)
 
 
+@pytest.mark.sim
 def test_ages_of_loads_are_right_though_clocks_are_wrong(world):
     before = {name: count(one.regular_age) for name, one in counters(world).items()}
     ChangingLoads(world, 10.0)

@@ -14,6 +14,8 @@ from edge.model import REPORT_STEPS_PER_S, HotSegment, RegionSum, Status, first_
 from edge.wire.messages import LoadRow, Loads, RegionRow, encode
 from virtual_network import Network, load, member
 
+pytestmark = pytest.mark.sim
+
 IN_REGION = 6
 REGIONS = ("north", "south", "west")
 

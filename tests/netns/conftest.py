@@ -8,7 +8,15 @@ from netns.hosts import HOSTS, ORIGIN, VIEWER_HOSTS
 from netns.network import Network
 
 
-@pytest.fixture(scope="package")
+def pytest_runtest_teardown(item, nextitem):
+    """After their last test, the nodes would only take processor time from other tests."""
+    cluster = item.funcargs.get("shared_cluster")
+    if cluster and "shared_cluster" not in getattr(nextitem, "fixturenames", ()):
+        for host in list(cluster.running):
+            cluster.kill(host)
+
+
+@pytest.fixture(scope="session")
 def shared_cluster(tmp_path_factory):
     """Connected hosts, and the nodes on them."""
     network = Network((*HOSTS, ORIGIN, *VIEWER_HOSTS), (ADMIN_PORT, PUBLIC_PORT))

@@ -8,6 +8,8 @@ from edge.demo.origin.media import MEDIA_EPOCH_S
 from needs import needs
 from wait import PATIENCE_S
 
+pytestmark = pytest.mark.integration
+
 SEGMENTS = range(MEDIA_EPOCH_S // 2 + 3, MEDIA_EPOCH_S // 2 + 13)  # segment 8 begins the second loop
 
 
