@@ -43,7 +43,7 @@ test: $(VENV)/.installed-dev  ## the suite for every commit; what could not run 
 
 # More workers than cores, because these tests mostly wait.
 integration: $(VENV)/.installed-dev  ## nginx, browsers, Helm, Prometheus, network namespaces, the upgrade; needs `make tools`
-	@$(PYTEST) --suite=integration -n 4 --dist=loadgroup $(ARGS)
+	@$(PYTEST) --suite=integration -n 3 --dist=loadgroup $(ARGS)
 
 sim: $(VENV)/.installed-dev  ## larger clusters, faults and whole matches in virtual time, with fixed seeds
 	@$(PYTEST) --suite=sim -n logical --maxprocesses=8 --dist=worksteal $(ARGS)
@@ -149,7 +149,7 @@ $(BIN)/python:
 # Nothing is installed whose digest is not in the lock file: the build of `edge` itself uses the locked tools.
 define install-from
 	@echo "installing from $(1)"
-	@$(BIN)/python -m pip install --quiet --require-hashes -r $(1)
+	@$(BIN)/python -m pip install --quiet --require-hashes $(2) -r $(1)
 	@$(BIN)/python -m pip install --quiet --no-index --no-deps --no-build-isolation -e .
 	@$(BIN)/python .ci/fetch_hls.py || echo "hls.js not fetched; browsers with HLS of their own play all the same"
 endef
@@ -166,6 +166,6 @@ $(VENV)/.installed: requirements.lock pyproject.toml | $(BIN)/python
 
 # requirements-dev.lock holds all of the other two, at the same versions.
 $(VENV)/.installed-dev: requirements-dev.lock requirements.lock pyproject.toml | $(BIN)/python
-	$(call install-from,requirements-dev.lock)
+	$(call install-from,requirements-dev.lock,--no-compile)
 	@echo >$(VENV)/.installed; echo >$@
 endif

@@ -4,6 +4,8 @@ import shutil
 
 import pytest
 
+# The headless shell is the same engine, and starts much faster.
+CHROMIUM = "chromium-headless-shell" if shutil.which("chromium-headless-shell") else "chromium"
 PREFIX = "needs "  # of the skip reason, by which skips.py recognises it
 
 

@@ -13,8 +13,8 @@ FOLDERS = {
     "sim": ("clusters", "leaks", "loadtest/report", "loadtest/sim", "swarm"),
 }
 _MARKERS = {TESTS / folder: marker for marker, folders in FOLDERS.items() for folder in folders}
-# Tests with the same one of these fixtures run one after another: it is shared, uses fixed ports, or takes a core.
-_SERIAL_FIXTURES = ("shared_cluster", "demo", "recorded", "today", "page")
+# Tests with these fixtures run one after another in their group: they share the fixture, or it takes much of a core.
+_GROUPS = {"shared_cluster": "nodes", "shared_demo": "nodes", "recorded": "streams", "today": "releases"}
 
 
 def pytest_addoption(parser):
@@ -31,8 +31,8 @@ def pytest_ignore_collect(collection_path, config):
 def pytest_itemcollected(item):
     for folder in _MARKERS.keys() & item.path.parents:
         item.add_marker(_MARKERS[folder])
-    if shared := next((name for name in _SERIAL_FIXTURES if name in item.fixturenames), None):
-        item.add_marker(pytest.mark.xdist_group(shared))
+    for fixture in _GROUPS.keys() & item.fixturenames:
+        item.add_marker(pytest.mark.xdist_group(_GROUPS[fixture]))
 
 
 def pytest_collection_modifyitems(config, items):

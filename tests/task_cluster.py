@@ -5,9 +5,10 @@ import asyncio
 from aiohttp.test_utils import TestServer
 
 from cluster import Cluster
+from edge.demo.audience import run_viewers
 from edge.demo.origin import media
 from edge.demo.origin.server import Origin
-from edge.demo.viewers import ViewerSettings, run_viewers
+from edge.demo.viewers import ViewerSettings
 from loadtest.nodes.ports import reserve_port
 from running_node import Running
 
@@ -50,7 +51,7 @@ class TaskCluster(Cluster):
         """Start simulated viewers at all nodes; returns a coroutine function that ends them and gives their counts."""
         nodes, stop = tuple((node.name, node.public) for node in self.nodes.values()), asyncio.Event()
         task = asyncio.create_task(
-            run_viewers(ViewerSettings(nodes, count, arrive_s=0), stop, lambda _: None)
+            run_viewers(ViewerSettings(nodes=nodes, viewers=count, arrive_s=0), stop, lambda _: None)
         )
 
         async def end():

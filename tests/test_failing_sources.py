@@ -8,6 +8,7 @@ import pytest
 
 from cache.fake_origin import PretendOrigin
 from http_client import fetch
+from running_node import joined
 from wait import until
 
 CACHED = {"Cache-Control": "max-age=60"}
@@ -123,3 +124,18 @@ async def test_an_invalid_url_of_a_node_does_not_break_others(running, origin, h
     await view_all(http, nodes, 0)
     assert sum(origin.counts.values()) == STREAMS
     assert [node.gossip.bad_addresses for node in nodes] == [1, 1]
+
+
+async def test_response_of_a_server_that_is_no_member_is_not_used(running, origin, http):
+    """Another server has taken the address of `b`."""
+    stranger = PretendOrigin()
+    await stranger.start()
+    for stream in range(STREAMS):
+        origin.serve(f"/live/v{stream}/0.m4s", b"video", CACHED)
+        stranger.serve(f"/live/v{stream}/0.m4s", b"other", CACHED)
+    node = await running.start("a", node__zone="west")
+    await joined(node, await running.start("b", node__zone="west", public__advertise=stranger.url))
+    await asyncio.sleep(1)  # until loads are known
+    await view_all(http, [node], 0)
+    await stranger.stop()
+    assert node.cache.counters.peer_errors.keys() == {"stranger"}

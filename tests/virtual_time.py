@@ -22,6 +22,7 @@ import pytest
 _READING_S = 1e-6  # so that no two readings of the clock are equal
 _ITERATION_S = 2e-4  # of the event loop, so that time passes for a test that never waits
 _STEP_S = 0.005  # of real waits
+_CHECK_EVERY_S = 0.1  # for unsent bytes, which takes a system call for each socket
 _SIOCOUTQNSD = 0x894B  # asks Linux for the number of unsent bytes of a TCP socket
 _ZERO = bytes(4)
 
@@ -84,6 +85,8 @@ time.time_ns = lambda: int(1e9 * CLOCK.time())
 class _Selector(selectors.DefaultSelector):
     """Advances the clock instead of waiting."""
 
+    _checked_at = 0.0
+
     def select(self, timeout=None):
         if not CLOCK.is_virtual:
             return super().select(timeout)
@@ -93,7 +96,7 @@ class _Selector(selectors.DefaultSelector):
         if CLOCK.thread_jobs and not CLOCK.waiting_threads:
             while CLOCK.is_virtual and not (events or CLOCK.waiting_threads):
                 events = super().select(_STEP_S)
-        elif CLOCK.waiting_threads or timeout is None or self._has_unsent_bytes():
+        elif CLOCK.waiting_threads or timeout is None or self._has_unsent_bytes(timeout):
             step_s = min(_STEP_S, timeout or _STEP_S)
             events = super().select(step_s)
             CLOCK.advance(0 if events else step_s)
@@ -101,12 +104,15 @@ class _Selector(selectors.DefaultSelector):
             CLOCK.advance(timeout)
         return events
 
-    def _has_unsent_bytes(self):
+    def _has_unsent_bytes(self, timeout):
         """TCP may hold back a large body until a timer of the kernel expires."""
+        if CLOCK.monotonic() + timeout < self._checked_at + _CHECK_EVERY_S:
+            return False
         for descriptor in self.get_map():
             with suppress(OSError):  # not TCP
                 if fcntl.ioctl(descriptor, _SIOCOUTQNSD, _ZERO) != _ZERO:
                     return True
+        self._checked_at = CLOCK.monotonic()
         return False
 
 

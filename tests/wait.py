@@ -4,7 +4,7 @@ import asyncio
 import inspect
 import time
 
-PATIENCE_S = 90  # ends a wait that hangs; it says nothing about speed
+PATIENCE_S = 55  # ends a wait that hangs, before a lifetime or timeout of a minute can end it
 
 
 async def until(condition, within_s=PATIENCE_S, every_s=0.01):
@@ -20,6 +20,5 @@ async def until(condition, within_s=PATIENCE_S, every_s=0.01):
                 result = await result
             if result:
                 return result
-            await asyncio.sleep(
-                max(every_s, min(0.25, (time.monotonic() - began) / 20))
-            )  # long waits cost less
+            backoff_s = min(0.25, (time.monotonic() - began) / 20)
+            await asyncio.sleep(max(every_s, backoff_s))

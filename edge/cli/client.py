@@ -194,8 +194,8 @@ def error_from_response(url: str, status: int, content: bytes) -> ConfigError:
     if status != 400:
         return ConfigError("--admin", f"{url} answered {status}: {text}", _HINTS.get(status, _HINT))
     problem, _, hint = text.partition("; ")
-    field, colon, detail = problem.partition(": ")
-    if colon and (parameter := _parameter_name(field)):
+    field, _, detail = problem.partition(" ")
+    if parameter := _parameter_name(field.removesuffix(":")):
         return ConfigError(parameter, detail, hint or "correct the value")
     return ConfigError(f"{url} answered 400", problem, hint or "correct the request")
 

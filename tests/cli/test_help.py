@@ -13,6 +13,7 @@ from click.testing import CliRunner
 
 from edge.cli import main
 from edge.cli.main import NAMES
+from needs import needs
 
 COMMANDS = {name: main.get_command(None, name) for name in NAMES}
 VISIBLE = [name for name, command in COMMANDS.items() if not command.hidden]
@@ -31,6 +32,7 @@ def test_examples_are_valid_commands(name, tmp_path, monkeypatch):
         assert (program, result.exit_code) == ("edge", 0), f"{line}\n{result.output}"
 
 
+@needs("bash")
 def test_bash_completes_subcommands():
     script = """
         eval "$(_EDGE_COMPLETE=bash_source edge)"

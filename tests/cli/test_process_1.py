@@ -26,7 +26,7 @@ class SlowImport:
     def find_spec(self, name, path, target=None):
         if name == "edge.cli.node":
             print("importing", file=sys.stderr, flush=True)
-            time.sleep(30)
+            time.sleep(600)
 sys.meta_path.insert(0, SlowImport())
 main(["run"])
 """

@@ -54,7 +54,7 @@ async def test_explain_lists_all_nodes(nodes):
 async def test_relative_path_is_refused(nodes):
     result = await edge_route(nodes[0], "live/main.m3u8")
     assert result.exit_code == 2
-    assert "answered 400: path" in result.output
+    assert "PATH: must be an absolute path" in result.output
 
 
 async def test_exit_status_is_1_if_no_node_accepts_viewers(running):

@@ -104,6 +104,8 @@ async def test_event_is_added_listed_and_removed(running):
     [
         ("final --at=2020-01-01T19:30", "--at: the event is already over; use a time in the future\n"),
         ("final --at=+1h --zone=goa=50%", "--zone: no member is in goa; "),
+        ("final --at=+1h --path=live", "--path: must be a list of paths"),
+        ("final --at=+1h --path=/a/../../b", "--path: '/a/../../b': "),
         ("a/b --at=+1h", "NAME: 'a/b' is not a valid event name; "),
     ],
 )

@@ -70,3 +70,11 @@ async def test_a_valid_file_as_json(check, tmp_path):
     result = await run_edge("services", "check", str(tmp_path / "services.toml"), "-o", "json")
     service = {"name": "images", "hosts": [], "paths": ["/img/"], "query": "all", "origins": []}
     assert json.loads(result.output) == {"services": [service], "cdns": []}
+
+
+async def test_other_cdns_of_a_file_are_listed(check, tmp_path):
+    result = await check(b'[[cdns]]\nname = "backup"\nurl = "https://cdn.example.com"\nmax_mbps = 500\n')
+    assert result.exit_code == 0, result.output
+    assert {"backup", "https://cdn.example.com"} <= set(result.output.split())
+    result = await run_edge("services", "check", str(tmp_path / "services.toml"), "-o", "json")
+    assert [cdn["name"] for cdn in json.loads(result.output)["cdns"]] == ["backup"]

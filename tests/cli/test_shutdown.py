@@ -25,7 +25,7 @@ async def test_node_drains_then_exits(cluster):
 
 
 async def test_draining_node_is_unready_and_a_second_signal_ends_it(cluster):
-    node = await cluster.start_node("pune", node_drain_s=60)
+    node = await cluster.start_node("pune", node_drain_s=2 * PATIENCE_S)
     assert not await is_unready(cluster, node)
     node.popen.terminate()
     await until(lambda: is_unready(cluster, node))

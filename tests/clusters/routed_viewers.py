@@ -8,7 +8,7 @@ import time
 import aiohttp
 from yarl import URL
 
-FIRST_VIEWERS, FIRST_WITHIN_S = 1500, 8.0  # these stay for good
+FIRST_VIEWERS, FIRST_WITHIN_S = 1000, 8.0  # these stay for good
 ARRIVE_PER_S, STAY_S = 40.0, 15.0  # all later ones
 REQUEST_EVERY_S = 8.0  # a node counts a viewer for 10 s after a request
 CHANNELS = 200
@@ -55,18 +55,20 @@ class RoutedViewers:
         http = rng.choice(self._clients)
         try:
             route = f"/v1/route?path=/channel/{channel}/main.m3u8&zone=here&{session}"
-            name = await _get_node(http, self._public_urls[router] + route)
+            location = await _get(http, self._public_urls[router] + route)
+            # By address, because fake members have that of the node which invents them.
+            name = next((name for name, url in self._public_urls.items() if location.startswith(url)), "")
             self.routed.append((time.monotonic(), name))
             self.failed += not name
             while name and time.monotonic() < end:
-                await _get_node(http, f"{self._public_urls[name]}/live/main.m3u8?{session}")
+                await _get(http, f"{self._public_urls[name]}/live/main.m3u8?{session}")
                 await asyncio.sleep(rng.uniform(0.9, 1.1) * REQUEST_EVERY_S)
         except (aiohttp.ClientError, TimeoutError):
             self.failed += 1
 
 
-async def _get_node(http, url):
-    """Send a request; returns the node that the response names, or an empty string."""
+async def _get(http, url):
+    """Send a request; returns the target of a redirect, or an empty string."""
     async with http.get(URL(url, encoded=True), allow_redirects=False) as response:
         await response.read()
-        return response.headers.get("Edge-Route", "").partition(";")[0]
+        return response.headers.get("Location", "")

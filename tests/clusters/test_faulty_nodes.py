@@ -77,6 +77,7 @@ async def test_faulty_nodes_are_quarantined_until_they_behave(cluster):
             for fault in ("no load", "false suspicions", "fake members"):
                 usual_share = routed.count(FAULTY[fault]) / len(routed)
                 ended[fault] = await cause_fault(cluster, viewers, fault, usual_share)
+            task.cancel()
             for fault, end in ended.items():
                 await wait_for_quarantine(
                     cluster, FAULTY[fault], quarantined=False, within_s=RELEASED_WITHIN_S

@@ -39,7 +39,7 @@ async def test_known_load_is_the_nodes_own_load_at_most_a_second_ago(cluster):
     while time.monotonic() - begin < 7:
         own.append((time.monotonic(), *await load_and_top(cluster, "pune", "pune")))
         known.append((time.monotonic(), *await load_and_top(cluster, "delhi", "pune")))
-        await asyncio.sleep(0.03)
+        await asyncio.sleep(0.06)
     by_version = {load["version"]: load for _, load, _ in own}
     assert len(by_version) > 10
     compared = [load for _, load, _ in known if load["version"] in by_version]

@@ -7,6 +7,7 @@ import pytest
 from aiohttp import web
 
 from cache.fake_origin import SEGMENT
+from virtual_time import CLOCK
 from wait import PATIENCE_S
 
 DATA = os.urandom(300_000)
@@ -42,7 +43,7 @@ async def test_truncated_response_of_the_origin_is_not_stored(subject, origin, d
 
 async def test_slow_origin_causes_a_timeout(subject, origin):
     release = origin.hold(SEGMENT, DATA, {"Cache-Control": "max-age=60"})
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(15 if CLOCK.is_virtual else PATIENCE_S):
         answer = await subject.get(SEGMENT)
     assert answer.status in (502, 503, 504)
     assert answer.headers["Cache-Control"] == "no-store"

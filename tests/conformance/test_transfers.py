@@ -11,7 +11,7 @@ import pytest
 from cache.fake_origin import SEGMENT
 from cache.large_files import FILM, MIB, LargeFile
 from cache.tap import Tap
-from wait import PATIENCE_S
+from wait import PATIENCE_S, until
 
 BODY = random.Random(7).randbytes(3_000_000)
 HOUR = {"Cache-Control": "max-age=3600"}
@@ -91,11 +91,13 @@ async def test_versions_of_a_large_file_are_not_mixed(subject, origin):
 @pytest.mark.parametrize("settings", [{"cache__memory_bytes": str(8 * MIB)}], ids=["8 MiB of memory"])
 async def test_bodies_wait_for_memory(subject, origin):
     """Those in flight count towards the limit."""
-    film = LargeFile(3 * MIB)
-    paths = [f"/vod/{number}.mp4" for number in range(20)]
-    for path in paths:
-        origin.on(path, film)
-    answers = await asyncio.gather(*(subject.get(path) for path in paths))
-    assert {(answer.status, answer.body == film.body) for answer in answers} == {(200, True)}
-    assert subject.node.cache.counters.fills_delayed > 0
+    taps = {f"/vod/{number}.mp4": Tap(len(BODY), HOUR) for number in range(20)}
+    for path, tap in taps.items():
+        origin.on(path, tap)
+    answers = asyncio.gather(*(subject.get(path) for path in taps))
+    await until(lambda: subject.node.cache.counters.fills_delayed)
+    for tap in taps.values():
+        tap.let(BODY)
+        tap.end()
+    assert {(answer.status, answer.body == BODY) for answer in await answers} == {(200, True)}
     assert subject.node.cache.stored_bytes <= 8 * MIB

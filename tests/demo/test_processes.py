@@ -9,14 +9,15 @@ import pytest
 
 from edge.demo.processes import ProcessSettings, SupervisedProcess, describe_exit, edge_command
 from edge.model import ConfigError
-from wait import PATIENCE_S
+from programs import has_ended
+from wait import PATIENCE_S, until
 
 WAITS = "import sys; print('up', flush=True); sys.stdin.read()"
 IGNORES_SIGTERM = """
 import signal, time
 signal.signal(signal.SIGTERM, signal.SIG_IGN)
 print("up", flush=True)
-time.sleep(60)
+time.sleep(600)
 """
 SAYS_GOODBYE = """
 import signal, sys, time
@@ -25,7 +26,7 @@ def leave(*_):
     sys.exit(0)
 signal.signal(signal.SIGTERM, leave)
 print("up", flush=True)
-time.sleep(60)
+time.sleep(600)
 """
 
 
@@ -99,7 +100,7 @@ async def test_process_that_ignores_sigterm_is_killed(start):
 
 
 async def test_stop_does_not_wait_for_a_pending_restart(start):
-    child = await start("print('up')", restart_after_s=60)
+    child = await start("print('up')", restart_after_s=2 * PATIENCE_S)
     await child.wait_for_message("child died")
     await asyncio.wait_for(child.stop(), PATIENCE_S)
     assert not child.running
@@ -114,7 +115,7 @@ async def main():
     child = SupervisedProcess("child", [sys.executable, "-c", {WAITS!r}], settings)
     await child.start()
     print(child.pid, flush=True)
-    await asyncio.sleep(60)
+    await asyncio.sleep(600)
 asyncio.run(main())
 """
     parent = await asyncio.create_subprocess_exec(
@@ -123,8 +124,7 @@ asyncio.run(main())
     child = psutil.Process(int(await asyncio.wait_for(parent.stdout.readline(), PATIENCE_S)))
     parent.kill()
     await parent.wait()
-    await asyncio.to_thread(psutil.wait_procs, [child], timeout=PATIENCE_S)
-    assert not child.is_running() or child.status() == psutil.STATUS_ZOMBIE
+    await until(lambda: has_ended(child))
 
 
 async def test_lines_handled_by_the_listener_are_not_logged(start):

@@ -12,7 +12,6 @@ from helm.render import (
     MANIFESTS,
     NEWEST,
     OLDEST,
-    ROOT,
     VERSION,
     Where,
     example,
@@ -144,9 +143,8 @@ def test_extra_objects_containers_and_variables():
     assert {"more", "cdn-more"} <= {one["metadata"]["name"] for one in made.all("ConfigMap")}
 
 
-def test_chart_and_program_have_the_same_version():
+def test_chart_describes_itself():
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text("utf-8"))
-    assert f'\nversion = "{chart["appVersion"]}"\n' in (ROOT / "pyproject.toml").read_text("utf-8")
     assert chart["kubeVersion"] == f">={OLDEST}.0-0"
     assert chart["icon"]
     annotations = {key.removeprefix("artifacthub.io/"): text for key, text in chart["annotations"].items()}

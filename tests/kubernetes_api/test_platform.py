@@ -199,7 +199,7 @@ async def test_configured_zone_is_used_if_kubernetes_has_none(server, monkeypatc
     assert await zone(node__zone="configured", kubernetes__node_name="kubelet-1") == "configured"
     await server.stop()
     monkeypatch.setattr(platform, "ZONE_WAIT_S", 0.2)
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(3):
         assert await zone(node__zone="configured", kubernetes__node_name="kubelet-1") == "configured"
 
 

@@ -12,7 +12,16 @@ import pytest
 
 from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
-from leaks.deployment import LAYOUTS, Deployment
+from edge.cache.fills import bodies_in_flight, large_body, slice_keys, slices, upstream_response
+from leaks.deployment import LAYOUTS, SCALE, Deployment
+
+
+@pytest.fixture(autouse=True)
+def _small_slices(monkeypatch):
+    """Films of `FILM_BYTES` are sliced like those of many megabytes."""
+    for module in (bodies_in_flight, large_body, slice_keys, slices, upstream_response):
+        for name in vars(module).keys() & {"SLICE_BYTES", "LARGE_BYTES"}:
+            monkeypatch.setattr(module, name, getattr(module, name) // SCALE)
 
 
 @pytest.fixture

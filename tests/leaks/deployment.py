@@ -15,6 +15,8 @@ from http_client import fetch
 from public.signing.signer import Signer
 
 HOST = "tv.example.com"
+SCALE = 16  # films and their slices are so many times smaller than real ones
+FILM_BYTES = (10 << 20) // SCALE
 SITE = f"http://{HOST}"
 _HOSTED, _PAID = f'hosts = ["{HOST}"]\n', 'paths = ["/paid/"]\nsigning = true\n'
 

@@ -6,7 +6,7 @@ import re
 from aiohttp import web
 
 from http_client import fetch
-from leaks.deployment import file_at, respond_with_range
+from leaks.deployment import FILM_BYTES, file_at, respond_with_range
 from wait import until
 
 FIELDS = ("Cookie", "Authorization", "X-Viewer")
@@ -35,7 +35,7 @@ async def serve_viewer(request):
     }.get(kind, {"Cache-Control": "private"})
     if name.endswith(".m3u8"):
         return web.Response(text=f"#EXTM3U\n#{who}\n#EXT-X-STREAM-INF:BANDWIDTH=1\nv.m3u8\n", headers=headers)
-    return respond_with_range(request, who, 10 << 20 if name.endswith(".mp4") else 100_000, headers)
+    return respond_with_range(request, who, FILM_BYTES if name.endswith(".mp4") else 100_000, headers)
 
 
 async def test_no_byte_cookie_or_token_of_one_viewer_at_another(deploy, origin, rng, http):
@@ -44,7 +44,7 @@ async def test_no_byte_cookie_or_token_of_one_viewer_at_another(deploy, origin, 
     tokens = {viewer: site.token("/paid/", sub=viewer) for viewer in VIEWERS}
 
     def ask(viewer, path, field):
-        ranges = ["bytes=0-99", "bytes=2097100-2097200"] if path.endswith(".mp4") else ["", "", "bytes=0-"]
+        ranges = ["bytes=0-99", "bytes=131020-131120"] if path.endswith(".mp4") else ["", "", "bytes=0-"]
         fields = {
             field: "" if viewer == GUEST else f"id={viewer}",
             "Range": rng.choice(ranges),
@@ -81,4 +81,4 @@ async def test_no_byte_cookie_or_token_of_one_viewer_at_another(deploy, origin, 
         view = (await fetch(http, f"{site.nodes[-1].node.member.admin}/v1/view")).body.decode()
         return view if "1.ts?n=41" in view else ""
 
-    assert viewers_in(await until(published)) == set()
+    assert viewers_in(await until(published, every_s=0.3)) == set()

@@ -5,7 +5,7 @@ import re
 from aiohttp import web
 
 from edge.public.signing.container import claim_for_prefix
-from leaks.deployment import SITE, file_at, respond_with_range
+from leaks.deployment import FILM_BYTES, SITE, file_at, respond_with_range
 from public.signing.signer import Signer
 
 FILES = [
@@ -22,7 +22,7 @@ async def serve_file(request):
         return web.Response(status=404)
     if name.endswith(".m3u8"):
         return web.Response(text=f"#EXTM3U\n#<{name}>\n#EXT-X-STREAM-INF:BANDWIDTH=1\nv.m3u8\n", headers=HOUR)
-    return respond_with_range(request, f"<{name}>", 10 << 20 if name.endswith(".mp4") else 1024, HOUR)
+    return respond_with_range(request, f"<{name}>", FILM_BYTES if name.endswith(".mp4") else 1024, HOUR)
 
 
 def files_in(answer):
@@ -43,7 +43,7 @@ async def test_no_protected_byte_without_a_valid_token(deploy, origin, rng, tmp_
     }
     for _ in range(120):
         name = rng.choice(FILES)
-        ranges = ["bytes=0-99", "bytes=3000000-3000099"] if name.endswith(".mp4") else ["", "bytes=0-"]
+        ranges = ["bytes=0-99", "bytes=200000-200099"] if name.endswith(".mp4") else ["", "bytes=0-"]
         fields = {"Range": rng.choice(ranges), "as_cookie": rng.random() < 0.3}
         played = await site.get(site.entry(name), subscriber if name.startswith("/paid/") else "", **fields)
         assert files_in(played) == {name}, played.body

@@ -6,6 +6,7 @@ from playwright.async_api import async_playwright
 
 from clusters.conftest import cluster
 from live_demo.demo import Demo
+from needs import CHROMIUM
 from wait import PATIENCE_S
 
 __all__ = ["cluster"]  # a fixture
@@ -16,7 +17,7 @@ async def page():
     """A page in headless Chromium."""
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(
-            executable_path=shutil.which("chromium"),
+            executable_path=shutil.which(CHROMIUM),
             args=["--disable-gpu", "--autoplay-policy=no-user-gesture-required"],
         )
         page = await browser.new_page(viewport={"width": 1440, "height": 900})

@@ -39,10 +39,3 @@ async def press_fault(page, fault):
     button = f'#faults button[data-fault="{fault}"]'
     await page.click(button)
     await page.wait_for_selector(f"{button}[aria-pressed=true]")
-
-
-async def nodes_on_side(page, side):
-    """Names that the table shows on this side of the partition; the map must show as many."""
-    rows = await page.locator(f'#nodes tr[data-side="{side}"] th').all_inner_texts()
-    assert await page.locator(f'#map g[data-side="{side}"]').count() == len(rows)
-    return [row.split(" ")[0] for row in rows]

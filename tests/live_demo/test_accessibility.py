@@ -9,9 +9,9 @@ from live_demo.axe import download_axe, find_violations
 from live_demo.browser import block_stream, wait_for
 from live_demo.page_checks import accessibility_tree, controls_without_name, texts_with_contrast_below
 from live_demo.simulated_members import CLUSTER, simulated_members
-from needs import needs
+from needs import CHROMIUM, needs
 
-pytestmark = needs("chromium")
+pytestmark = needs(CHROMIUM)
 
 MEMBERS = 40
 CONTRAST_MIN = 4.5  # WCAG 2, level AA

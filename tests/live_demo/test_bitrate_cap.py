@@ -3,10 +3,10 @@
 import pytest
 
 from live_demo.browser import longest_stall_s, play, record_stalls
-from needs import needs
+from needs import CHROMIUM, needs
 from wait import until
 
-pytestmark = needs("chromium")
+pytestmark = needs(CHROMIUM)
 LEVEL, ALLOWED = 3, {"v240", "v360"}  # at this level, 400 kbit/s are allowed
 
 

@@ -6,7 +6,7 @@ import orjson
 
 from live_demo.browser import block_stream, play, wait_for
 from live_demo.demo import Demo, press_fault
-from needs import needs
+from needs import CHROMIUM, needs
 from programs import has_ended, run_edge
 from wait import until
 
@@ -20,7 +20,7 @@ async def test_all_cities_are_listed(demo):
     assert "HOT SEGMENT" in (await run_edge("view", "--admin", demo.url)).output
 
 
-@needs("chromium")
+@needs(CHROMIUM)
 async def test_match_buttons_bring_and_take_viewers(demo, page):
     await block_stream(page)
     await page.goto(demo.url)
@@ -38,7 +38,7 @@ async def test_match_buttons_bring_and_take_viewers(demo, page):
     await wait_for(page, "document.querySelector('#match .story').textContent.includes(' fewer than before')")
 
 
-@needs("chromium")
+@needs(CHROMIUM)
 async def test_playback_resumes_with_the_origin(demo, page):
     await page.goto(demo.url)
     await play(page, 2)

@@ -11,10 +11,10 @@ from live_demo.browser import block_stream, wait_for
 from live_demo.page_checks import controls_smaller_than, overflowing_elements
 from live_demo.simulated_members import CAPACITY, CLUSTER, simulated_members
 from loadtest.sim.measure import percentile
-from needs import needs
+from needs import CHROMIUM, needs
 from wait import until
 
-pytestmark = needs("chromium")
+pytestmark = needs(CHROMIUM)
 
 NODES = 300
 FRAMES_PER_S, FRAME_P95_S = 30, 0.034  # two frames of a 60 Hz screen
@@ -125,10 +125,16 @@ async def test_page_is_usable(members, page):
 async def check_updates_are_compressed(page):
     session = await page.context.new_cdp_session(page)
     await session.send("Network.enable")
-    sizes = []  # of each received part: uncompressed, compressed
+    urls, sizes = {}, []  # by request; of each received part of updates: uncompressed, compressed
+
+    def on_data(part):
+        if "/v1/" in urls.get(part["requestId"], ""):
+            sizes.append((part["dataLength"], part["encodedDataLength"]))
+
     session.on(
-        "Network.dataReceived", lambda part: sizes.append((part["dataLength"], part["encodedDataLength"]))
+        "Network.requestWillBeSent", lambda sent: urls.update({sent["requestId"]: sent["request"]["url"]})
     )
+    session.on("Network.dataReceived", on_data)
     await page.reload()
     await wait_for(page, f"document.querySelector('#total-members').textContent === ' of {NODES}'")
     sizes.clear()

@@ -1,17 +1,15 @@
 """The live page and its player in headless Chromium."""
 
 import asyncio
-import signal
 
 import pytest
 
 from cluster import reserve_address
 from live_demo.browser import block_stream, play, wait_for
-from live_demo.demo import nodes_on_side, press_fault
-from needs import needs
+from needs import CHROMIUM, needs
 from wait import until
 
-pytestmark = needs("chromium")
+pytestmark = needs(CHROMIUM)
 CITIES = ("mumbai", "pune", "delhi")
 
 
@@ -95,53 +93,3 @@ async def test_page_shows_the_services_with_the_most_requests(cluster, page, tmp
     await until(has_figures, every_s=0.2)
     assert await page.locator("#services tbody tr").count() == 12
     assert "8 more" in await page.inner_text("#services")
-
-
-async def test_page_shows_a_disconnected_city_and_its_recovery(demo, page, http):
-    await block_stream(page)
-    await page.goto(demo.url)
-    await page.wait_for_selector('body[data-connection=live][data-partition=""]')
-    assert await page.is_hidden("#banner")
-
-    await press_fault(page, "city mumbai")
-    await wait_for(page, "document.querySelector('#banner').textContent.includes('1 of 8 nodes')")
-    await page.wait_for_selector("body[data-partition=minority]")
-    assert await nodes_on_side(page, "near") == ["mumbai"]
-    assert len(await nodes_on_side(page, "far")) == 7
-    await page.wait_for_selector('#timeline .mark[data-kind="partition"]')
-    await page.wait_for_selector('#timeline .mode[data-mode="monsoon"][data-level="2"]')
-    await page.wait_for_selector('#nodes tr[data-node="mumbai"][data-level="2"]')
-    await check_that_a_purge_reaches_all_nodes(http, demo.url)
-
-    await page.click("#end-faults")
-    await page.wait_for_selector('body[data-partition=""]')
-    await page.wait_for_selector('#timeline .mark[data-kind="healed"]')
-    await wait_for(page, "document.querySelector('#total-alive').textContent === '8'")
-    assert await nodes_on_side(page, "near") == await nodes_on_side(page, "far") == []
-    await check_that_one_event_tells_the_partition(page)
-    await page.reload()
-    await page.wait_for_selector("#events li")
-    await check_that_one_event_tells_the_partition(page)
-    demo.end(signal.SIGTERM)
-
-
-async def check_that_one_event_tells_the_partition(page):
-    kinds = ("partition", "island", "healed", "suspect", "unreachable", "alive", "refuted")
-    [text] = await page.locator(
-        ", ".join(f'#events li[data-kind="{kind}"]' for kind in kinds)
-    ).all_inner_texts()
-    lost = "ahmedabad, bangalore, chennai, delhi, hyderabad, kolkata, pune"
-    assert f"Network partition: no contact with {lost}; over after " in text
-
-
-async def check_that_a_purge_reaches_all_nodes(http, admin):
-    """The backup path connects a city that is disconnected otherwise."""
-    async with http.post(f"{admin}/v1/purge", json={"prefix": "/nothing/"}) as response:
-        assert response.status == 202
-
-    async def has_reached_all():
-        async with http.get(f"{admin}/v1/events") as response:
-            [event] = (await response.json())["events"]
-            return len(event["reached"]) == 8
-
-    await until(has_reached_all, every_s=0.2)

@@ -3,10 +3,10 @@
 import pytest
 
 from loadtest.report import page as report_page
-from needs import needs
+from needs import CHROMIUM, needs
 from reports import driven, simulated
 
-pytestmark = needs("chromium")
+pytestmark = needs(CHROMIUM)
 _PLOT_HEIGHTS = "[...document.querySelectorAll('svg')].map((plot) => plot.getBoundingClientRect().height)"
 _OVERFLOW = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
 _BACKGROUND = "getComputedStyle(document.body).backgroundColor"

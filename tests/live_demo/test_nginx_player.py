@@ -9,10 +9,10 @@ import logging
 import pytest
 
 from live_demo.browser import longest_stall_s, play, record_stalls
-from needs import needs
+from needs import CHROMIUM, needs
 from nginx.site import Site
 
-pytestmark = needs("chromium", "nginx")
+pytestmark = needs(CHROMIUM, "nginx")
 
 CITIES = ("mumbai", "pune", "delhi")
 TWO_SEGMENTS_S = 4.0

@@ -4,9 +4,9 @@ import pytest
 
 from cluster import reserve_address
 from live_demo.browser import block_stream, wait_for
-from needs import needs
+from needs import CHROMIUM, needs
 
-pytestmark = needs("chromium")
+pytestmark = needs(CHROMIUM)
 
 TOKEN = "a long random token for the page"
 

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import re
+import signal
 import sys
 import time
 from contextlib import asynccontextmanager
@@ -13,15 +14,15 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from edge.demo.cities import CITIES
 from live_demo.browser import block_stream, wait_for
-from live_demo.demo import nodes_on_side, press_fault
-from needs import needs
+from live_demo.demo import press_fault
+from needs import CHROMIUM, needs
 from wait import PATIENCE_S, until
 
-pytestmark = needs("chromium")
+pytestmark = needs(CHROMIUM)
 
 REPORTED_WITHIN_S = 2.0  # after mumbai has detected the partition, and between the first report and the last
 START_TOLERANCE_S = 1.5  # the page shows whole seconds
-LOST = frozenset(city.name for city in CITIES if city.region != "west")  # as mumbai, in the west, sees it
+LOST = frozenset(city.name for city in CITIES if city.name != "mumbai")
 # Records each change of what the page says about the partition.
 _RECORD = """() => {
   window.reports = [];
@@ -112,10 +113,7 @@ async def read_page(page, reports):
         await asyncio.sleep(0.2)
 
 
-async def test_partition_is_reported_alike_everywhere(demo, page, http, speed_limit):
-    await block_stream(page)
-    await page.goto(demo.url)
-    await page.wait_for_selector('body[data-connection=live][data-partition=""]')
+async def disconnect_mumbai_and_compare_reports(demo, page, http, speed_limit):
     await page.evaluate(_RECORD)
     reports = {name: [] for name in ("page", "top", "metrics", "events")}
     top_connected, events_connected = asyncio.Event(), asyncio.Event()
@@ -135,7 +133,7 @@ async def test_partition_is_reported_alike_everywhere(demo, page, http, speed_li
             await top_connected.wait()
             await events_connected.wait()
         disconnected_at = time.time()
-        await press_fault(page, "region west")
+        await press_fault(page, "city mumbai")
         await until(all_complete, every_s=0.1)
     finally:
         for task in tasks:
@@ -155,6 +153,65 @@ async def test_partition_is_reported_alike_everywhere(demo, page, http, speed_li
     for moment in (first, complete):
         times = [report.at for report in moment.values()]
         speed_limit(max(times) - min(times), REPORTED_WITHIN_S)
+
+
+async def test_partitions_and_their_end_are_reported(demo, page, http, speed_limit):
+    await block_stream(page)
+    await page.goto(demo.url)
+    await page.wait_for_selector('body[data-connection=live][data-partition=""]')
+    assert await page.is_hidden("#banner")
+
+    await disconnect_mumbai_and_compare_reports(demo, page, http, speed_limit)
+    await wait_for(page, "document.querySelector('#banner').textContent.includes('1 of 8 nodes')")
+    await page.wait_for_selector("body[data-partition=minority]")
+    assert await nodes_on_side(page, "near") == ["mumbai"]
+    assert len(await nodes_on_side(page, "far")) == 7
+    await page.wait_for_selector('#timeline .mark[data-kind="partition"]')
+    await page.wait_for_selector('#timeline .mode[data-mode="monsoon"][data-level="2"]')
+    await page.wait_for_selector('#nodes tr[data-node="mumbai"][data-level="2"]')
+    await check_that_a_purge_reaches_all_nodes(http, demo.url)
+
+    await page.click("#end-faults")
+    await page.wait_for_selector('body[data-partition=""]')
+    await page.wait_for_selector('#timeline .mark[data-kind="healed"]')
+    await wait_for(page, "document.querySelector('#total-alive').textContent === '8'")
+    assert await nodes_on_side(page, "near") == await nodes_on_side(page, "far") == []
+    await check_that_one_event_tells_the_partition(page)
+    await page.reload()
+    await page.wait_for_selector("#events li")
+    await check_that_one_event_tells_the_partition(page)
+
+    await press_fault(page, "region west")
     await wait_for(page, "document.querySelector('#banner').textContent.includes('3 of 8 nodes')")
     assert await nodes_on_side(page, "near") == ["ahmedabad", "mumbai", "pune"]
-    assert await nodes_on_side(page, "far") == sorted(LOST)
+    assert await nodes_on_side(page, "far") == ["bangalore", "chennai", "delhi", "hyderabad", "kolkata"]
+    demo.end(signal.SIGTERM)
+
+
+async def check_that_one_event_tells_the_partition(page):
+    kinds = ("partition", "island", "healed", "suspect", "unreachable", "alive", "refuted")
+    [text] = await page.locator(
+        ", ".join(f'#events li[data-kind="{kind}"]' for kind in kinds)
+    ).all_inner_texts()
+    lost = "ahmedabad, bangalore, chennai, delhi, hyderabad, kolkata, pune"
+    assert f"Network partition: no contact with {lost}; over after " in text
+
+
+async def check_that_a_purge_reaches_all_nodes(http, admin):
+    """The backup path connects a city that is disconnected otherwise."""
+    async with http.post(f"{admin}/v1/purge", json={"prefix": "/nothing/"}) as response:
+        assert response.status == 202
+
+    async def has_reached_all():
+        async with http.get(f"{admin}/v1/events") as response:
+            [event] = (await response.json())["events"]
+            return len(event["reached"]) == 8
+
+    await until(has_reached_all, every_s=0.2)
+
+
+async def nodes_on_side(page, side):
+    """Names that the table shows on this side of the partition; the map must show as many."""
+    rows = await page.locator(f'#nodes tr[data-side="{side}"] th').all_inner_texts()
+    assert await page.locator(f'#map g[data-side="{side}"]').count() == len(rows)
+    return [row.split(" ")[0] for row in rows]

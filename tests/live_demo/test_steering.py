@@ -12,9 +12,9 @@ from aiohttp.test_utils import TestServer
 from cluster import reserve_address
 from live_demo.browser import wait_for
 from loadtest.nodes.client import http_clients
-from needs import needs
+from needs import CHROMIUM, needs
 
-pytestmark = needs("chromium")
+pytestmark = needs(CHROMIUM)
 
 LIBRARY = Path(__file__).resolve().parents[2] / "edge/admin/page/vendor/hls.min.js"
 ZONES = {"mumbai": "west", "pune": "west", "delhi": "north"}

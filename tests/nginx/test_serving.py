@@ -75,7 +75,9 @@ async def test_nginx_answers_preflight_requests(site):
     assert "CMCD-Object" in answer.headers["Access-Control-Allow-Headers"]
 
 
-async def test_playlist_is_stored_for_a_second_and_multivariant_playlist_not_at_all(site, running, origin):
+async def test_playlist_is_stored_for_a_second_and_multivariant_playlist_not_at_all(
+    site, running, origin, speed_limit
+):
     multivariant = b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\nv240/playlist.m3u8\n"
     origin.serve("/live/main.m3u8", multivariant, {"Cache-Control": "max-age=60"})
     node = await site.start_node(running)
@@ -86,10 +88,12 @@ async def test_playlist_is_stored_for_a_second_and_multivariant_playlist_not_at_
     assert "hit" in [answer.cache for answer in answers]
     misses = len(answers) - [answer.cache for answer in answers].count("hit")
     assert misses <= 3
-    first = node.cache.counters.requests
+    first, began = node.cache.counters.requests, time.monotonic()
     async with asyncio.timeout(PATIENCE_S):
         while node.cache.counters.requests == first:
             await site.get(PLAYLIST)
+            await asyncio.sleep(0.02)
+    speed_limit(time.monotonic() - began, 3)
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,9 @@
 """Commands and webhooks that run on custom events, with real scripts and a real HTTP server."""
 
-import asyncio
+import os
+from functools import partial
 
+import psutil
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
@@ -20,7 +22,7 @@ def script(tmp_path):
 
     def write(name, *lines):
         path = tmp_path / name
-        path.write_text("\n".join(["#!/bin/sh", *lines, ""]))
+        path.write_text("\n".join(["#!/bin/sh", f"PATH={os.defpath}", *lines, ""]))
         path.chmod(0o755)
         return path
 
@@ -83,6 +85,7 @@ async def test_slow_handler_delays_neither_acknowledgements_nor_other_handlers(r
     slow = script(
         "slow", f'echo "$2" >> {tmp_path}/calls', f"until [ -e {tmp_path}/go ]; do sleep 0.01; done"
     )
+    (tmp_path / "calls").touch()
     quick = script("quick")
     first, second = await running.start_nodes("a", "b", node__event_handlers=f"slow={slow},quick={quick}")
     for body in "12":
@@ -91,7 +94,7 @@ async def test_slow_handler_delays_neither_acknowledgements_nor_other_handlers(r
     first.events.create_user_event({"key": "quick"})
     await until(lambda: all(event["reached"] == ["a", "b"] for event in first.events.to_json()))
     await until(lambda: first._event_handlers.results["done"] == second._event_handlers.results["done"] == 1)
-    assert (tmp_path / "calls").read_text() == "1\n1\n"  # the second event waits for the first
+    await until(lambda: (tmp_path / "calls").read_text() == "1\n1\n")  # the second event waits for the first
     (tmp_path / "go").touch()
     await until(lambda: first._event_handlers.results["done"] == second._event_handlers.results["done"] == 3)
     assert sorted((tmp_path / "calls").read_text().split()) == ["1", "1", "2", "2"]
@@ -113,7 +116,7 @@ async def test_failure_is_logged_and_counted(
     running, http, script, hooks, tmp_path, caplog, monkeypatch, target, body, problem
 ):
     script("fail", "exit 3")
-    script("hang", f"(sleep 1; touch {tmp_path}/survived) & wait")
+    script("hang", "(sleep 600; :) & wait")
     script("text").write_bytes(b"\0")
     if target.endswith("hang"):  # the others must have time to fail for their own reason
         monkeypatch.setattr(event_handlers, "TIMEOUT_S", 0.3)
@@ -128,8 +131,8 @@ async def test_failure_is_logged_and_counted(
     )
     assert await handled(http, node, "failed") == 1
     if target.endswith("hang"):
-        await asyncio.sleep(1)
-        assert not (tmp_path / "survived").exists()
+        processes = partial(psutil.process_iter, ["cmdline"], ())
+        await until(lambda: not any(f"{tmp_path}/hang" in one.info["cmdline"] for one in processes()))
 
 
 async def test_oldest_waiting_events_are_dropped(running, http, script, tmp_path, monkeypatch):
@@ -165,6 +168,6 @@ async def test_event_that_arrives_again_is_not_handled_again(running, script):
 )
 async def test_bad_entry_is_refused_at_the_start(running, entry, problem):
     with pytest.raises(ConfigError) as error:
-        await running.start("a", node__event_handlers=f"cue=true,{entry}")
+        await running.start("a", node__event_handlers=f"cue=/bin/sh,{entry}")
     assert problem in str(error.value)
     assert "node.event_handlers[1]" in str(error.value)

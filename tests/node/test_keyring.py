@@ -2,12 +2,14 @@
 
 import base64
 import logging
+import time
 from functools import partial
 
 import pytest
 
 from edge.app import Node
 from edge.gossip import keys as gossip_keys
+from edge.model import EventKind
 from edge.node import keyring as keykeeper
 from edge.wire import key_commands as keyorders
 from edge.wire.errors import Drop
@@ -176,3 +178,12 @@ async def test_key_that_cannot_be_decrypted_yet_is_reported(site):
     await site.ask(pune, {"install": text(NEW).strip()})
     await site.settle(OLD, NEW, NEWER)
     assert delhi._keys.unreadable == ""
+
+
+async def test_unknown_key_command_changes_nothing_and_is_reported(site, caplog):
+    [pune] = await site.start("pune")
+    pune.gossip.create_event(
+        EventKind.OVERRIDE, f"{keyorders.PREFIX}of-a-newer-version", "", 60, time.monotonic()
+    )
+    await until(lambda: "is ignored; it may need a newer version" in caplog.text)
+    assert pune.gossip.keys.ring.keys == (OLD,)

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from live_demo.browser import wait_for
-from needs import needs
+from needs import CHROMIUM, needs
 from players.browser import start_player
 from players.encoder import FRAMES, SEGMENT_S
 from players.streams import count_frames
@@ -70,7 +70,7 @@ async def test_new_viewer_sees_the_new_programme(server, encoder, playlist, end,
     viewer.cancel()
 
 
-@needs("chromium")
+@needs(CHROMIUM)
 @pytest.mark.parametrize("server", ["cluster"], indirect=True)
 async def test_player_continues_if_the_encoder_continues_its_playlist(server, encoder, origin, page):
     await encoder.start("main.m3u8", "red")

@@ -11,13 +11,13 @@ from edge.public.signing.container import claim_for_prefix
 from http_client import fetch
 from live_demo.browser import play
 from loadtest.nodes.ports import reserve_ports
-from needs import needs
+from needs import CHROMIUM, needs
 from players.browser import start_player
 from programs import Process, output_of
 from public.signing.signer import Signer
 from wait import until
 
-pytestmark = needs("chromium", "ffmpeg", "mediamtx", "nginx", "npm")
+pytestmark = needs(CHROMIUM, "ffmpeg", "mediamtx", "nginx", "npm")
 
 PLAYLIST = "/live/index.m3u8"
 PLAYED_S = 10  # more than the playlist has when a player starts

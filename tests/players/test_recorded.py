@@ -2,7 +2,7 @@
 
 import pytest
 
-from needs import needs
+from needs import CHROMIUM, needs
 from players import streams
 from players.browser import start_player, wait_for_position
 
@@ -33,7 +33,7 @@ async def test_ffmpeg_reads_all_frames(server, path):
     assert await streams.count_frames(f"{server}/{path}") == streams.FRAMES
 
 
-@needs("chromium")
+@needs(CHROMIUM)
 @pytest.mark.parametrize(("server", "player", "path"), IN_BROWSERS, indirect=["server"])
 async def test_browser_plays_to_the_end(server, origin, page, player, path):
     await start_player(page, origin, player, f"{server}/{path}")

@@ -10,14 +10,14 @@ from edge.public.signing.container import claim_for_prefix
 from http_client import fetch
 from live_demo.browser import wait_for
 from loadtest.nodes.ports import reserve_ports
-from needs import needs
+from needs import CHROMIUM, needs
 from nginx.site import Site, nodes_for_viewers
 from players.balancer import Balancer
 from players.browser import start_player
 from public.signing.signer import Signer
 from wait import until
 
-pytestmark = needs("ffmpeg", "nginx", "npm", "chromium")
+pytestmark = needs("ffmpeg", "nginx", "npm", CHROMIUM)
 
 # Shaka Player avoids a host, whatever the port, for a minute after a request has failed.
 NODES = {"pune": "127.0.0.2", "goa": "127.0.0.3"}

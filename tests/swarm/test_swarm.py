@@ -38,15 +38,19 @@ pytestmark = pytest.mark.timeout(
 )  # a mutant may need forty scenarios, and CI gives simulations little time
 ROOT = Path(__file__).resolve().parents[2]
 SEEDS_FOR_MUTANTS = 40
-FIRST_SEEDS = {  # that notice mutants which need more than ten
+FIRST_SEEDS = {  # that notice a mutant, if it takes long to find them
     "answers-for-another": 20,
     "clock-does-not-follow": 17,
-    "dead-beats-newer": 19,
-    "no-replay-to-late-nodes": 10,
+    "dead-beats-newer": 25,
+    "holder-of-a-name-not-pinged": 6,
+    "leave-untold": 4,
+    "lost-never-called": 4,
+    "no-replay-to-late-nodes": 12,
     "older-event-beats-newer": 15,
     "oldest-goes-under-pressure": 16,
-    "past-self-not-outrun": 33,
+    "past-self-not-outrun": 34,
     "purge-dropped-under-pressure": 14,
+    "table-without-bound": 5,
 }
 PRINT_RUNS = """
 import json

@@ -58,7 +58,7 @@ class Collector:
 
     async def wait_for(self, *names):
         """Wait until there is a span with each name, and return them in order of their start."""
-        await until(lambda: {span.name for span in self.spans}.issuperset(names), 8)
+        await until(lambda: {span.name for span in self.spans}.issuperset(names))
         return sorted((span for span in self.spans if span.name in names), key=lambda span: span.start_ns)
 
     async def _receive(self, request):

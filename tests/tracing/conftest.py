@@ -2,6 +2,7 @@ import pytest
 
 from edge.tracing import exporter
 from tracing.collector import Collector
+from virtual_time import CLOCK
 from wait import until
 
 
@@ -31,3 +32,10 @@ def start(running, collector, monkeypatch):
         return node
 
     return start
+
+
+@pytest.fixture(autouse=True)
+def _real_speed():
+    """OpenTelemetry sends spans from a thread of its own."""
+    with CLOCK.real_speed():
+        yield

@@ -42,7 +42,7 @@ async def test_request_through_two_nodes_is_one_trace(start, collector, origin, 
     path = owned_by(owner, "/live")
     origin.serve(path, b"media", {"Cache-Control": "max-age=60"})
     assert await get(http, near, f"{path}?token=hunter2", CMCD_Session="x", Cookie="who=me") == 200
-    await until(lambda: len(collector.spans) == 8, 8)
+    await until(lambda: len(collector.spans) == 8)
 
     assert len({span.trace_id for span in collector.spans}) == 1
     last = next(
@@ -115,7 +115,7 @@ async def test_spans_of_hits_and_failures(start, collector, origin, http):
     origin.serve("/live/broken.m4s", b"", status=500)
     statuses = [await get(http, pune, path) for path in (SEGMENT, SEGMENT, "/live/broken.m4s")]
     assert statuses == [200, 200, 502]
-    await until(lambda: len([span for span in collector.spans if span.name == MEDIA]) == 3, 8)
+    await until(lambda: len([span for span in collector.spans if span.name == MEDIA]) == 3)
     lookups = await collector.wait_for("cache lookup")
     assert [span.attributes["edge.cache.status"] for span in lookups] == ["miss", "hit", "miss"]
     *_, failure = await collector.wait_for(MEDIA)
@@ -154,7 +154,7 @@ async def test_purge_is_one_trace_over_all_nodes(start, collector, http):
         assert await get(http, node, SEGMENT) == 200
     async with http.post(pune.member.admin + "/v1/purge", json={"url": SEGMENT}) as answer:
         assert answer.status == 202
-    await until(lambda: len([span for span in collector.spans if span.name == "purge"]) == 2, 8)
+    await until(lambda: len([span for span in collector.spans if span.name == "purge"]) == 2)
     [root] = [span for span in collector.spans if span.name == "purge" and not span.parent_id]
     [child] = [span for span in collector.spans if span.name == "purge" and span.parent_id]
     assert (root.node, child.node) == ("pune", "delhi")

@@ -4,11 +4,12 @@ from types import SimpleNamespace
 
 import pytest
 
+from clusters.conftest import cluster
 from edge.demo.match.controller import MatchController
 from edge.demo.match.moments import MatchAudience
 from wait import until
 
-pytestmark = pytest.mark.integration
+__all__ = ["cluster"]  # a fixture
 
 
 @pytest.mark.parametrize(
