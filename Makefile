@@ -6,7 +6,7 @@ PYTHON ?=
 ARGS ?=
 ROWS ?=
 TAG ?=
-SEED := $(shell date +%Y%j00 2>/dev/null)
+SEED ?= $(shell date +%Y%j00)
 E2E_LOAD ?=
 E2E_EXEC ?=
 

@@ -34,9 +34,7 @@ hypothesis.settings.register_profile(
 hypothesis.settings.load_profile("edge")
 
 
-def pytest_collection_finish():
-    gc.freeze()  # otherwise the garbage collector scans all modules and tests again and again
-    gc.set_threshold(20_000)
+gc.set_threshold(20_000)  # otherwise the garbage collector scans all modules and tests again and again
 
 
 @pytest.fixture(autouse=True)

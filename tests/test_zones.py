@@ -65,8 +65,8 @@ def origin_requests(origin):
 async def test_origin_gets_one_request_per_segment_and_zone(origin, zones, http):
     for path in SEGMENTS:
         await crowd(http, zones, path)
-    assert origin_requests(origin) <= 1.1  # on a busy machine, a slow request may be repeated
-    assert not any(set(node.cache.counters.peer_errors) - {"slow"} for node in zones)
+    assert origin_requests(origin) == 1.0
+    assert not any(node.cache.counters.peer_errors for node in zones)
 
 
 async def test_failed_node_hardly_adds_origin_requests(origin, zones, running, http):

@@ -28,9 +28,8 @@ def reserve_port() -> int:
                 udp.bind(("127.0.0.1", port))
             except OSError:
                 continue
-            tcp.setsockopt(
-                socket.SOL_SOCKET, socket.SO_REUSEADDR, 1
-            )  # only now, or two callers could bind it
+            # Only after binding, or two callers could bind the same port.
+            tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             _reserved.append(tcp.detach())
         if len(_reserved) > _RESERVED_MAX:
             os.close(_reserved.popleft())

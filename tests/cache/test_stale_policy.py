@@ -23,7 +23,7 @@ def media(origin):
 async def test_playlists_are_served_stale_while_the_origin_is_down(origin, clock):
     async with edge_cache(origin, clock) as cache:
         await ask(cache, PLAYLIST)
-        cache.stale_policy = replace(STRICT, patience_s=3.0)  # a busy machine connects slowly
+        cache.stale_policy = replace(STRICT, patience_s=3.0)
         await origin.stop()
         clock.now += 300
         stale = await ask(cache, PLAYLIST)

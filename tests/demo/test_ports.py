@@ -6,9 +6,9 @@ import socket
 import pytest
 
 from edge.demo import ports
-from edge.demo.ports import HOST, choose_ports, claim_default_ports
+from edge.demo.ports import choose_ports, claim_default_ports
+from loadtest.nodes.ports import reserve_port
 
-BLOCK = 80  # ports from the first to the last of eight cities
 TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 
 
@@ -16,7 +16,7 @@ TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 def occupied(port, kind):
     """Another program's socket."""
     with socket.socket(socket.AF_INET, kind) as sock:
-        sock.bind((HOST, port))
+        sock.bind((ports.HOST, port))
         if kind is TCP:
             sock.listen(1)
         yield
@@ -32,15 +32,12 @@ def is_free(port, kind):
 
 @pytest.fixture
 def first(monkeypatch):
-    """Moves the default ports to a free block, outside of the range from which the kernel chooses; its first port."""
-    for start in range(21_000, 30_000, 100):
-        if all(is_free(port, kind) for port in range(start, start + BLOCK) for kind in (TCP, UDP)):
-            monkeypatch.setattr(ports, "FIRST_PORT", start)
-            monkeypatch.setattr(ports, "PAGE_PORT", start + 1)
-            monkeypatch.setattr(ports, "ORIGIN_PORT", start + 79)
-            monkeypatch.setattr(ports, "CONTROL_PORT", start + 78)
-            return start
-    pytest.fail("no free block of ports")
+    """Moves the default ports to an address of loopback that no other test uses; returns the first port."""
+    start = reserve_port()
+    monkeypatch.setattr(ports, "HOST", f"127.77.{start // 256}.{start % 256}")
+    for name, offset in (("FIRST_PORT", 0), ("PAGE_PORT", 1), ("CONTROL_PORT", 78), ("ORIGIN_PORT", 79)):
+        monkeypatch.setattr(ports, name, start + offset)
+    return start
 
 
 def test_default_ports_are_used_if_free(first):

@@ -20,13 +20,11 @@ print("up", flush=True)
 time.sleep(600)
 """
 SAYS_GOODBYE = """
-import signal, sys, time
-def leave(*_):
-    print("goodbye", flush=True)
-    sys.exit(0)
-signal.signal(signal.SIGTERM, leave)
+import signal
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
 print("up", flush=True)
-time.sleep(600)
+signal.sigwait([signal.SIGTERM])
+print("goodbye")
 """
 
 

@@ -9,6 +9,8 @@ from typing import Any
 
 from aiohttp import web
 
+from loadtest.nodes.ports import reserve_port
+
 NAMESPACE = "live"
 SERVICE = "edge-gossip"
 
@@ -39,7 +41,7 @@ class FakeApiServer:
         self._has_changed = asyncio.Condition()
         self.watching: set[asyncio.Task[Any]] = set()
         self._runner: web.AppRunner | None = None
-        self._port = 0
+        self._port = reserve_port()
 
     def kubeconfig(self, directory):
         """Write a kubeconfig for this server."""
@@ -61,7 +63,6 @@ class FakeApiServer:
         self._runner = web.AppRunner(app, shutdown_timeout=0.1)
         await self._runner.setup()
         await web.TCPSite(self._runner, "127.0.0.1", self._port).start()
-        self._port = self._runner.addresses[0][1]
         self.url = f"http://127.0.0.1:{self._port}"
 
     async def stop(self):

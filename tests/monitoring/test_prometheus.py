@@ -18,8 +18,7 @@ SEEN = Seen("demo", {"pune": "http://127.0.0.1:7701", "delhi": "http://[::1]:771
 
 
 async def test_without_a_demo_it_says_how_to_start_one():
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        admin = f"http://127.0.0.1:{server.getsockname()[1]}"  # closed before the command runs
+    admin = f"http://127.0.0.1:{reserve_port()}"
     process = await asyncio.create_subprocess_exec(
         sys.executable, str(COMMAND), f"--admin={admin}", stderr=asyncio.subprocess.PIPE
     )
@@ -49,7 +48,7 @@ async def test_missing_or_broken_prometheus_is_reported(http, tmp_path, monkeypa
 
 
 def test_a_port_in_use_is_refused():
-    with socket.create_server(("127.0.0.1", 0)) as server:
+    with socket.create_server(("127.0.0.1", reserve_port())) as server:
         port = server.getsockname()[1]
         with pytest.raises(ConfigError, match=f"port {port} on 127.0.0.1 is in use"):
             port_for(port)

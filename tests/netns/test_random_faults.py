@@ -4,6 +4,7 @@ TEST_SEED selects other faults, and NETNS_FAULT_S more of them.
 """
 
 import asyncio
+import itertools
 import logging
 import random
 import statistics
@@ -22,7 +23,7 @@ AFFECTED_MAX = len(HOSTS) // 3  # nodes at the same time
 PAUSE, HANG = "pause", "hang"  # kinds of faults, besides the ICMP errors
 LINKS = {PAUSE: ((),), HANG: ((ORIGIN,),)}  # that a fault may affect, by kind
 LINKS |= dict.fromkeys(ICMP_ERRORS, ((ORIGIN,), MUMBAI, PUNE, DELHI, HOSTS))
-FAULT_MIN_S, FAULT_MAX_S, BETWEEN_MAX_S = 3.0, 10.0, 4.0
+FAULT_MIN_S, FAULT_MAX_S, BETWEEN_MAX_S = 3.0, 8.0, 2.0
 RECOVERED_WITHIN_S = 5.0  # after its fault, a node is healthy
 REPORTED_WITHIN_S = FAULT_MAX_S + RECOVERED_WITHIN_S  # after a pause, a node logs earlier losses
 NEW_SEGMENT_MAX_S = 1.5  # p99, on a quiet machine
@@ -53,6 +54,7 @@ class Fault(NamedTuple):
 def random_faults(rng, for_s):
     """Faults of different nodes, at most AFFECTED_MAX at the same time."""
     faults, free_from = [], [0.0] * AFFECTED_MAX
+    kinds = itertools.cycle(rng.sample(sorted(LINKS), len(LINKS)))  # so that a short run has all
     while True:
         number = free_from.index(min(free_from))
         since = free_from[number] + rng.uniform(0, BETWEEN_MAX_S)
@@ -61,7 +63,7 @@ def random_faults(rng, for_s):
             return faults
         affected = {fault.host for fault in faults if fault.overlaps(since, until)}
         host = rng.choice([host for host in HOSTS if host not in affected])
-        kind = rng.choice((PAUSE, HANG, *ICMP_ERRORS))
+        kind = next(kinds)
         others = tuple(other for other in rng.choice(LINKS[kind]) if other != host)
         faults.append(Fault(since, until, host, kind, others))
 

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import aiohttp
 
+from cluster import reserve_address
 from edge.cli.settings import load_settings
 from edge.nginx.backend import NginxBackend
 from edge.nginx.config import render
@@ -104,7 +105,7 @@ class Site:
     @asynccontextmanager
     async def node_process(self):
         """Run a node in another process until the end of the context, then kill it with SIGKILL."""
-        settings = {"gossip__bind": "127.0.0.1:0", "admin__bind": "127.0.0.1:0", **self.settings}
+        settings = {"gossip__bind": reserve_address(), "admin__bind": "127.0.0.1:0", **self.settings}
         flags = [f"--{name.replace('_', '-').replace('--', '-')}={value}" for name, value in settings.items()]
         process = await asyncio.create_subprocess_exec(sys.executable, "-m", "edge", "run", *flags)
         try:

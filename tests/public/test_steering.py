@@ -100,17 +100,14 @@ async def test_unknown_manifest_is_refused(nodes, http, path, status):
 
 async def test_multivariant_playlist_lists_pathways_and_steering_server(nodes, http):
     viewer = viewer_of(nodes["pune"], http)
-    async with asyncio.timeout(10):
-        while True:
-            answer = await viewer.get(MAIN + "?CMCD=sid%3D%22one%22")
-            again = await viewer.get(MAIN, CMCD_Session='sid="one"')
-            playlist = m3u8.loads(answer.body.decode())
-            server = playlist.content_steering.uri
-            assert server
-            assert server.startswith("/v1/steering/hls/west/")
-            manifest = await viewer.get(server)
-            if len({one.headers["Edge-Steering"] for one in (answer, again, manifest)}) == 1:
-                break  # else a node was suspected meanwhile, as happens on a busy machine
+    answer = await viewer.get(MAIN + "?CMCD=sid%3D%22one%22")
+    again = await viewer.get(MAIN, CMCD_Session='sid="one"')
+    playlist = m3u8.loads(answer.body.decode())
+    server = playlist.content_steering.uri
+    assert server
+    assert server.startswith("/v1/steering/hls/west/")
+    manifest = await viewer.get(server)
+    assert len({one.headers["Edge-Steering"] for one in (answer, again, manifest)}) == 1
     assert answer.body == again.body
     ids = [one.stream_info.pathway_id or "." for one in playlist.playlists]
     bases = {one["BASE-ID"] for one in orjson.loads(manifest.body)["PATHWAY-CLONES"]}
