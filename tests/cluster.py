@@ -22,7 +22,6 @@ class Cluster:
         self.http = http
         self.origin_url = "http://127.0.0.1:1"  # unreachable until `start_origin`
         self.nodes = {}
-        self.node_classes = {}  # by name, for nodes that are no plain `Node`
         self._folder = folder
         self._processes = []
 
@@ -34,17 +33,12 @@ class Cluster:
 
     async def start_node(self, name, **settings):
         """Start a node with settings such as `node_zone="west"`, and wait until it is running."""
-        node = self.launch_node(name, **settings)
-        await node.wait_until_running()
-        return node
-
-    def launch_node(self, name, **settings):
-        """Start a node without waiting. Its seeds are the nodes that are running."""
         settings = self._with_defaults(name, settings)
         flags = [f"--{key.replace('_', '-')}={value}" for key, value in settings.items()]
-        node = self.node_classes.get(name, Node)(name, self._folder, *flags)
+        node = Node(name, self._folder, *flags)
         self._processes.append(node)
         self.nodes[name] = node
+        await node.wait_until_running()
         return node
 
     async def start_nodes(self, *names, at_once=4, **settings):

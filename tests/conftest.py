@@ -108,7 +108,7 @@ def cluster(tmp_path, http):
 
 
 @pytest.fixture(autouse=True)
-def _blind_to_a_busy_machine(request, monkeypatch):
+def _without_hedging_and_lag(request, monkeypatch):
     """In real time, nodes in this process neither hedge nor measure lag. Both are tested in virtual time."""
     if request.node.get_closest_marker("integration"):
         monkeypatch.setattr(SourceHealth, "patience_s", PATIENCE_S)

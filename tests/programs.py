@@ -109,12 +109,11 @@ class Process:
 class Node(Process):
     """`edge run`."""
 
-    module = "edge"
     public = admin = ""  # URLs, known once it is running
     gossip = Address("", 0)
 
     def __init__(self, name, folder, *flags, prefix=(), **options):
-        command = [*prefix, sys.executable, "-m", self.module, "run", *flags, "--exit-with-parent"]
+        command = [*prefix, sys.executable, "-m", "edge", "run", *flags, "--exit-with-parent"]
         super().__init__(name, folder, *command, **options)
 
     async def wait_until_running(self):

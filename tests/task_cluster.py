@@ -39,6 +39,7 @@ class TaskCluster(Cluster):
 
     def __init__(self, stack, http):
         super().__init__(None, http)
+        self.node_classes = {}  # as in `Running`
         self._stack = stack
 
     async def start_origin(self):
