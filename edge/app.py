@@ -44,12 +44,12 @@ from edge.node.keyring import KeyringManager
 from edge.node.lag import LagMeter
 from edge.node.listeners import bind_sockets, create_member
 from edge.node.load_visits import LoadVisitor
-from edge.node.monsoon import MonsoonParts, MonsoonRunner
+from edge.node.monsoon import MonsoonRunner
 from edge.node.origins import OriginMonitor
-from edge.node.prewarm import Prewarmer, PrewarmParts
-from edge.node.publishing import LoadPublisher, PublisherParts
+from edge.node.prewarm import Prewarmer
+from edge.node.publishing import LoadPublisher
 from edge.node.registry import Registry
-from edge.node.schedule import Schedule, ScheduleParts
+from edge.node.schedule import Schedule
 from edge.node.services import Services
 from edge.node.serving import create_serving
 from edge.public.connections import ViewerConnections
@@ -145,17 +145,18 @@ class Node:
         )
 
     def _create_schedule(self) -> Schedule:
-        parts = ScheduleParts(
+        return Schedule(
+            self.config.schedule,
             view=self.gossip.view,
             events=self.events,
             wall=self._wall,
             speed_up_gossip=lambda: self.gossip.hasten(time.monotonic()),
             on_event=self._on_event,
         )
-        return Schedule(parts, self.config.schedule)
 
     def _create_prewarmer(self) -> Prewarmer:
-        parts = PrewarmParts(
+        return Prewarmer(
+            self.config,
             view=self.gossip.view,
             popularity=self._serving.popularity,
             cache=self.cache,
@@ -167,10 +168,10 @@ class Node:
             schedule=self.schedule,
             wall=self._wall,
         )
-        return Prewarmer(parts, self.config)
 
     def _create_monsoon(self) -> MonsoonRunner:
-        parts = MonsoonParts(
+        return MonsoonRunner(
+            self.config.monsoon,
             node=self.gossip,
             cache=self.cache,
             load_shedder=self._serving.load_shedder,
@@ -180,10 +181,10 @@ class Node:
             on_event=self._on_event,
             kubernetes=self._kubernetes,
         )
-        return MonsoonRunner(parts, self.config.monsoon)
 
     def _create_publisher(self) -> LoadPublisher:
-        parts = PublisherParts(
+        return LoadPublisher(
+            self.config.node.capacity,
             node=self.gossip,
             traffic=self.traffic,
             lag=self._lag,
@@ -192,7 +193,6 @@ class Node:
             audience=self.audience,
             pump=self._transport.pump,
         )
-        return LoadPublisher(parts, self.config.node.capacity)
 
     def _create_collector(self) -> NodeCollector:
         sources = MetricSources(

@@ -43,7 +43,7 @@ def peer_requests(nodes):
 
 
 def heat_of(node):
-    return node.prewarm._parts.popularity.stream_rate(SEGMENTS[-1], time.monotonic())
+    return node.prewarm._popularity.stream_rate(SEGMENTS[-1], time.monotonic())
 
 
 @pytest.mark.parametrize(("hot_rate", "most"), [("1000000", 7), ("1", 4)])

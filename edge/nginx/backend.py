@@ -7,7 +7,6 @@ import secrets
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import NamedTuple
 
 from aiohttp import web
 
@@ -47,47 +46,49 @@ _SCAN_INTERVAL_S = 300.0
 _SCAN_INTERVAL_OVER_LIMIT_S = 10.0
 
 
-class NginxParts(NamedTuple):
-    """The parts of the node that the backend uses."""
-
-    cache: EdgeCache
-    traffic: Traffic
-    policy: Callable[[], DegradationPolicy]  # the current one
-    clock: Callable[[], float]  # monotonic, seconds
-    on_cmcd: OnCmcd
-    other_node: Callable[[], str]  # URL of another node for this node's viewers; empty: none
-
-
 class NginxBackend:
     """nginx in front of this process.
 
     Args:
-        parts: of the node.
         config: settings that nginx and this process share.
         url: of nginx, http(s)://host:port, as this machine reaches it.
     """
 
-    def __init__(self, parts: NginxParts, config: NginxConfig, url: str) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        config: NginxConfig,
+        url: str,
+        *,
+        cache: EdgeCache,
+        traffic: Traffic,
+        policy: Callable[[], DegradationPolicy],  # the current one
+        clock: Callable[[], float],  # monotonic, seconds
+        on_cmcd: OnCmcd,
+        other_node: Callable[[], str],  # URL of another node for this node's viewers; empty: none
+    ) -> None:
+        self._cache = cache
+        self._traffic = traffic
+        self._policy = policy
+        self._clock = clock
         self._config = config
         self._folder = SharedFolder(Path(config.folder))
-        self._nginx = NginxCacheState(self._folder, NginxCacheIndex(config.objects_max), parts.clock)
+        self._nginx = NginxCacheState(self._folder, NginxCacheIndex(config.objects_max), clock)
         self.user_agent = f"edge-{secrets.token_hex(8)}"
         self.authorize_path = AUTHORIZE_PATH
         self._purger = Purger(self._nginx)
         self._scanner = Scanner(self._nginx)
         self._prefetcher = Prefetcher(url, self.user_agent, self._nginx.index)
         self._access_log = AccessLogReader(
-            self._folder.access_log, self.user_agent, self._on_requests, parts.on_cmcd, self._on_service_hits
+            self._folder.access_log, self.user_agent, self._on_requests, on_cmcd, self._on_service_hits
         )
         self._flags = flags.FlagFiles(self._folder)
-        self._heartbeat = Heartbeat(self._folder, parts.other_node)
+        self._heartbeat = Heartbeat(self._folder, other_node)
         self.services = ServicesFile(self._folder)
         self.status = StubStatus(config.status_bind)
-        self._write_limiter = WriteLimiter(config, parts.clock)
-        parts.cache.on_restart(self._on_restart)
+        self._write_limiter = WriteLimiter(config, clock)
+        cache.on_restart(self._on_restart)
         self.fill_responder = FillResponder(
-            parts.cache, self._nginx, self._prefetcher, self._write_limiter, self.services
+            cache, self._nginx, self._prefetcher, self._write_limiter, self.services
         )
         self.manifest_cache = SteeringManifestCache(self._nginx, self._purger.start)
         self._was_volume_full = False
@@ -110,7 +111,7 @@ class NginxBackend:
     @property
     def recorded(self) -> bool:
         """Whether all purges so far are complete and survive a restart."""
-        return self._nginx.was_scanned.is_set() and self._purger.is_idle and self._parts.cache.recorded
+        return self._nginx.was_scanned.is_set() and self._purger.is_idle and self._cache.recorded
 
     @property
     def trouble(self) -> str:
@@ -126,7 +127,7 @@ class NginxBackend:
         self._lock_fd, missed_purges = await asyncio.to_thread(open_folder, self._folder)
         await self._check_volume()
         self._access_log.open()
-        await self._parts.cache.start()
+        await self._cache.start()
         self._prefetcher.start()
         if missed_purges:
             log.warning(
@@ -141,7 +142,7 @@ class NginxBackend:
         await self._prefetcher.close()
         await self._purger.close()
         self._scanner.close()
-        await self._parts.cache.close()
+        await self._cache.close()
         self._access_log.close()
         if self._lock_fd >= 0:
             os.close(self._lock_fd)
@@ -149,8 +150,8 @@ class NginxBackend:
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
         """Purge this process's cache at once, and start to purge nginx's. Return how many objects match."""
         if purge.what == "url":
-            purge = replace(purge, value=self._parts.cache.services.kept_target(purge.value))
-        own = self._parts.cache.purge(purge, ident, issued_s)
+            purge = replace(purge, value=self._cache.services.kept_target(purge.value))
+        own = self._cache.purge(purge, ident, issued_s)
         return max(own, self._purger.start(purge, issued_s))  # most objects are in both caches
 
     def update_services(self, protection: Protection) -> None:
@@ -167,20 +168,20 @@ class NginxBackend:
 
         nginx would serve each stale one once more, so it forgets them. This process revalidates those that it has.
         """
-        self._parts.cache.purge(purge)
+        self._cache.purge(purge)
         self._purger.start(replace(purge, soft=False))
 
     def when_recorded(self, callback: Callable[[], None]) -> None:
         """Call `callback` once all purges so far are complete and survive a restart."""
-        self._purger.call_when_idle(lambda: self._parts.cache.when_recorded(callback))
+        self._purger.call_when_idle(lambda: self._cache.when_recorded(callback))
 
     def holds(self, path: str) -> bool:
         """Whether nginx or this process stores an object under a raw path."""
         try:
-            in_nginx = normal_target(self._parts.cache.services.kept_target(path)) in self._nginx.index
+            in_nginx = normal_target(self._cache.services.kept_target(path)) in self._nginx.index
         except BadTargetError:
             return False
-        return in_nginx or self._parts.cache.holds(path)
+        return in_nginx or self._cache.holds(path)
 
     async def warm(self, path: str) -> None:
         """Make nginx fetch a normal path from this process, unless nginx has it or its volume is full."""
@@ -192,7 +193,7 @@ class NginxBackend:
         index, access_log, fills = self._nginx.index, self._access_log, self.fill_responder
         tier = Tier("nginx", index.size_bytes, self._config.max_bytes, len(index), self._evicted_files)
         return Figures(
-            tiers=[*self._parts.cache.tiers, tier],
+            tiers=[*self._cache.tiers, tier],
             totals={
                 "nginx_answers_stored": fills.stored,
                 "nginx_halves_removed": self._partial_files,
@@ -209,7 +210,7 @@ class NginxBackend:
             },
             reasons={"nginx_answers_passed": fills.not_stored, "nginx_served": access_log.cache_statuses},
             gauges={
-                **self._parts.cache.figures().gauges,
+                **self._cache.figures().gauges,
                 "nginx_up": float(self.status.is_up),
                 "nginx_connections": self.status.connections,
                 "nginx_disk_full": float(self._write_limiter.is_volume_full),
@@ -255,13 +256,13 @@ class NginxBackend:
             self.manifest_cache.purge()
 
     def _on_requests(self, batch: Batch) -> None:
-        self._parts.traffic.record_batch(batch, self._parts.clock())
+        self._traffic.record_batch(batch, self._clock())
         for path in batch.segments:
-            self._parts.cache.on_viewer_request(path)
+            self._cache.on_viewer_request(path)
 
     def _on_service_hits(self, name: str, hits: int, size_bytes: int) -> None:
         """Count what this process has not seen."""
-        services = self._parts.cache.services
+        services = self._cache.services
         if counters := services.others if name == NO_SERVICE else services.counters.get(name):
             counters.requests += hits
             counters.hits += hits
@@ -273,7 +274,7 @@ class NginxBackend:
         while True:
             is_over_limit = self._nginx.index.is_over_limit
             interval_s = _SCAN_INTERVAL_OVER_LIMIT_S if is_over_limit else _SCAN_INTERVAL_S
-            if (now := self._parts.clock()) >= scanned_at + interval_s:
+            if (now := self._clock()) >= scanned_at + interval_s:
                 scanned_at = now
                 await self._scan()
             await asyncio.sleep(POLL_INTERVAL_S)
@@ -295,15 +296,15 @@ class NginxBackend:
         alive_at = float("-inf")
         while True:
             try:
-                policy = self._parts.policy()
+                policy = self._policy()
                 self._flags.set(flags.RECORDED, policy.shed_recorded)
                 self._flags.set(flags.CACHED_ONLY, False)
-                self.services.write(self._parts.clock())
+                self.services.write(self._clock())
                 if self.status.is_up:
-                    self.services.warn_if_unread(self.status.services, self._parts.clock())
+                    self.services.warn_if_unread(self.status.services, self._clock())
                 await self._check_volume()
                 await self._purger.remove_files(self._nginx.index.take_evicted_files())
-                now = self._parts.clock()
+                now = self._clock()
                 if not self._may_have_missed_purges and now >= alive_at + _ALIVE_INTERVAL_S:
                     alive_at = now
                     touch_alive_file(self._folder)

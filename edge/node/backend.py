@@ -11,7 +11,7 @@ from edge.config import Config
 from edge.decide.rendezvous import rank_nodes
 from edge.model import Address
 from edge.net.sockets import has_ipv6
-from edge.nginx.backend import NginxBackend, NginxParts
+from edge.nginx.backend import NginxBackend
 from edge.public.audience import Audience
 from edge.public.load_shedding import LoadShedder
 from edge.state.traffic import Traffic
@@ -34,30 +34,29 @@ def public_port(config: Config) -> PublicPort:
     return PublicPort(config.nginx.bind, "nginx.bind", config.public.bind, uses_tls=False)
 
 
-class BackendParts(NamedTuple):
-    """The parts of the node that a backend uses."""
-
-    cache: EdgeCache  # stores the objects
-    traffic: Traffic  # counts the requests that nginx serves
-    load_shedder: LoadShedder  # has the current degradation policy
-    audience: Audience  # evaluates the CMCD data in nginx's access log
-    view: Callable[[], ClusterView]
-
-
-def create_backend(config: Config, parts: BackendParts) -> Backend:
+def create_backend(
+    config: Config,
+    *,
+    cache: EdgeCache,
+    traffic: Traffic,
+    load_shedder: LoadShedder,
+    audience: Audience,
+    view: Callable[[], ClusterView],
+) -> Backend:
     """Create the backend that `cache.backend` names."""
     if config.cache.backend == "embedded":
-        return EmbeddedBackend(parts.cache)
-    nginx_parts = NginxParts(
-        cache=parts.cache,
-        traffic=parts.traffic,
-        policy=lambda: parts.load_shedder.policy,
-        clock=time.monotonic,
-        on_cmcd=parts.audience.on_cmcd_log,
-        other_node=lambda: neighbour_url(parts.view()),
-    )
+        return EmbeddedBackend(cache)
     address = _local(Address.parse(config.public.bind, "public.bind"))
-    return NginxBackend(nginx_parts, config.nginx, f"{config.public.scheme}://{address}")
+    return NginxBackend(
+        config.nginx,
+        f"{config.public.scheme}://{address}",
+        cache=cache,
+        traffic=traffic,
+        policy=lambda: load_shedder.policy,
+        clock=time.monotonic,
+        on_cmcd=audience.on_cmcd_log,
+        other_node=lambda: neighbour_url(view()),
+    )
 
 
 def neighbour_url(view: ClusterView) -> str:

@@ -10,7 +10,7 @@ import logging
 import time
 from collections import deque
 from collections.abc import Callable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from typing import Any
 
 from edge.cache.cache import EdgeCache
@@ -45,41 +45,44 @@ _KUBERNETES_EVENTS: dict[Mode, tuple[str, EventType]] = {
 }
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class MonsoonParts:
-    """The parts of the node that `MonsoonRunner` uses."""
-
-    node: GossipNode
-    cache: EdgeCache
-    load_shedder: LoadShedder
-    fill_sources: FillSources
-    lag: LagMeter
-    events: DurableEvents
-    on_event: Callable[[GossipEvent], None]
-    kubernetes: Kubernetes | None = None
-
-
 class MonsoonRunner:
     """Monsoon mode on one node.
 
     Args:
-        parts: of the node.
         config: thresholds, and the policies of the levels.
     """
 
-    def __init__(self, parts: MonsoonParts, config: MonsoonConfig) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        config: MonsoonConfig,
+        *,
+        node: GossipNode,
+        cache: EdgeCache,
+        load_shedder: LoadShedder,
+        fill_sources: FillSources,
+        lag: LagMeter,
+        events: DurableEvents,
+        on_event: Callable[[GossipEvent], None],
+        kubernetes: Kubernetes | None = None,
+    ) -> None:
+        self._node = node
+        self._cache = cache
+        self._fill_sources = fill_sources
+        self._lag = lag
+        self._events = events
+        self._on_event = on_event
+        self._kubernetes = kubernetes
         self._config = config
         self._machine = Monsoon(config)
-        self.load_shedder = parts.load_shedder
-        self.origin_health = OriginHealth(parts.cache)
+        self.load_shedder = load_shedder
+        self.origin_health = OriginHealth(cache)
         self._overrides: dict[str, Override] = {}  # by key
         self._override: Override | None = None  # the one that applies to this node
         self._signals = Signals()
         self._changed_at = time.time()
         self._history: deque[dict[str, Any]] = deque(maxlen=HISTORY_MAX)
         self.transitions = dict.fromkeys(Mode, 0)  # by the new mode
-        parts.events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, self._on_override)
+        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, self._on_override)
 
     @property
     def level(self) -> int:
@@ -99,14 +102,14 @@ class MonsoonRunner:
 
     def update(self) -> None:
         """Collect the signals, and apply a new policy if they change the level."""
-        parts, now, wall_ms = self._parts, time.monotonic(), _wall_ms()
+        now, wall_ms = time.monotonic(), _wall_ms()
         for key in [one.key for one in self._overrides.values() if not one.is_active(wall_ms)]:
             del self._overrides[key]
-        member = parts.node.member
+        member = self._node.member
         self._override = active_override(self._overrides.values(), member.name, member.zone, wall_ms)
         failing = self.origin_health.failed_share(now)
-        local = LocalSignals(failing, parts.lag.lag_s, self._override, parts.node.answered(now))
-        self._signals = collect_signals(parts.node.view(), local)
+        local = LocalSignals(failing, self._lag.lag_s, self._override, self._node.answered(now))
+        self._signals = collect_signals(self._node.view(), local)
         if transition := self._machine.update(self._signals, now):
             self._apply(transition)
 
@@ -122,12 +125,12 @@ class MonsoonRunner:
         override = create_override(scope, name, level, _wall_ms() + 1000 * for_s)
         self._check_name(override)
         ttl_s = _WITHDRAWAL_S if level is None else for_s
-        event = self._parts.events.create_override(override.key, override.body, ttl_s)
+        event = self._events.create_override(override.key, override.body, ttl_s)
         return event | {"about": override.target, "level": level, "until": override.until_ms / 1000}
 
     def status(self) -> dict[str, Any]:
         """Mode, signals, policy, overrides and past transitions, for `/v1/monsoon`."""
-        machine, view = self._machine, self._parts.node.view()
+        machine, view = self._machine, self._node.view()
         signals = asdict(self._signals) | {"side": self._signals.side.value}
         del signals["override"]
         return {
@@ -147,11 +150,11 @@ class MonsoonRunner:
 
     def _apply(self, transition: Transition) -> None:
         """Apply the policy of the new level, and report the transition."""
-        parts, (mode, level) = self._parts, transition.after
-        policy = parts.load_shedder.policy = policy_for_level(level, self._config)
-        parts.node.backup.wide = policy.backup_channel
-        parts.fill_sources.cross_zone = policy.cross_zone_fills
-        parts.cache.stale_policy = StalePolicy(
+        mode, level = transition.after
+        policy = self.load_shedder.policy = policy_for_level(level, self._config)
+        self._node.backup.wide = policy.backup_channel
+        self._fill_sources.cross_zone = policy.cross_zone_fills
+        self._cache.stale_policy = StalePolicy(
             ttl_factor=policy.ttl_factor,
             popular_factor=policy.popular_factor,
             stale_s=policy.stale_s,
@@ -170,10 +173,10 @@ class MonsoonRunner:
                 "reason": transition.reason,
             }
         )
-        parts.on_event(GossipEvent("monsoon", parts.node.member.name, transition.text, transition.at))
-        if parts.kubernetes:
+        self._on_event(GossipEvent("monsoon", self._node.member.name, transition.text, transition.at))
+        if self._kubernetes:
             reason, event_type = _KUBERNETES_EVENTS[mode]
-            parts.kubernetes.write(reason, transition.text, event_type)
+            self._kubernetes.write(reason, transition.text, event_type)
 
     def _on_override(self, event: Durable) -> None:
         """Store an override and apply it at once; it replaces an earlier one for the same target."""
@@ -189,7 +192,7 @@ class MonsoonRunner:
 
     def _check_name(self, override: Override) -> None:
         """Refuse a node or zone that no member has, which is probably a typing error."""
-        members = [node.member for node in self._parts.node.view().nodes]
+        members = [node.member for node in self._node.view().nodes]
         names = {member.name if override.scope == "node" else member.zone for member in members}
         if override.scope == "cluster" or override.name in names:
             return

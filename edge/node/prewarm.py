@@ -57,41 +57,45 @@ class PrewarmCounters:
     refused: dict[str, int] = field(default_factory=lambda: {"budget": 0, "store": 0, "queue": 0})
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PrewarmParts:
-    """The parts of the node that `Prewarmer` uses."""
-
-    view: Callable[[], ClusterView]
-    popularity: Popularity
-    cache: EdgeCache
-    backend: Backend
-    fill_sources: FillSources
-    traffic: Traffic
-    policy: Callable[[], DegradationPolicy]
-    events: DurableEvents
-    schedule: Schedule | None = None
-    wall: Callable[[], float] = time.time  # this node's clock, seconds since 1970
-
-
 class Prewarmer:
     """Prewarming on one node.
 
     Args:
-        parts: of the node.
         config: all settings of the node.
 
     Raises:
         ConfigError: an entry of `prewarm.events` is invalid.
     """
 
-    def __init__(self, parts: PrewarmParts, config: Config) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        config: Config,
+        *,
+        view: Callable[[], ClusterView],
+        popularity: Popularity,
+        cache: EdgeCache,
+        backend: Backend,
+        fill_sources: FillSources,
+        traffic: Traffic,
+        policy: Callable[[], DegradationPolicy],
+        events: DurableEvents,
+        schedule: Schedule | None = None,
+        wall: Callable[[], float] = time.time,  # this node's clock, seconds since 1970
+    ) -> None:
+        self._view = view
+        self._popularity = popularity
+        self._cache = cache
+        self._backend = backend
+        self._fill_sources = fill_sources
+        self._traffic = traffic
+        self._policy = policy
+        self._schedule = schedule
         self._config = config.prewarm
         self._peer_fill = config.cache.peer_fill
         self._unused_max_bytes = config.prewarm.store_share * config.cache.memory_bytes
         self._budget = ByteBudget(config.prewarm.kbps * 1000 / 8)
         self._recently_popular = RecentlyPopular(config.monsoon.stale_s)
-        self.announcements = Announcements(parts.view, parts.events, config.prewarm.events, parts.wall)
+        self.announcements = Announcements(view, events, config.prewarm.events, wall)
         self._announced: deque[tuple[Prefetch, int]] = deque()  # with the number of links to follow
         self._popular: deque[Prefetch] = deque()
         self._planned_policy: DegradationPolicy | None = None  # for which `_popular` was selected
@@ -102,7 +106,7 @@ class Prewarmer:
         self._changed = asyncio.Event()
         self._running = True
         self.counters = PrewarmCounters()
-        parts.events.subscribe(EventKind.SCHEDULE, "", self._on_event)
+        events.subscribe(EventKind.SCHEDULE, "", self._on_event)
 
     @property
     def unused_bytes(self) -> int:
@@ -127,9 +131,9 @@ class Prewarmer:
 
     def update(self) -> None:
         """Select what to fetch now, and start as many fetches as the limits allow."""
-        now, policy, schedule = time.monotonic(), self._parts.policy(), self._parts.schedule
-        self._recently_popular.update(self._parts.popularity.snapshot(now), now)
-        self._parts.cache.retain(self._recently_popular if policy.retain_popular else ())
+        now, policy, schedule = time.monotonic(), self._policy(), self._schedule
+        self._recently_popular.update(self._popularity.snapshot(now), now)
+        self._cache.retain(self._recently_popular if policy.retain_popular else ())
         self._update_unused()
         due = self.announcements.due()
         if schedule:
@@ -145,10 +149,10 @@ class Prewarmer:
 
     def status(self) -> dict[str, Any]:
         """Popular segments, announcements and counters, for `/v1/prewarm`."""
-        parts, counters = self._parts, self.counters
-        trends = parts.popularity.snapshot(time.monotonic()).trends[:_TRENDS_SHOWN]
+        counters = self.counters
+        trends = self._popularity.snapshot(time.monotonic()).trends[:_TRENDS_SHOWN]
         return {
-            "self": parts.view().self_name,
+            "self": self._view().self_name,
             "trending": [
                 {
                     "path": one.path,
@@ -156,7 +160,7 @@ class Prewarmer:
                     "score": round(one.score, 1),
                     "zones": {zone: round(rate, 1) for zone, rate in one.zones},
                     "nodes": len(one.nodes),
-                    "held": parts.backend.holds(one.path),
+                    "held": self._backend.holds(one.path),
                 }
                 for one in trends
             ],
@@ -171,16 +175,16 @@ class Prewarmer:
         self._changed.set()
 
     def _pause_s(self) -> float:
-        schedule = self._parts.schedule
+        schedule = self._schedule
         waits = (self.announcements.next_s(), schedule.next_s() if schedule else None)
         return min([UPDATE_EVERY_S, *(wait_s for wait_s in waits if wait_s is not None)])
 
     def _update_unused(self) -> None:
         """Remove from `_unused` the segments that viewers have requested, and those that left the cache."""
         for path in list(self._unused):
-            if self._parts.traffic.was_requested(path):
+            if self._traffic.was_requested(path):
                 self.counters.used += 1
-            elif not self._parts.backend.holds(path):
+            elif not self._backend.holds(path):
                 self.counters.unused += 1
             else:
                 continue
@@ -198,17 +202,17 @@ class Prewarmer:
             return []
         for path in [path for path, retry_at in self._failed.items() if retry_at <= now]:
             del self._failed[path]
-        parts, selected = self._parts, []
-        trends = parts.popularity.snapshot(now).trends
-        for prefetch in select_prefetches(trends, parts.view(), policy, self._config.rate_min):
+        selected = []
+        trends = self._popularity.snapshot(now).trends
+        for prefetch in select_prefetches(trends, self._view(), policy, self._config.rate_min):
             if prefetch.holders and not self._peer_fill:
                 continue
-            service = parts.cache.services.of(prefetch.path)
+            service = self._cache.services.of(prefetch.path)
             if service and not service.prewarm:
                 continue
             with suppress(BadTargetError):
                 path = normal_target(prefetch.path)
-                if not (path in self._failed or path in self._tasks or parts.backend.holds(path)):
+                if not (path in self._failed or path in self._tasks or self._backend.holds(path)):
                     selected.append(Prefetch(path, prefetch.reason, prefetch.holders))
         return selected
 
@@ -217,7 +221,7 @@ class Prewarmer:
 
         Announced objects wait while the degradation policy protects the origin.
         """
-        policy, now = self._parts.policy(), time.monotonic()
+        policy, now = self._policy(), time.monotonic()
         if policy is not self._planned_policy:  # it may allow other sources; `update` selects again
             self._popular.clear()
         announced = self._announced if policy.cross_zone_fills else None
@@ -247,8 +251,8 @@ class Prewarmer:
     async def _fetch(self, prefetch: Prefetch, link_depth: int) -> None:
         """Fetch an object, and enqueue what its playlist links to, up to `link_depth` links away."""
         path = prefetch.path
-        with self._parts.fill_sources.only_from(path, prefetch.holders):
-            result = await self._parts.cache.prewarm(path)
+        with self._fill_sources.only_from(path, prefetch.holders):
+            result = await self._cache.prewarm(path)
         self._count(path, result)
         if result.response is None or result.response.status != 200:
             return
@@ -256,7 +260,7 @@ class Prewarmer:
             for linked in linked_paths(path, result.response.body):
                 self._enqueue(linked, link_depth - 1)
         if kind_of(path) is not Kind.PLAYLIST and not result.reason:
-            await self._parts.backend.warm(path)
+            await self._backend.warm(path)
 
     def _count(self, path: str, result: PrewarmResult) -> None:
         counters = self.counters

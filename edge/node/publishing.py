@@ -3,7 +3,6 @@
 import asyncio
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 
 from edge.cache.backend import Backend
 from edge.gossip import GossipNode
@@ -15,29 +14,32 @@ from edge.state.traffic import Traffic, Vitals
 PUBLISH_EVERY_S = 0.1  # the gossip core sends the load only if it has changed
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PublisherParts:
-    """The parts of the node that `LoadPublisher` uses."""
-
-    node: GossipNode
-    traffic: Traffic
-    lag: LagMeter
-    backend: Backend
-    monsoon: MonsoonRunner
-    audience: Audience
-    pump: Callable[[], None]
-
-
 class LoadPublisher:
     """Publishes the load of one node.
 
     Args:
-        parts: of the node.
         capacity: viewers that the node can serve.
     """
 
-    def __init__(self, parts: PublisherParts, capacity: int) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        capacity: int,
+        *,
+        node: GossipNode,
+        traffic: Traffic,
+        lag: LagMeter,
+        backend: Backend,
+        monsoon: MonsoonRunner,
+        audience: Audience,
+        pump: Callable[[], None],
+    ) -> None:
+        self._node = node
+        self._traffic = traffic
+        self._lag = lag
+        self._backend = backend
+        self._monsoon = monsoon
+        self._audience = audience
+        self._pump = pump
         self._capacity = capacity
         self.draining = False  # True: other nodes send no viewers here
 
@@ -49,16 +51,16 @@ class LoadPublisher:
 
     def publish(self) -> None:
         """Publish the current load."""
-        parts, now = self._parts, time.monotonic()
-        lag_s = parts.lag.lag_s
+        now = time.monotonic()
+        lag_s = self._lag.lag_s
         vitals = Vitals(
             capacity=self._capacity,
             lag_s=lag_s,
-            fill_failures=1.0 if parts.monsoon.origin_health.is_failing(now) else 0.0,
-            draining=self.draining or bool(parts.backend.trouble),
-            level=parts.monsoon.level,
+            fill_failures=1.0 if self._monsoon.origin_health.is_failing(now) else 0.0,
+            draining=self.draining or bool(self._backend.trouble),
+            level=self._monsoon.level,
         )
-        load = parts.audience.with_safe_capacity(parts.traffic.load(vitals, now), lag_s)
-        parts.node.update_load(load, now)
-        parts.node.set_popularity(parts.traffic.top(now), now)
-        parts.pump()
+        load = self._audience.with_safe_capacity(self._traffic.load(vitals, now), lag_s)
+        self._node.update_load(load, now)
+        self._node.set_popularity(self._traffic.top(now), now)
+        self._pump()

@@ -26,17 +26,6 @@ SCHEDULED_MAX = 64  # events at a time
 UPDATE_EVERY_S = 0.5  # gossip stays fast for a second after each `speed_up_gossip`
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ScheduleParts:
-    """The parts of the node that `Schedule` uses."""
-
-    view: Callable[[], ClusterView]
-    events: DurableEvents
-    wall: Callable[[], float]  # this node's clock, seconds since 1970
-    speed_up_gossip: Callable[[], None]
-    on_event: Callable[[GossipEvent], None]
-
-
 @dataclass(slots=True)
 class _Entry:
     """An event, and how far this node has come with it."""
@@ -50,19 +39,30 @@ class Schedule:
     """The scheduled events that one node knows.
 
     Args:
-        parts: of the node.
         config: when preparations begin, and how capacity is calculated.
     """
 
-    def __init__(self, parts: ScheduleParts, config: ScheduleConfig) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        config: ScheduleConfig,
+        *,
+        view: Callable[[], ClusterView],
+        events: DurableEvents,
+        wall: Callable[[], float],  # this node's clock, seconds since 1970
+        speed_up_gossip: Callable[[], None],
+        on_event: Callable[[GossipEvent], None],
+    ) -> None:
+        self._view = view
+        self._wall = wall
+        self._speed_up_gossip = speed_up_gossip
+        self._on_event = on_event
         self.config = config
         self.lead_s = max(config.prewarm_lead_s, config.tempo_lead_s)
         self._entries: dict[str, _Entry] = {}  # by name of the event
         self._capacity: tuple[ClusterView, Capacity] | None = None  # for the last view
         self._changed = asyncio.Event()
         self.dropped = 0  # because there were `SCHEDULED_MAX`
-        parts.events.subscribe(EventKind.SCHEDULE, KEY_PREFIX, self._on_event)
+        events.subscribe(EventKind.SCHEDULE, KEY_PREFIX, self._on_durable_event)
 
     @property
     def is_full(self) -> bool:
@@ -77,11 +77,11 @@ class Schedule:
 
     def wall_ms(self) -> int:
         """The cluster's clock, milliseconds since 1970."""
-        return int(1000 * (self._parts.wall() + cluster_clock_offset_s(self._parts.view())))
+        return int(1000 * (self._wall() + cluster_clock_offset_s(self._view())))
 
     def capacity(self) -> Capacity:
         """Viewers that the live nodes can serve."""
-        view = self._parts.view()
+        view = self._view()
         if self._capacity is None or self._capacity[0] is not view:
             self._capacity = (view, cluster_capacity(view, self.config.safe_load))
         return self._capacity[1]
@@ -154,10 +154,10 @@ class Schedule:
                 if at_ms > wall_ms:
                     pause_s = min(pause_s, (at_ms - wall_ms) / 1000)
         if is_near:
-            self._parts.speed_up_gossip()
+            self._speed_up_gossip()
         return pause_s
 
-    def _on_event(self, durable: Durable) -> None:
+    def _on_durable_event(self, durable: Durable) -> None:
         """Store a scheduled event; it replaces an earlier one of the same name."""
         event = parse_event(durable)
         if event is None:
@@ -188,9 +188,9 @@ class Schedule:
         self._report(f"{event.name} {text}")
 
     def _report(self, text: str) -> None:
-        self._parts.on_event(GossipEvent("schedule", self._parts.view().self_name, text, time.monotonic()))
+        self._on_event(GossipEvent("schedule", self._view().self_name, text, time.monotonic()))
 
     def _zone(self) -> str:
-        view = self._parts.view()
+        view = self._view()
         node = view.node(view.self_name)
         return node.member.zone if node else ""

@@ -16,11 +16,11 @@ from edge.decide.popularity import Popularity
 from edge.gossip import GossipNode
 from edge.model import GossipEvent
 from edge.nginx import auth_request
-from edge.node.backend import BackendParts, create_backend
+from edge.node.backend import create_backend
 from edge.node.cache import PeerAccess, create_cache
 from edge.node.cdns import Cdns
 from edge.node.services import Services
-from edge.public.audience import Audience, AudienceParts
+from edge.public.audience import Audience
 from edge.public.cdns import CdnRedirects
 from edge.public.load_shedding import LoadShedder
 from edge.public.peers import FillSources, PeerAuth
@@ -105,7 +105,9 @@ def create_serving(
     cdns = Cdns(on_event)
     redirects = CdnRedirects(cdns.selector, gossip.view, lambda: cdns.services, lambda: cdns.signers)
     routes.cdns = load_shedder.cdns = redirects
-    parts = AudienceParts(
+    audience = Audience(
+        config,
+        rng,
         node=gossip,
         cache=cache,
         traffic=traffic,
@@ -115,8 +117,9 @@ def create_serving(
         on_event=on_event,
         cdns=redirects,
     )
-    audience = Audience(parts, config, rng)
-    backend = create_backend(config, BackendParts(cache, traffic, load_shedder, audience, gossip.view))
+    backend = create_backend(
+        config, cache=cache, traffic=traffic, load_shedder=load_shedder, audience=audience, view=gossip.view
+    )
     load_shedder.holds = backend.holds
     features = PublicFeatures(
         backend=backend,

@@ -3,7 +3,6 @@
 import random
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Any
 
 from aiohttp import web
@@ -18,30 +17,15 @@ from edge.model import GossipEvent, Load
 from edge.public.cdns import CdnRedirects
 from edge.public.geo import Locator
 from edge.public.load_shedding import LoadShedder
-from edge.public.quality import Located, QualityMonitor, QualityParts, ViewerPlace
-from edge.public.sessions import SessionParts, Sessions
+from edge.public.quality import Located, QualityMonitor, ViewerPlace
+from edge.public.sessions import Sessions
 from edge.state.traffic import Traffic
-
-
-@dataclass(frozen=True, slots=True)
-class AudienceParts:
-    """The parts of the node that `Audience` uses."""
-
-    node: GossipNode
-    cache: EdgeCache
-    traffic: Traffic
-    load_shedder: LoadShedder
-    locator: Locator
-    router: Router
-    on_event: Callable[[GossipEvent], None]
-    cdns: CdnRedirects
 
 
 class Audience:
     """Safe load, sessions and playback quality of one node.
 
     Args:
-        parts: of the node.
         config: all settings of the node.
         rng: spreads the retries of refused viewers over time.
 
@@ -49,28 +33,41 @@ class Audience:
         ConfigError: settings contradict each other.
     """
 
-    def __init__(self, parts: AudienceParts, config: Config, rng: random.Random) -> None:
+    def __init__(
+        self,
+        config: Config,
+        rng: random.Random,
+        *,
+        node: GossipNode,
+        cache: EdgeCache,
+        traffic: Traffic,
+        load_shedder: LoadShedder,
+        locator: Locator,
+        router: Router,
+        on_event: Callable[[GossipEvent], None],
+        cdns: CdnRedirects,
+    ) -> None:
         own_place = self._own_place = ViewerPlace(config.node.zone, config.node.isp)
-        self._load_shedder, self._traffic = parts.load_shedder, parts.traffic
-        self._locator = parts.locator
+        self._load_shedder, self._traffic = load_shedder, traffic
+        self._locator = locator
         self._limits = NodeLimits(
             viewers=config.node.capacity, kbps=config.admission.kbps, lag_s=config.admission.lag_s
         )
         self.safe_load = SafeLoad(config.node.capacity, "streams")
-        quality = QualityParts(
-            node=parts.node, load_shedder=parts.load_shedder, own_place=own_place, on_event=parts.on_event
+        self.quality = QualityMonitor(
+            config.quality, node=node, load_shedder=load_shedder, own_place=own_place, on_event=on_event
         )
-        self.quality = QualityMonitor(quality, config.quality)
-        sessions = SessionParts(
-            load_shedder=parts.load_shedder,
-            traffic=parts.traffic,
-            router=parts.router,
-            content=parts.cache.content,
+        self.sessions = Sessions(
+            config.admission,
+            rng,
+            load_shedder=load_shedder,
+            traffic=traffic,
+            router=router,
+            content=cache.content,
             place_of=self.place,
             cap_kbps=self.quality.cap_kbps,
-            cdns=parts.cdns,
+            cdns=cdns,
         )
-        self.sessions = Sessions(sessions, config.admission, rng)
 
     def place(self, request: web.BaseRequest) -> ViewerPlace:
         """Zone and ISP of the viewer; those of this node if they are unknown."""

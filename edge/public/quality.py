@@ -6,7 +6,6 @@ At most `SAMPLES_PER_S` requests per second are evaluated, so the cost does not 
 import asyncio
 import time
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from aiohttp import web
@@ -61,29 +60,29 @@ class Sampler:
         return self._count % self.stride == 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class QualityParts:
-    """The parts of the node that `QualityMonitor` uses."""
-
-    node: GossipNode
-    load_shedder: LoadShedder
-    own_place: ViewerPlace
-    on_event: Callable[[GossipEvent], None]  # called for each change of a cap
-
-
 class QualityMonitor:
     """Measures playback quality, and caps the bitrate of places where players rebuffer.
 
     Args:
-        parts: of the node.
         config: thresholds and bitrates.
 
     Raises:
         ConfigError: the settings contradict each other.
     """
 
-    def __init__(self, parts: QualityParts, config: QualityConfig) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        config: QualityConfig,
+        *,
+        node: GossipNode,
+        load_shedder: LoadShedder,
+        own_place: ViewerPlace,
+        on_event: Callable[[GossipEvent], None],  # called for each change of a cap
+    ) -> None:
+        self._node = node
+        self._load_shedder = load_shedder
+        self._own_place = own_place
+        self._on_event = on_event
         self._config = config
         policy = CapPolicy(
             ladder_kbps=config.ladder_kbps,
@@ -131,20 +130,20 @@ class QualityMonitor:
         """Send this node's measurements and proposed caps to the cluster, and apply the caps that nodes agree on."""
         if not self._config.enabled:
             return
-        parts, caps = self._parts, self.caps
-        parts.node.set_quality(caps.propose(self.meter.summary(now), parts.node.view(), now), now)
-        for place, kbps, reason in caps.apply_agreed(parts.node.view(), now):
+        caps = self.caps
+        self._node.set_quality(caps.propose(self.meter.summary(now), self._node.view(), now), now)
+        for place, kbps, reason in caps.apply_agreed(self._node.view(), now):
             self.changes += 1
             where = f"zone {place[0] or '-'}" + (f", isp {place[1]}" if place[1] else "")
             change = "bitrate cap removed" if kbps is None else f"bitrate capped at {kbps} kbit/s"
             text = f"{where}: {change}: {reason}"
-            parts.on_event(GossipEvent("quality", parts.node.member.name, text, now))
-        parts.load_shedder.quality_kbps = caps.cap(parts.own_place.zone, "")
+            self._on_event(GossipEvent("quality", self._node.member.name, text, now))
+        self._load_shedder.quality_kbps = caps.cap(self._own_place.zone, "")
 
     def status(self) -> dict[str, Any]:
         """Quality and caps of all places."""
         places = [self._place_status(place, seen) for place, seen in self.caps.stats.items()]
-        return {"self": self._parts.node.member.name, "places": places, "samples": self.meter.samples}
+        return {"self": self._node.member.name, "places": places, "samples": self.meter.samples}
 
     def _place_status(self, place: Place, seen: PlaceStats) -> dict[str, Any]:
         agreed, standing = self.caps.agreed.get(place), self.caps.proposals.get(place)

@@ -8,7 +8,6 @@ to sessions that were admitted already; they are never refused for lack of capac
 import random
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 
 from aiohttp import web
 from msgspec.structs import replace
@@ -53,35 +52,39 @@ _REPLACED = frozenset({"etag", "last-modified", "accept-ranges", "cache-control"
 HLS = "application/vnd.apple.mpegurl"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SessionParts:
-    """The parts of the node that `Sessions` uses."""
-
-    load_shedder: LoadShedder
-    traffic: Traffic
-    router: Router
-    content: Callable[[str], Content]  # live, DVR or VOD, by raw path
-    place_of: Callable[[web.BaseRequest], ViewerPlace]
-    cap_kbps: Callable[[ViewerPlace], int | None]  # cap by playback quality
-    cdns: CdnRedirects
-
-
 class Sessions:
     """Admission of sessions and the bitrate cap on one node.
 
     Args:
-        parts: of the node.
         config: limits.
         rng: spreads the retries of refused viewers over time.
     """
 
-    def __init__(self, parts: SessionParts, config: AdmissionConfig, rng: random.Random) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        config: AdmissionConfig,
+        rng: random.Random,
+        *,
+        load_shedder: LoadShedder,
+        traffic: Traffic,
+        router: Router,
+        content: Callable[[str], Content],  # live, DVR or VOD, by raw path
+        place_of: Callable[[web.BaseRequest], ViewerPlace],
+        cap_kbps: Callable[[ViewerPlace], int | None],  # cap by playback quality
+        cdns: CdnRedirects,
+    ) -> None:
+        self._load_shedder = load_shedder
+        self._traffic = traffic
+        self._router = router
+        self._content = content
+        self._place_of = place_of
+        self._cap_kbps = cap_kbps
+        self._cdns = cdns
         self._config = config
         self._rng = rng
         # Routers among the nodes below a load limit; the key says whether this node is one of them, and the limit.
         self._routers: dict[tuple[bool, float], Router] = {}
-        self.ladders = parts.load_shedder.ladders
+        self.ladders = load_shedder.ladders
         self.refused = dict.fromkeys(REFUSALS, 0)
         self.redirected = 0  # new sessions that this full node sent to another one
         self.filtered = 0  # multivariant playlists served without some bitrates
@@ -117,8 +120,7 @@ class Sessions:
 
     def cap_kbps(self, request: web.BaseRequest) -> int | None:
         """The highest bitrate that a viewer may play, kbit/s; None without a cap."""
-        parts = self._parts
-        caps = (parts.cap_kbps(parts.place_of(request)), parts.load_shedder.policy.cap_kbps)
+        caps = (self._cap_kbps(self._place_of(request)), self._load_shedder.policy.cap_kbps)
         return min((cap for cap in caps if cap is not None), default=None)
 
     def admit(
@@ -134,7 +136,7 @@ class Sessions:
             return shared
         if not self._config.enabled:
             return chosen
-        selector = self._parts.cdns.selector
+        selector = self._cdns.selector
         limit = load_limit(self._priority(query.path), self._config.safe_load)
         room_limit = selector.room_limit(limit)
         with_room = self._with_room(query, chosen, room_limit)
@@ -147,7 +149,7 @@ class Sessions:
 
     def _with_room(self, query: RouteQuery, chosen: RouteAnswer, limit: float) -> RouteAnswer | None:
         """The chosen node if its load is below a limit, or else another one."""
-        table = self._parts.router.table(time.monotonic())
+        table = self._router.table(time.monotonic())
         node = table.view.node(chosen.node)
         if node is None or node_has_capacity(node, table.pending.get(chosen.node, 0), limit):
             return chosen
@@ -165,15 +167,14 @@ class Sessions:
 
     def _redirect_or_refuse(self, request: web.BaseRequest, path: str) -> CacheResponse | None:
         """The response to a session that this node does not admit. None: it is admitted, and the viewer counted."""
-        parts = self._parts
         if request.method != "GET":
             return None
-        viewer, level = viewer_of(request), parts.load_shedder.policy.level
+        viewer, level = viewer_of(request), self._load_shedder.policy.level
         priority = self._priority(_playlist_target(request, path))
-        session = Session(watching=parts.traffic.is_watching(viewer, time.monotonic()), priority=priority)
+        session = Session(watching=self._traffic.is_watching(viewer, time.monotonic()), priority=priority)
         if not session.watching and (redirect := self._redirect_to_cdn(Need.SHARE, request, path)):
             return redirect
-        limit, selector = load_limit(priority, self._config.safe_load, level), parts.cdns.selector
+        limit, selector = load_limit(priority, self._config.safe_load, level), self._cdns.selector
         if not self._config.enabled or (session.watching and self._admit_here(request, session, limit)):
             return None
         room_limit = selector.room_limit(limit)
@@ -195,16 +196,16 @@ class Sessions:
 
     def _admit_here(self, request: web.BaseRequest, session: Session, limit: float) -> bool:
         """Whether this node admits a session; if so, its viewer is counted."""
-        parts, now = self._parts, time.monotonic()
-        if not admits(session, parts.traffic.viewer_count(now), parts.load_shedder.capacity, limit):
+        now = time.monotonic()
+        if not admits(session, self._traffic.viewer_count(now), self._load_shedder.capacity, limit):
             return False
-        parts.traffic.add_viewer(viewer_of(request), request.remote or "", now)
+        self._traffic.add_viewer(viewer_of(request), request.remote or "", now)
         return True
 
     def _redirect_to_cdn(self, need: Need, request: web.BaseRequest, path: str) -> CacheResponse | None:
         """A redirect to another CDN; None if there is none for this session."""
         target = f"{path}?{request.rel_url.raw_query_string}"
-        if (found := self._parts.cdns.find(need, request, target, viewer_of(request))) is None:
+        if (found := self._cdns.find(need, request, target, viewer_of(request))) is None:
             return None
         return text_response(302, "", found.headers)
 
@@ -213,7 +214,7 @@ class Sessions:
         query = mark_as_moved(request.rel_url.raw_query_string)
         if query is None:
             return None
-        route = RouteQuery(path, self._parts.place_of(request).zone, viewer=viewer_of(request))
+        route = RouteQuery(path, self._place_of(request).zone, viewer=viewer_of(request))
         if (chosen := self._find_node(route, limit, or_this=False)) is None:
             return None
         self.redirected += 1
@@ -226,7 +227,7 @@ class Sessions:
 
     def _find_node(self, query: RouteQuery, limit: float, *, or_this: bool) -> RouteAnswer | None:
         """A node below the load limit; this node only if `or_this`."""
-        router, select = self._parts.router, with_capacity if or_this else others_with_capacity
+        router, select = self._router, with_capacity if or_this else others_with_capacity
 
         def select_nodes(view: ClusterView) -> ClusterView:
             return select(view, router.table(time.monotonic()).pending, limit)
@@ -253,7 +254,7 @@ class Sessions:
     def _priority(self, target: str) -> Priority:
         """Live sessions first. A multivariant playlist counts as what its first media playlist is."""
         media_playlist = self.ladders.first_variant(target) if kind_of(target) is Kind.PLAYLIST else ""
-        return _PRIORITIES[self._parts.content(media_playlist or target)]
+        return _PRIORITIES[self._content(media_playlist or target)]
 
 
 def _playlist_target(request: web.BaseRequest, path: str) -> str:

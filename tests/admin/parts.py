@@ -19,11 +19,11 @@ from edge.node.cdns import Cdns
 from edge.node.events import DurableEvents
 from edge.node.keyring import KeyringManager
 from edge.node.lag import LagMeter
-from edge.node.monsoon import MonsoonParts, MonsoonRunner
+from edge.node.monsoon import MonsoonRunner
 from edge.node.origins import OriginMonitor
-from edge.node.prewarm import Prewarmer, PrewarmParts
+from edge.node.prewarm import Prewarmer
 from edge.node.registry import Registry
-from edge.node.schedule import Schedule, ScheduleParts
+from edge.node.schedule import Schedule
 from edge.node.services import Services
 from edge.public.load_shedding import LoadShedder
 from edge.public.peers import FillSources
@@ -53,7 +53,8 @@ def durable_events_of(node):
 def monsoon_runner(bench, events, emitted=None, kubernetes=None):
     """`emitted` collects its events."""
     cache = _cache()
-    parts = MonsoonParts(
+    return MonsoonRunner(
+        MonsoonConfig(),
         node=bench.node,
         cache=cache,
         load_shedder=LoadShedder("pune", 100, cache, Traffic()),
@@ -63,12 +64,12 @@ def monsoon_runner(bench, events, emitted=None, kubernetes=None):
         on_event=([] if emitted is None else emitted).append,
         kubernetes=kubernetes,
     )
-    return MonsoonRunner(parts, MonsoonConfig())
 
 
 def prewarmer(bench, events):
     cache = _cache()
-    parts = PrewarmParts(
+    return Prewarmer(
+        Config(node=NodeConfig(name="pune")),
         view=bench.node.view,
         popularity=Popularity(bench.node.view),
         cache=cache,
@@ -78,20 +79,19 @@ def prewarmer(bench, events):
         policy=DegradationPolicy,
         events=events,
     )
-    return Prewarmer(parts, Config(node=NodeConfig(name="pune")))
 
 
 def schedule_api(bench, events, emitted=None, **settings):
     """`emitted` collects its events."""
-    parts = ScheduleParts(
+    schedule = Schedule(
+        ScheduleConfig(**settings),
         view=bench.node.view,
         events=events,
         wall=time.time,
         speed_up_gossip=lambda: bench.node.hasten(1.0),
         on_event=([] if emitted is None else emitted).append,
     )
-    config = ScheduleConfig(**settings)
-    return ScheduleApi(Schedule(parts, config), events, bench.node.view)
+    return ScheduleApi(schedule, events, bench.node.view)
 
 
 def keyring_manager(bench, events):

@@ -143,11 +143,11 @@ async def test_viewer_that_joins_a_prefetch_gets_the_object_from_any_source(runn
         return await fetch_from(*given)
 
     delhi.cache._upstream._upstream.fetch_from = slowly
-    with delhi.prewarm._parts.fill_sources.only_from(HOT, ("pune",)):
+    with delhi.prewarm._fill_sources.only_from(HOT, ("pune",)):
         warming = asyncio.create_task(delhi.cache.prewarm(HOT))
         await asked.wait()
         viewer = asyncio.create_task(watch(http, delhi, times=1))
-        await until(lambda: not delhi.prewarm._parts.fill_sources.reserved)
+        await until(lambda: not delhi.prewarm._fill_sources.reserved)
         go_on.set()
         await viewer
         assert (await warming).response is not None
