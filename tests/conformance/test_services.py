@@ -25,8 +25,7 @@ hosts = ["{live}"]
 origins = ["{first}"]
 origin_headers_file = "{folder}/live"
 query = "only quality"
-ttl_max_s = 1
-{signing}
+{more}
 
 [[services]]
 name = "archive"
@@ -46,6 +45,7 @@ class Origins:
         self.file = folder / "services.toml"
         self.servers = {LIVE: PretendOrigin(), ARCHIVE: PretendOrigin()}
         self.asked = []
+        self.max_age_s = dict.fromkeys(self.servers, 3600)
 
     async def start(self):
         """Start both, and write the files."""
@@ -55,11 +55,11 @@ class Origins:
             (self.folder / host.partition(".")[0]).write_text(f"X-Secret: of {host}\n")
         self.write()
 
-    def write(self, live=LIVE, signing=""):
-        """Write the services. The first one has the hosts `live` and the settings `signing`."""
+    def write(self, live=LIVE, more=""):
+        """Write the services. The first one has the hosts `live` and the settings `more`."""
         first, second = (server.url for server in self.servers.values())
         text = SERVICES.format(
-            folder=self.folder, live=live, archive=ARCHIVE, first=first, second=second, signing=signing
+            folder=self.folder, live=live, archive=ARCHIVE, first=first, second=second, more=more
         )
         self.file.write_text(text)
 
@@ -67,7 +67,7 @@ class Origins:
         async def answer(request):
             self.asked.append((host, request.raw_path))
             text = f"{host} {request.raw_path} {request.headers.get('X-Secret')}"
-            return web.Response(text=text, headers={"Cache-Control": "max-age=10"})
+            return web.Response(text=text, headers={"Cache-Control": f"max-age={self.max_age_s[host]}"})
 
         return answer
 
@@ -152,7 +152,10 @@ async def test_hits_are_counted_by_service(subject, origin):
     assert [one.served_bytes for one in counters] == [3 * sizes[LIVE], 2 * sizes[ARCHIVE], 4 * len(b"media")]
 
 
-async def test_services_have_their_own_lifetimes(subject, origins):
+async def test_services_have_their_own_lifetimes(start, origins):
+    origins.max_age_s[ARCHIVE] = 1
+    origins.write(more="ttl_max_s = 1")
+    subject = await start("pune")
     for host in (LIVE, ARCHIVE):
         await body(subject, host, "/a.ts")
     origins.asked.clear()
@@ -249,7 +252,7 @@ class TestSigned:
 
     @pytest.fixture
     def settings(self, origins, signer):
-        origins.write(signing=f'signing = true\nsigning_keys_file = "{signer.file}"')
+        origins.write(more=f'signing = true\nsigning_keys_file = "{signer.file}"')
         return {"cache__services_file": str(origins.file)}
 
     @pytest.mark.parametrize("path", ["/a.ts", "/a.m3u8", "/@live/a.ts"])
@@ -268,7 +271,7 @@ class TestSigned:
     async def test_service_can_begin_to_need_tokens(self, subject, origins):
         """Also if the objects are in the cache."""
         signed = origins.file.read_text()
-        origins.write(signing="signing = false")
+        origins.write(more="signing = false")
         async with asyncio.timeout(PATIENCE_S):
             while (await subject.get("/a.ts", Host=LIVE)).status != 200 or not await subject.has_services():
                 await asyncio.sleep(0.02)
