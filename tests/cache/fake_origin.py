@@ -22,6 +22,7 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 SEGMENT = "/live/v240/7.m4s"
 PLAYLIST = "/live/v240/playlist.m3u8"
 MEDIA_PLAYLIST = b"#EXTM3U\n#EXT-X-VERSION:7\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\n7.m4s\n"
+ENDED_PLAYLIST = MEDIA_PLAYLIST + b"#EXT-X-ENDLIST\n"  # unlike a live one, it may be stored for long
 
 
 class Clock:

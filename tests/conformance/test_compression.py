@@ -9,7 +9,8 @@ import zstandard
 from cache.fake_origin import PLAYLIST, SEGMENT
 from edge.public.compression import choose_encoding
 
-DVR = b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n" + b"".join(b"#EXTINF:2,\n%d.m4s\n" % n for n in range(7200))
+SEGMENTS = b"".join(b"#EXTINF:2,\n%d.m4s\n" % n for n in range(7200))
+FILM = b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n%b#EXT-X-ENDLIST\n" % SEGMENTS
 FIELDS = {"Content-Type": "application/vnd.apple.mpegurl", "ETag": '"1"', "Cache-Control": "max-age=60"}
 
 
@@ -21,21 +22,21 @@ async def http():
 
 @pytest.mark.parametrize("path", [PLAYLIST, "/live/playlist"])
 async def test_a_playlist_is_compressed(subject, origin, path):
-    origin.serve(path, DVR, FIELDS)
+    origin.serve(path, FILM, FIELDS)
     for _ in range(2):
         zipped = await subject.get(path, Accept_Encoding="gzip, deflate")
         assert zipped.headers["Content-Encoding"] == "gzip"
-        assert gzip.decompress(zipped.body) == DVR
+        assert gzip.decompress(zipped.body) == FILM
         assert (zipped.headers["Vary"], zipped.headers["ETag"]) == ("Accept-Encoding", 'W/"1"')
     plain = await subject.get(path, Accept_Encoding="identity")
-    assert (plain.body, plain.headers["Vary"]) == (DVR, "Accept-Encoding")
+    assert (plain.body, plain.headers["Vary"]) == (FILM, "Accept-Encoding")
     assert "Content-Encoding" not in plain.headers
     same = await subject.get(path, Accept_Encoding="gzip", If_None_Match='W/"1"')
     assert same.status == 304
     if subject.backend == "embedded":
         found = await subject.get(path, Accept_Encoding="gzip, deflate, br, zstd")
         assert found.headers["Content-Encoding"] == "zstd"
-        assert zstandard.ZstdDecompressor().decompress(found.body) == DVR
+        assert zstandard.ZstdDecompressor().decompress(found.body) == FILM
     assert origin.counts[path] == 1
 
 

@@ -3,6 +3,7 @@
 import asyncio
 import random
 import subprocess
+import time
 
 import pytest
 from aiohttp import web
@@ -87,7 +88,13 @@ def fill_up(folder):
     return ballast
 
 
-async def test_more_objects_than_fit_on_the_volume(subject, origin):
+async def wait_for_space(subject, speed_limit):
+    since = time.monotonic()
+    await until(lambda: not subject.disk_full)
+    speed_limit(time.monotonic() - since, RECOVERY_MAX_S)
+
+
+async def test_more_objects_than_fit_on_the_volume(subject, origin, speed_limit):
     paths = films(0, 3 * VOLUME_MIB * (1 << 20) // BODY_BYTES)
     await request_all(subject, paths)
     await until(lambda: subject.disk_full)
@@ -99,7 +106,7 @@ async def test_more_objects_than_fit_on_the_volume(subject, origin):
     subject.node.events.create_purge({"prefix": "/"})
     await asyncio.wait_for(subject.node.events.wait_until_recorded(), PATIENCE_S)
     assert subject.stored == 0
-    await until(lambda: not subject.disk_full, RECOVERY_MAX_S)
+    await wait_for_space(subject, speed_limit)
     fresh = films(10_000, 20)
 
     async def all_stored():
@@ -111,7 +118,7 @@ async def test_more_objects_than_fit_on_the_volume(subject, origin):
     assert all(cache.startswith("hit") for cache in await request_all(subject, fresh))
 
 
-async def test_volume_that_is_filled_by_another_process(subject, origin, volume):
+async def test_volume_that_is_filled_by_another_process(subject, origin, volume, speed_limit):
     held = films(0, 50)
     await request_all(subject, held)
     await until(lambda: subject.written == len(held))  # the embedded cache writes after it has responded
@@ -124,7 +131,7 @@ async def test_volume_that_is_filled_by_another_process(subject, origin, volume)
     assert all(cache.startswith("hit") for cache in await request_all(subject, held[-10:]))
 
     ballast.unlink()
-    await until(lambda: not subject.disk_full, RECOVERY_MAX_S)
+    await wait_for_space(subject, speed_limit)
     before = subject.stored
     await request_all(subject, films(1000, 20))
     await until(lambda: subject.stored >= before + 20)

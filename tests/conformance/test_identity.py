@@ -5,6 +5,7 @@ import asyncio
 import pytest
 from aiohttp import web
 
+from cache.fake_origin import ENDED_PLAYLIST
 from edge.cache.purge import Purge
 from edge.config import PACKAGE
 from edge.public.signing.container import claim_for_uri
@@ -21,21 +22,20 @@ TARGETS = (
 
 @pytest.fixture(autouse=True)
 def asked(origin):
-    """Targets that the origin was asked for. Each object contains its own target."""
+    """Targets that the origin was asked for. Each object ends with its own target."""
     asked = []
 
     async def echo(request):
         asked.append(request.raw_path)
-        return web.Response(
-            text=request.raw_path, headers={"Cache-Control": "max-age=60", "Surrogate-Key": "all"}
-        )
+        body = (ENDED_PLAYLIST + b"#" if request.path.endswith(".m3u8") else b"") + request.raw_path.encode()
+        return web.Response(body=body, headers={"Cache-Control": "max-age=60", "Surrogate-Key": "all"})
 
     origin.otherwise = echo
     return asked
 
 
 async def get_all(subject):
-    return [(await subject.get(target)).body.decode() for target in TARGETS]
+    return [(await subject.get(target)).body.decode().rpartition("#")[2] for target in TARGETS]
 
 
 async def test_objects_that_differ_by_query_are_different(subject, asked):

@@ -7,6 +7,8 @@ from email.utils import formatdate
 import pytest
 from aiohttp import web
 
+from wait import until
+
 TARGET_S = 2
 HLS = "application/vnd.apple.mpegurl"
 NAMES = (
@@ -70,7 +72,7 @@ async def test_restarted_encoder_is_seen_within_two_target_durations(
     while (await subject.get("/live/main.m3u8")).body != playlist(0, 1):
         await asyncio.sleep(0.1)
     speed_limit(time.monotonic() - restarted_at, 2 * TARGET_S)
-    await asyncio.sleep(0.3)
+    await until(lambda: subject.node.backend.recorded)  # the restart purges the stream
     if first or sent == "an hour":
         assert await watch() == ["run 2", "run 2"]
     await asyncio.sleep(max(0, restarted_at + 2 * TARGET_S - time.monotonic()))
@@ -97,8 +99,9 @@ async def test_live_playlist_is_used_for_half_a_target_duration(
     """Whatever its name is, and its max-age."""
     fields = {"Cache-Control": "max-age=3600", **({"Content-Type": content_type} if content_type else {})}
     origin.serve(path, body, fields)
+    since = time.monotonic()
     answers = [await subject.get(path) for _ in range(5)]
-    assert origin.counts[path] <= 2
+    assert origin.counts[path] <= 1 + (time.monotonic() - since) / (TARGET_S / 2)
     assert {answer.headers["Cache-Control"] for answer in answers} <= {"max-age=1", "max-age=0"}
     origin.serve(path, body + b"\n", fields)
     since = time.monotonic()
@@ -128,19 +131,29 @@ async def test_live_playlist_does_not_go_back(subject, origin):
 
 
 @pytest.mark.parametrize("control", [None, "max-age=60"], ids=["no lifetime", "a minute"])
-@pytest.mark.parametrize(
-    "name", ["init.mp4", "key.bin", "41.m4s", "2.m4s"], ids=["init", "key", "next", "DVR"]
-)
-async def test_missing_live_object_is_requested_again_within_a_second(subject, origin, name, control):
+async def test_missing_live_object_is_stored_for_half_a_second(subject, origin, control):
     fields = {"Cache-Control": control} if control else {}
     origin.serve("/live/main.m3u8", playlist(1, 40), {"Content-Type": HLS})
     await subject.get("/live/main.m3u8")
-    origin.serve(f"/live/{name}", b"", fields, status=404)
-    assert {(await subject.get(f"/live/{name}")).status for _ in range(5)} == {404}
-    assert origin.counts[f"/live/{name}"] <= 8
-    origin.serve(f"/live/{name}", b"here")
-    await asyncio.sleep(1.1)
-    assert (await subject.get(f"/live/{name}")).body == b"here"
+
+    async def check(path):
+        requested_at = []
+
+        async def missing(_):
+            requested_at.append(time.monotonic())
+            return web.Response(status=404, headers=fields)
+
+        origin.on(path, missing)
+        assert (await subject.get(path)).status == 404
+        assert len(requested_at) <= 5  # the next segment is requested again while the viewer waits
+        stored_at = requested_at[-1]
+        assert {(await subject.get(path)).status for _ in range(4)} == {404}
+        assert not [at for at in requested_at if stored_at < at < stored_at + 0.5]
+        origin.serve(path, b"here")
+        await asyncio.sleep(1.1)
+        assert (await subject.get(path)).body == b"here"
+
+    await asyncio.gather(*(check(f"/live/{name}") for name in ("init.mp4", "key.bin", "41.m4s", "2.m4s")))
 
 
 async def test_deleted_object_is_missing(subject, origin):

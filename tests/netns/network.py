@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from netns.hosts import Host
-from wait import until
+from wait import PATIENCE_S, until
 
 PROGRAMS = ("ip", "mount", "nft", "nsenter", "setpriv", "unshare")
 ALL, TCP = "", "meta l4proto tcp"
@@ -22,7 +22,6 @@ ICMP_ERRORS = ("host-unreachable", "net-unreachable", "admin-prohibited")  # of 
 
 _ROUTER = "10.77.0.1"
 _AS_USER = os.geteuid() != 0
-_READY_WITHIN_S, _COMMAND_TIMEOUT_S = 20.0, 10.0
 _TABLE = """
 add table ip edge
 add chain ip edge traffic { type filter hook forward priority -1; policy accept; }
@@ -74,7 +73,7 @@ class Network:
             assert self._relay.poll() is None, "the relay has ended: see its error above"
             return Path(self._folder.name, "ready").exists()
 
-        await until(is_ready, _READY_WITHIN_S)
+        await until(is_ready)
         commands = [f"netns add {host.name}" for host in self._hosts]
         for host in self._hosts:
             commands += [
@@ -101,7 +100,7 @@ class Network:
     def close(self):
         """Remove everything; programs on the hosts must have ended."""
         self._relay.kill()
-        self._relay.wait(_COMMAND_TIMEOUT_S)
+        self._relay.wait(PATIENCE_S)
         self._relay.stdin.close()
         self._folder.cleanup()
 
@@ -188,7 +187,7 @@ class Network:
             input=text,
             capture_output=True,
             text=True,
-            timeout=_COMMAND_TIMEOUT_S,
+            timeout=PATIENCE_S,
             check=False,
         )
         assert result.returncode == 0, f"{' '.join(command)}: {result.stderr}\n{text}"

@@ -5,6 +5,7 @@ import getpass
 import os
 import signal
 import sys
+import time
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
@@ -69,7 +70,7 @@ class Site:
             command = ["nginx", "-p", str(self.folder), "-c", str(path)]
         # With its own session, all its processes can be killed together.
         self.nginx = await asyncio.create_subprocess_exec(
-            *command, env=os.environ | env, start_new_session=True
+            *command, env=os.environ | {"HANG_AFTER_S": str(PATIENCE_S)} | env, start_new_session=True
         )
         async with asyncio.timeout(PATIENCE_S):
             while not await self._is_up():
@@ -140,6 +141,17 @@ def backend(node):
 def nodes_for_viewers(node):
     """How many members accept viewers, as `node` knows them."""
     return sum(member.load is not None and member.takes_viewers for member in node.gossip.view().nodes)
+
+
+def seconds_touched(since):
+    """In how many seconds of the wall clock nginx may have refreshed an object: it counts whole seconds."""
+    return int(time.time()) - int(since) + 1
+
+
+async def only_file(folder):
+    """The one file in nginx's cache. nginx gives it its final name after it has sent the response."""
+    (file,) = await until(lambda: [file for file in cached_files(folder) if "." not in file.name])
+    return file
 
 
 def cached_files(folder):

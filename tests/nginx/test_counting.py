@@ -1,11 +1,15 @@
-"""Load and popularity, though nginx answers most viewers without a word; and what reaches nginx of degraded service."""
+"""The node counts load and popularity from nginx's access log, and tells nginx its degradation level."""
 
 import asyncio
+import math
+import time
 
 import pytest
 
 from cache.fake_origin import PLAYLIST, SEGMENT
 from edge.nginx import access_log
+from edge.nginx.cache_files import VolumeUsage
+from edge.state.decaying_sum import RATE_TAU_S
 from edge.wire.peer_auth import HEADER
 from http_client import metric_lines
 from needs import needs
@@ -18,6 +22,7 @@ pytestmark = [pytest.mark.integration, needs("nginx")]
 
 async def test_hits_and_misses_are_counted_once(site, running):
     node = await site.start_node(running)
+    since = time.monotonic()
     for viewer in "abc":
         for _ in range(10):
             await site.get(f"{SEGMENT}?CMCD=sid%3D%22{viewer}%22")
@@ -25,10 +30,11 @@ async def test_hits_and_misses_are_counted_once(site, running):
     await site.get(SEGMENT, User_Agent="VLC")
     traffic = node.traffic
     await until(lambda: traffic.requests_total == 34)
-    now = asyncio.get_running_loop().time()
+    now = time.monotonic()
     assert set(traffic._viewers._last) == {"a", "b", "c", "127.0.0.1 VLC"}
     assert [segment.path for segment in traffic.top(now)] == [SEGMENT]
-    assert traffic._segments._sums[SEGMENT].rate(now) * 3 > 20
+    decay = math.exp((since - now) / RATE_TAU_S)
+    assert 31 * decay <= traffic._segments._sums[SEGMENT].rate(now) * RATE_TAU_S <= 31
     assert traffic.bytes_total == 31 * len(b"media") + 3 * len((await site.get(PLAYLIST)).body)
 
 
@@ -71,7 +77,7 @@ async def test_requests_from_before_the_start_are_not_counted(site, running):
     await running.stop("pune")
     for _ in range(10):
         assert (await site.get(SEGMENT)).cache == "hit"
-    await until(lambda: (site.folder / "access.log").stat().st_size > 500)
+    await until(lambda: (site.folder / "access.log").read_text().count('"HIT"') == 10)
     node = await site.start_node(running)
     await site.get(SEGMENT)
     await until(lambda: node.traffic.requests_total == 1)
@@ -144,8 +150,8 @@ async def test_bitrate_cap_is_sent_with_playlists_only(site, running):
         assert "CMSD-Dynamic" not in (await site.get(SEGMENT)).headers
 
 
-async def test_nothing_is_stored_on_a_full_volume(site, running, origin):
-    site.settings["nginx__disk_high"] = "0.1"
+async def test_nothing_is_stored_on_a_full_volume(site, running, origin, monkeypatch):
+    monkeypatch.setattr("edge.nginx.backend.volume_usage", lambda _: VolumeUsage(1 << 30, 1 << 30))
     node = await site.start_node(running)
     await until(lambda: backend(node).figures().gauges["nginx_disk_full"])
     for _ in range(2):

@@ -12,7 +12,7 @@ from edge.nginx.scanner import Scanner
 from edge.nginx.shared_folder import OFFLINE_MAX_S, open_folder
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, cached_files
+from nginx.site import Site, backend, cached_files, only_file
 from wait import PATIENCE_S, until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -120,7 +120,7 @@ async def test_soft_purged_objects_are_served_while_the_origin_is_down(site, run
 async def test_soft_purge_removes_files_of_an_unknown_version(site, running):
     node = await site.start_node(running)
     await site.get(SEGMENT)
-    (path,) = cached_files(site.folder)
+    path = await only_file(site.folder)
     with path.open("r+b") as file:
         file.write((6).to_bytes(8, "little"))
     await purged(node, Purge("url", SEGMENT, soft=True))
@@ -216,7 +216,7 @@ async def test_cache_that_may_have_missed_purges_is_emptied(site, running):
 async def test_scan_removes_entries_of_evicted_files(site, running):
     node = await site.start_node(running)
     await site.get(SEGMENT)
-    (path,) = cached_files(site.folder)
+    path = await only_file(site.folder)
     path.unlink()
     for write in backend(node)._nginx.pending_writes._writes.values():
         write.sent_at -= 60  # nginx cannot store it any more

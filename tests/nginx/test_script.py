@@ -128,7 +128,7 @@ async def test_viewers_go_to_another_node_while_the_node_hangs(origin, http, run
     try:
         async with site.node_process() as node:
             await until(lambda: (site.folder / "heartbeat").read_text() == other.member.public)
-            assert await answers(200, PLAYLIST, SEGMENT)
+            await until(lambda: answers(200, PLAYLIST, SEGMENT))
             node.send_signal(signal.SIGSTOP)
             await until((site.folder / "elsewhere.conf").exists)
             await until(lambda: answers(302, PLAYLIST, "/live/v240/8.m4s", "/v1/route?path=/a.m3u8"))

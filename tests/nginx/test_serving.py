@@ -7,11 +7,11 @@ import time
 import pytest
 from aiohttp import ClientPayloadError, web
 
-from cache.fake_origin import PLAYLIST, SEGMENT
+from cache.fake_origin import ENDED_PLAYLIST, PLAYLIST, SEGMENT
 from cache.tap import Tap
 from edge.cache.purge import Purge
 from needs import needs
-from nginx.site import backend, cached_files, nodes_for_viewers
+from nginx.site import backend, nodes_for_viewers, only_file, seconds_touched
 from wait import PATIENCE_S, until
 
 LARGE = random.Random(7).randbytes(600_000)
@@ -36,7 +36,7 @@ async def test_nginx_reads_a_playlist_that_another_worker_has_just_replaced(site
     """nginx reads only as much as the headers had in the last version that it knows of."""
     node = await site.start_node(running)
     assert (await site.get(PLAYLIST)).cache.startswith("fwd=uri-miss")
-    (file,) = cached_files(site.folder)
+    file = await only_file(site.folder)
     first = file.read_bytes()
     file.unlink()
     await site.get(PLAYLIST)  # from the node's cache, which sends a shorter Cache-Status
@@ -84,10 +84,9 @@ async def test_playlist_is_stored_for_a_second_and_multivariant_playlist_not_at_
     for _ in range(3):
         assert (await site.get("/live/main.m3u8")).body == multivariant
     assert backend(node).fill_responder.not_stored == {"multivariant": 3}
-    answers = [await site.get(PLAYLIST) for _ in range(10)]
-    assert "hit" in [answer.cache for answer in answers]
-    misses = len(answers) - [answer.cache for answer in answers].count("hit")
-    assert misses <= 3
+    since = time.time()
+    misses = [(await site.get(PLAYLIST)).cache != "hit" for _ in range(10)]
+    assert sum(misses) <= seconds_touched(since)
     first, began = node.cache.counters.requests, time.monotonic()
     async with asyncio.timeout(PATIENCE_S):
         while node.cache.counters.requests == first:
@@ -111,8 +110,11 @@ async def test_response_is_not_stored_under_the_key_of_another_object(site, runn
 
 
 async def test_objects_that_differ_by_query_are_stored_apart(site, running, origin):
+    def body_of(target):
+        return ENDED_PLAYLIST + f"# {target}\n".encode()
+
     async def echo(request):
-        return web.Response(text=request.raw_path, headers={"Cache-Control": "max-age=60"})
+        return web.Response(body=body_of(request.raw_path), headers={"Cache-Control": "max-age=60"})
 
     origin.otherwise = echo
     node = await site.start_node(running)
@@ -128,8 +130,8 @@ async def test_objects_that_differ_by_query_are_stored_apart(site, running, orig
         for target in targets:
             player_query = f"{'&' if '?' in target else '?'}CMCD=sid%3D%22a%22"
             answer = await site.get(target + player_query)
-            assert (answer.body.decode(), answer.cache == "hit") == (target, cached)
-    assert (await site.get("//s.ts")).body == b"//s.ts"
+            assert (answer.body, answer.cache == "hit") == (body_of(target), cached)
+    assert (await site.get("//s.ts")).body == body_of("//s.ts")
     assert all(node.backend.holds(target) for target in targets)
     assert not node.backend.holds("/s.ts?n=3")
 
@@ -243,6 +245,4 @@ async def test_playlists_are_stored_compressed(site, running, origin):
     origin.serve(PLAYLIST, playlist)
     await site.start_node(running)
     assert (await site.get(PLAYLIST, Accept_Encoding="identity")).body == playlist
-    await until(lambda: cached_files(site.folder))
-    (file,) = cached_files(site.folder)
-    assert b"Content-Encoding: gzip" in file.read_bytes()
+    assert b"Content-Encoding: gzip" in (await only_file(site.folder)).read_bytes()

@@ -55,19 +55,19 @@ async def test_bitrate_cap_applies_to_new_and_running_sessions(site, running):
 async def test_cmcd_data_of_hits_is_evaluated(site, running):
     site.settings |= {"node__zone": "mumbai", "node__isp": "jio"}
     node = await site.start_node(running)
-    for number in range(6):
-        cmcd = f"br%3D2400%2Cbs%2Cmtp%3D2100%2Cot%3Dv%2Csid%3D%22s{number}%22"
+    for number in range(3):
+        cmcd = f"br%3D2400%2Cbs%2Cmtp%3D2100%2Cot%3Dv%2Csid%3D%22q{number}%22"
         assert (await site.get(f"{SEGMENT}?CMCD={cmcd}")).status == 200
         fields = {
             "CMCD_Object": "br=2400,ot=v",
             "CMCD_Request": "mtp=2100",
-            "CMCD_Session": f'sid="s{number}"',
+            "CMCD_Session": f'sid="h{number}"',
             "CMCD_Status": "bs",
         }
         assert (await site.get(SEGMENT, **fields)).status == 200
-    await until(lambda: ("mumbai", "jio") in node.audience.quality.caps.stats)
     await until(lambda: node.audience.quality.meter.samples == 6)
-    stats = node.audience.quality.caps.stats["mumbai", "jio"]
-    assert (stats.sessions, stats.kbps, stats.stalls) == (6, 2400, 1.0)
-    await until(lambda: node.audience.quality.caps.cap("mumbai", "jio") == 1500)
+    caps, place = node.audience.quality.caps, ("mumbai", "jio")
+    await until(lambda: place in caps.stats and caps.stats[place].sessions == 6)
+    assert (caps.stats[place].kbps, caps.stats[place].stalls) == (2400, 1.0)
+    await until(lambda: caps.cap(*place) == 1500)
     assert b"v720/" not in (await site.get(MAIN)).body

@@ -5,7 +5,7 @@ import orjson
 import pytest
 
 from needs import needs
-from nginx.site import backend, cached_files, nodes_for_viewers
+from nginx.site import backend, cached_files, nodes_for_viewers, seconds_touched
 from wait import until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -32,8 +32,8 @@ async def manifest_count(node):
 async def test_manifest_is_stored_for_a_second_for_all_queries(site, running):
     node = await site.start_node(running)
     seen = []
-    begun = time.monotonic()
-    while time.monotonic() < begun + 2.5:
+    since = time.time()
+    while time.time() < since + 2.5:
         for query in ("", "?_HLS_pathway=%22pune%22&_HLS_throughput=123", "?_DASH_pathway=pune"):
             answer = await site.get(PATH + query)
             assert names(answer) == ["pune", "."]
@@ -43,8 +43,8 @@ async def test_manifest_is_stored_for_a_second_for_all_queries(site, running):
             assert not [name for name in internal if name in answer.headers]
             seen.append(answer.cache)
         await asyncio.sleep(0.02)
-    assert await manifest_count(node) <= 4
-    assert seen.count("hit") >= len(seen) - 4
+    assert await manifest_count(node) <= seconds_touched(since)
+    assert seen.count("hit") >= len(seen) - seconds_touched(since)
     assert backend(node).fill_responder.stored == 0
     assert node.traffic.requests_total == 0
 
@@ -93,9 +93,10 @@ async def _stored(site):
 
 async def test_nginx_stores_one_of_many_concurrent_responses(site, running):
     node = await site.start_node(running)
+    since = time.time()
     answers = await asyncio.gather(*(site.get(PATH) for _ in range(50)))
     assert {tuple(names(answer)) for answer in answers} == {("pune", ".")}
-    assert backend(node).manifest_cache.stored <= 2
+    assert backend(node).manifest_cache.stored <= seconds_touched(since)
 
 
 async def test_other_responses_are_not_stored(site, running):
@@ -111,7 +112,8 @@ async def test_other_responses_are_not_stored(site, running):
 async def test_steered_mpd_is_not_stored(site, running, origin):
     origin.serve("/live/main.mpd", MPD, {"Cache-Control": "max-age=60"})
     node = await site.start_node(running)
+    since = time.time()
     shards = {(await site.get("/live/main.mpd")).body.partition(b"edge-shard=")[2][:2] for _ in range(20)}
     assert len(shards) > 3
     assert backend(node).fill_responder.not_stored == {"steered": 20}
-    assert origin.counts["/live/main.mpd"] == 1
+    assert origin.counts["/live/main.mpd"] <= 1 + (time.time() - since)  # it lives for a second

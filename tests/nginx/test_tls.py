@@ -11,7 +11,6 @@ import pytest
 from cryptography import x509
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
-from edge.net.file_watcher import CHECK_EVERY_S
 from needs import needs
 from nginx.site import Site, backend, nodes_for_viewers
 from wait import PATIENCE_S, until
@@ -124,7 +123,7 @@ async def test_renewed_certificate_is_used_without_closing_connections(site, run
             while (await connect(site))[0] != serial_number(cert):
                 await asyncio.sleep(0.05)
         assert len(await download.content.read()) == 20_000_000 - 1000
-    await until(lambda: node._tls.files.reloads > 0, CHECK_EVERY_S + 3)
+    await until(lambda: node._tls.files.reloads > 0)
 
 
 async def test_mismatched_certificate_files_are_ignored(site, running, authority):

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
+from cache.fake_origin import ENDED_PLAYLIST, MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from edge.cache.purge import Purge
 from edge.config import PACKAGE
 from needs import needs
@@ -36,6 +36,7 @@ async def site(origin, http, tmp_path, monkeypatch):
 
 
 async def test_released_nginx_stores_and_purges_objects(site, running, origin):
+    origin.serve(PLAYLIST, ENDED_PLAYLIST, {"Cache-Control": "max-age=3600"})
     node = await site.start_node(running)
     for _ in range(3):
         assert [(await site.get(path)).status for path in (SEGMENT, PLAYLIST)] == [200, 200]

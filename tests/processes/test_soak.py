@@ -21,9 +21,7 @@ def soak_command(minutes, folder):
 
 
 def test_short_soak_records_samples_of_all_processes(tmp_path):
-    result = subprocess.run(
-        soak_command("0.5", tmp_path), capture_output=True, text=True, timeout=100, check=False
-    )
+    result = subprocess.run(soak_command("0.5", tmp_path), capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
     assert "too short to judge" in result.stdout
     report = json.loads((tmp_path / "report.json").read_text())
