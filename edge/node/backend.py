@@ -36,11 +36,11 @@ def public_port(config: Config) -> PublicPort:
 
 def create_backend(
     config: Config,
-    *,
     cache: EdgeCache,
     traffic: Traffic,
     load_shedder: LoadShedder,
     audience: Audience,
+    *,
     view: Callable[[], ClusterView],
 ) -> Backend:
     """Create the backend that `cache.backend` names."""

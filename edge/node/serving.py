@@ -117,9 +117,7 @@ def create_serving(
         on_event=on_event,
         cdns=redirects,
     )
-    backend = create_backend(
-        config, cache=cache, traffic=traffic, load_shedder=load_shedder, audience=audience, view=gossip.view
-    )
+    backend = create_backend(config, cache, traffic, load_shedder, audience, view=gossip.view)
     load_shedder.holds = backend.holds
     features = PublicFeatures(
         backend=backend,
@@ -127,11 +125,9 @@ def create_serving(
         peers=peer_auth,
         load_shedder=load_shedder,
         audience=audience,
-        steering=SteeringApi(gossip.view, config, routes.locator, backend, rng),
+        steering=SteeringApi(gossip.view, config, routes.locator, backend, rng, cdns=redirects),
         signing=_create_token_guard(config, backend, gossip) if auth_request.is_possible(config) else None,
     )
-    if features.steering:
-        features.steering.cdns = redirects
     if features.signing:
         redirects.guard = features.signing
     return Serving(

@@ -81,6 +81,7 @@ class SteeringApi:
         locator: finds the zones of viewers.
         backend: may cache manifests.
         rng: assigns shards to viewers without a session id.
+        cdns: other CDNs, which players use when the nodes fail.
     """
 
     def __init__(
@@ -90,6 +91,8 @@ class SteeringApi:
         locator: Locator,
         backend: Backend,
         rng: random.Random,
+        *,
+        cdns: CdnRedirects,
     ) -> None:
         steering, routing = config.steering, config.routing
         self.enabled = steering.enabled
@@ -106,7 +109,7 @@ class SteeringApi:
             hysteresis=routing.hysteresis,
         )
         self.shards = Shards(view, policy)
-        self.cdns: CdnRedirects | None = None
+        self._cdns = cdns
         self._view = view
         self._server = steering.server
         self._locator = locator
@@ -137,8 +140,7 @@ class SteeringApi:
             return self._refuse("malformed")
         if not self._is_known(manifest_id.shard):
             return self._refuse("unknown")
-        if self.cdns:
-            self.cdns.on_steering_request(request, self._locator.address(request))
+        self._cdns.on_steering_request(request, self._locator.address(request))
         if (steering := self.shards.order(manifest_id.shard)) is None:
             return self._refuse("nobody")
         self.manifests[manifest_id.format] += 1
@@ -232,7 +234,7 @@ class SteeringApi:
 
     def _fallbacks(self, shard: Shard, path: str = "") -> tuple[Pathway, ...]:
         """The other CDNs for players whose nodes fail."""
-        return self.cdns.fallbacks(f"{shard.zone}/{shard.number}", path) if self.cdns else ()
+        return self._cdns.fallbacks(f"{shard.zone}/{shard.number}", path)
 
     def _is_known(self, shard: Shard) -> bool:
         return shard.number < self.shards.policy.shards and self.shards.table.has_zone(shard.zone)
