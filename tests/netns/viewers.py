@@ -19,8 +19,10 @@ SEGMENT_S = 2.0  # a new segment, and so a new playlist, every two seconds
 MEDIA_FRESH_S, PLAYLIST_FRESH_S = 3600, 1  # by the origin's Cache-Control
 _CACHED_WITHIN_S = 4.0  # of its first request, an object is in a cache
 _TOLERANCE_S = 3.0  # ages are whole seconds, and the machine may be busy
-# Details in Cache-Status if the origin cannot be reached. Another node that cannot reach it answers 502 or 504.
+# Details in Cache-Status if the origin cannot be reached. Another node that cannot reach it answers 502 or 504, or
+# waits for this one.
 _ORIGIN_UNREACHABLE = (
+    "=circular",
     "=connect",
     "=connect_timeout",
     "=broken",
