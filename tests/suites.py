@@ -13,6 +13,8 @@ FOLDERS = {
     "sim": ("clusters", "leaks", "loadtest/report", "loadtest/sim", "swarm"),
 }
 _MARKERS = {TESTS / folder: marker for marker, folders in FOLDERS.items() for folder in folders}
+# These begin first: their tests take long and mostly wait, so they would leave the processor idle at the end.
+_SLOW = {TESTS / folder for folder in ("live_demo", "players", "processes")}
 # Tests with these fixtures run one after another in their group: they share the fixture, or it takes much of a core.
 _GROUPS = {"shared_cluster": "nodes", "shared_demo": "nodes", "recorded": "streams", "today": "releases"}
 
@@ -42,6 +44,7 @@ def pytest_collection_modifyitems(config, items):
         ]
     elif config.option.suite and config.args_source != config.ArgsSource.ARGS:
         items[:] = [item for item in items if _suite_of(item) == config.option.suite]
+    items.sort(key=lambda item: _SLOW.isdisjoint(item.path.parents))
 
 
 def _suite_of(item):
