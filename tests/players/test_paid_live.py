@@ -30,6 +30,8 @@ hlsAddress: 127.0.0.1:{}
 hlsVariant: lowLatency
 hlsAlwaysRemux: true
 hlsSegmentCount: 30
+hlsSegmentDuration: 2s
+hlsPartDuration: 1s # hls.js gives up a blocking reload after three parts
 paths:
   live:
 """
