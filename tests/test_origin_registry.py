@@ -1,6 +1,7 @@
 """Origins are added, drained and removed while nodes run."""
 
 import asyncio
+import math
 import time
 
 import orjson
@@ -128,6 +129,15 @@ async def test_best_origin_is_first(origins, running):
         ]
 
     await until(in_order)
+
+
+async def test_running_node_renews_its_changes(origins, running, monkeypatch):
+    monkeypatch.setattr("edge.node.operator_changes._RENEW_EVERY_S", 1)
+    monkeypatch.setattr("edge.node.operator_changes._RENEW_BELOW_S", math.inf)
+    pune = await running.start("pune")
+    await command(pune, "add", origins[1].url)
+    [event] = pune.gossip.durables()
+    await until(lambda: pune.gossip.durables()[0].expires_ms > event.expires_ms, 2)
 
 
 async def test_changes_are_renewed_by_the_first_member(origins, running):

@@ -12,12 +12,14 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from cache.fake_origin import PretendOrigin, ask, body_of
+from cache.tap import Tap
 from edge.cache.cache import EdgeCache
 from edge.cache.fills.service_upstreams import ServiceUpstreams
 from edge.cache.purge import Purge
 from edge.cache.services import OriginHeaders
 from edge.cache.settings import CacheSettings
 from edge.config.services import parse_services
+from wait import until
 
 PLAYLIST = b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\n%s\n"
 
@@ -229,6 +231,20 @@ async def test_a_change_lets_requests_in_flight_end(origin):
         release.set()
         assert body_of(await before) == b"old"
     await other.stop()
+
+
+async def test_a_change_lets_a_body_arrive_to_its_end(origin):
+    tap = Tap(None, {"Cache-Control": "max-age=60"})
+    origin.on("/a.mp4", tap)
+    tap.let(b"first, ")
+    async with cache_with(origin, LIVE) as cache:
+        await ask(cache, "/@live/a.mp4")
+        change(cache, SimpleNamespace(url="http://127.0.0.1:1"), LIVE)
+        await asyncio.sleep(1)
+        tap.let(b"second")
+        tap.end()
+        await until(lambda: not cache.fills_in_flight)
+        assert body_of(await ask(cache, "/@live/a.mp4")) == b"first, second"
 
 
 async def test_counters(origin):

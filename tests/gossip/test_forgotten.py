@@ -6,7 +6,7 @@ from edge.config import GossipConfig
 from edge.model import Address, ConfigError, Durable, EventKind, Status
 from edge.wire.messages import Announce, Claim, EventMessage
 from gossip.test_node import Bench
-from virtual_network import GENERATION, Network, member
+from virtual_network import GENERATION, Network, load, member
 
 SEED = Address("10.0.0.1", 7700)
 
@@ -38,6 +38,19 @@ def test_unreachable_member_is_removed_everywhere_at_once(network):
     assert lists(network, "5") == []
     assert "forgotten" in network.event_kinds("3")
     assert "5" not in network.nodes["3"].audience()
+
+
+def test_checks_of_loads_keep_nothing_of_removed_members():
+    network = Network(config=GossipConfig(keep_s=20))
+    network.start_cluster(6)
+    for node in network.nodes.values():
+        node.update_load(load(), network.now)
+    checked = network.nodes["1"]._core.capacity_override
+    network.run_until(lambda: len(checked) == 5)
+    for name in ("4", "5"):
+        crash_and_forget(network, name)
+    network.run(30)
+    assert checked.keys() == {"2", "3", "6"}
 
 
 def test_member_that_left_is_removed(network):

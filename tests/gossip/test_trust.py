@@ -7,9 +7,9 @@ from edge.gossip import rate_limiter
 from edge.gossip.membership import NAMES_PER_ADDRESS_MAX
 from edge.gossip.trust.peer_monitor import VISITS
 from edge.gossip.trust.reputation import Fault
-from edge.model import Status
+from edge.model import HotSegment, Status
 from edge.wire.errors import Drop
-from edge.wire.messages import Announce, Claim, LoadRow, Loads, PeerScore, decode, encode
+from edge.wire.messages import Announce, Claim, LoadRow, Loads, PeerScore, TopRow, Tops, decode, encode
 from gossip.test_node import PEER, Bench
 from virtual_network import GENERATION, Network, load, member
 
@@ -44,6 +44,13 @@ def test_distrusted_peer_may_only_report_about_itself(bench):
     assert bench.node.load_of(LIAR.name) == load(7)
     assert bench.node.status_of(OTHER.name) is Status.ALIVE
     assert bench.node.trust.ignored == 1
+
+
+def test_distrusted_peer_may_only_name_its_own_popular_segments(bench):
+    distrust_liar(bench)
+    top = (HotSegment("/live/7.m4s", 10.0),)
+    bench.receive(Tops([TopRow(peer.name, VERSION, top) for peer in (OTHER, LIAR)]))
+    assert [bench.node._core.popularity.get(peer.name) is not None for peer in (OTHER, LIAR)] == [False, True]
 
 
 def test_forwarded_suspicion_of_a_distrusted_peer_is_ignored(bench):

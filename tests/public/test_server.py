@@ -23,6 +23,11 @@ async def test_responses_tell_no_versions(site, path):
     assert (await site.request(path))[2]["Server"] == "edge"
 
 
+@pytest.mark.parametrize("path", ["/v1/route?path=/a.m3u8", "/v1/route/a.m4s"])
+async def test_route_refuses_other_methods(site, path):
+    assert (await site.request(path, "POST"))[0] == 405
+
+
 async def test_requests_are_counted_by_viewer_and_segment(site):
     for viewer in "aab":
         assert (await site.request(f"{SEGMENT}?CMCD=sid%3D%22{viewer}%22%2Cst%3Dl"))[0] == 200
