@@ -92,7 +92,7 @@ data:
     watch=$!
     wait "$nginx"
     status=$?
-    kill "$watch"
+    kill -KILL "$watch" # a shell that has just started may lose SIGTERM
     echo "nginx.sh: nginx exited with status $status" >&2
     exit "$status"
 ---
@@ -340,7 +340,7 @@ spec:
       annotations:
         kubectl.kubernetes.io/default-container: edge
         # Changed settings restart the pods, one after another.
-        checksum/config: 3c78f7dc5d790013e6a49229bfe8f8dd5d5eef63ed343399824e9bf2241ab725
+        checksum/config: aacb289cd93ae87b5c3bb87ae4730b5f3d44bb6f8db523d025b9b479c0bb790a
     spec:
       dnsPolicy: ClusterFirst
       topologySpreadConstraints:

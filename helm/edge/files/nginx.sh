@@ -62,6 +62,6 @@ watch "$@" &
 watch=$!
 wait "$nginx"
 status=$?
-kill "$watch"
+kill -KILL "$watch" # a shell that has just started may lose SIGTERM
 echo "nginx.sh: nginx exited with status $status" >&2
 exit "$status"
