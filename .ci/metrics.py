@@ -21,8 +21,8 @@ from prometheus_client.core import Metric  # noqa: E402
 
 from certificates import Authority  # noqa: E402
 from edge.app import Node  # noqa: E402
+from edge.demo.reserved_ports import reserve_ports  # noqa: E402
 from kubernetes_api.fake_apiserver import NAMESPACE, SERVICE, FakeApiServer  # noqa: E402
-from loadtest.nodes.ports import reserve_ports  # noqa: E402
 from public.signing.signer import HOST, Signer  # noqa: E402
 from running_node import Running  # noqa: E402
 

@@ -3,9 +3,9 @@
 import asyncio
 import sys
 
+from edge.demo.reserved_ports import reserve_port
 from edge.model import Address
 from http_client import metric_value
-from loadtest.nodes.ports import reserve_port
 from programs import Node, Process
 from wait import until
 

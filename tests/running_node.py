@@ -5,8 +5,8 @@ import time
 
 from edge.app import Node
 from edge.config import Source, load
+from edge.demo.reserved_ports import reserve_port
 from edge.kubernetes.platform import connect_kubernetes, with_kubernetes_zone
-from loadtest.nodes.ports import reserve_port
 from wait import PATIENCE_S, until
 
 

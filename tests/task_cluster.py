@@ -8,8 +8,8 @@ from cluster import Cluster
 from edge.demo.audience import run_viewers
 from edge.demo.origin import media
 from edge.demo.origin.server import Origin
+from edge.demo.reserved_ports import reserve_port
 from edge.demo.viewers import ViewerSettings
-from loadtest.nodes.ports import reserve_port
 from running_node import Running
 
 

@@ -1,13 +1,15 @@
 """Ports for the demo: the default ones if they are free, others if not.
 
 Ports are chosen first and bound later, so two demos that start together could choose the same ones. Only the demo that
-holds `CLAIM_PORT` uses the default ports; every other demo gets random free ports from the kernel.
+holds `CLAIM_PORT` uses the default ports; every other demo reserves random ones.
 """
 
 import contextlib
 import socket
 from collections.abc import Iterator
 from typing import NamedTuple
+
+from edge.demo.reserved_ports import reserve_port
 
 HOST = "127.0.0.1"
 FIRST_PORT = 7700
@@ -56,11 +58,11 @@ def choose_ports(cities: int, *, well_known: bool, page_port: int = PAGE_PORT) -
         def take(preferred: int, kind: socket.SocketKind) -> int:
             return _free_port(sockets, preferred if well_known else 0, kind)
 
-        origin = take(ORIGIN_PORT, socket.SOCK_STREAM)
-        control = take(CONTROL_PORT, socket.SOCK_STREAM)
         page = _free_port(
             sockets, page_port if well_known or page_port != PAGE_PORT else 0, socket.SOCK_STREAM
         )
+        origin = take(ORIGIN_PORT, socket.SOCK_STREAM)
+        control = take(CONTROL_PORT, socket.SOCK_STREAM)
         chosen = []
         for index in range(cities):
             first = FIRST_PORT + _STEP * index
@@ -73,12 +75,10 @@ def choose_ports(cities: int, *, well_known: bool, page_port: int = PAGE_PORT) -
 
 
 def _free_port(sockets: contextlib.ExitStack, preferred: int, kind: socket.SocketKind) -> int:
-    """Bind `preferred` if it is free, else a port that the kernel chooses, until `sockets` closes."""
-    for port in (preferred, 0):
-        sock = sockets.enter_context(socket.socket(socket.AF_INET, kind))
-        if _try_bind(sock, port):
-            return int(sock.getsockname()[1])
-    raise AssertionError("the system has no free port")
+    """Bind `preferred` until `sockets` closes. If it is 0 or in use, reserve another port."""
+    if preferred and _try_bind(sockets.enter_context(socket.socket(socket.AF_INET, kind)), preferred):
+        return preferred
+    return reserve_port()
 
 
 def _try_bind(sock: socket.socket, port: int) -> bool:

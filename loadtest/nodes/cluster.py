@@ -15,9 +15,9 @@ from typing import NamedTuple
 
 from edge.config import Source, load
 from edge.demo.cities import CITIES
+from edge.demo.reserved_ports import reserve_port, reserve_ports
 from edge.model import ConfigError
 from edge.nginx.config import render
-from loadtest.nodes.ports import reserve_port, reserve_ports
 from loadtest.nodes.program import Program
 
 BACKENDS = ("embedded", "nginx")

@@ -14,7 +14,7 @@ from edge.cache.cache import EdgeCache
 from edge.cache.fills.service_upstreams import ServiceUpstreams
 from edge.cache.objects import CacheRequest, CacheResponse
 from edge.cache.settings import CacheSettings
-from loadtest.nodes.ports import reserve_port
+from edge.demo.reserved_ports import reserve_port
 from wait import PATIENCE_S
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import aiohttp
 
+from edge.demo.reserved_ports import reserve_ports
 from http_client import Viewer
-from loadtest.nodes.ports import reserve_ports
 from nginx.site import Site, cached_files
 from wait import PATIENCE_S, until
 

@@ -7,7 +7,7 @@ import pytest
 
 from edge.demo import ports
 from edge.demo.ports import choose_ports, claim_default_ports
-from loadtest.nodes.ports import reserve_port
+from edge.demo.reserved_ports import reserve_port
 
 TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 
@@ -33,8 +33,8 @@ def is_free(port, kind):
 @pytest.fixture
 def first(monkeypatch):
     """Moves the default ports to an address of loopback that no other test uses; returns the first port."""
-    start = reserve_port()
-    monkeypatch.setattr(ports, "HOST", f"127.77.{start // 256}.{start % 256}")
+    start, unique = 30_100, reserve_port()  # between the reserved and the ephemeral ports
+    monkeypatch.setattr(ports, "HOST", f"127.77.{unique // 256}.{unique % 256}")
     for name, offset in (("FIRST_PORT", 0), ("PAGE_PORT", 1), ("CONTROL_PORT", 78), ("ORIGIN_PORT", 79)):
         monkeypatch.setattr(ports, name, start + offset)
     return start
@@ -73,6 +73,11 @@ def test_second_demo_uses_no_default_port(first):
         {demo.origin, demo.control, *(port for city in demo.cities for port in city)} for demo in demos
     )
     assert not default & other
+
+
+def test_other_ports_stay_reserved_until_the_nodes_listen():
+    chosen = choose_ports(8, well_known=False)
+    assert not any(is_free(port, TCP) for city in chosen.cities for port in city)
 
 
 def test_default_ports_are_claimed_by_one_demo_at_a_time(first):

@@ -9,7 +9,7 @@ from typing import Any
 
 from aiohttp import web
 
-from loadtest.nodes.ports import reserve_port
+from edge.demo.reserved_ports import reserve_port
 
 NAMESPACE = "live"
 SERVICE = "edge-gossip"

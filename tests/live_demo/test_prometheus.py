@@ -14,9 +14,9 @@ import aiohttp
 import pytest
 
 from edge.demo.cities import CITIES
+from edge.demo.reserved_ports import reserve_port
 from edge.model import Address
 from helm.alerts import alerts
-from loadtest.nodes.ports import reserve_port
 from monitoring.boards import BOARDS, filled
 from monitoring.prometheus import Prometheus, Settings, seen_by, started
 from needs import needs

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from edge.demo.reserved_ports import reserve_port
 from edge.model import ConfigError
-from loadtest.nodes.ports import reserve_port
 from monitoring.prometheus import Seen, Settings, configuration, port_for, rules, started
 from wait import PATIENCE_S
 

@@ -13,10 +13,10 @@ import aiohttp
 
 from cluster import reserve_address
 from edge.cli.settings import load_settings
+from edge.demo.reserved_ports import reserve_ports
 from edge.nginx.backend import NginxBackend
 from edge.nginx.config import render
 from http_client import Viewer
-from loadtest.nodes.ports import reserve_ports
 from wait import PATIENCE_S, until
 
 SCRIPT = Path(__file__).resolve().parents[2] / "helm/edge/files/nginx.sh"

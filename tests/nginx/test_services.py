@@ -10,12 +10,12 @@ from edge.cache.purge import Purge
 from edge.config import PACKAGE
 from edge.config.protection import Protection
 from edge.config.services import QueryRule, ServiceTable, parse_services
+from edge.demo.reserved_ports import reserve_port
 from edge.nginx.config import render
 from edge.nginx.keys import CACHE_KEY, KEY_MAPS, nginx_key
 from edge.nginx.services import ServicesFile, http_directives
 from edge.nginx.shared_folder import SharedFolder
 from edge.public.signing.container import claim_for_prefix
-from loadtest.nodes.ports import reserve_port
 from needs import needs
 from nginx.site import Site, backend, cached_files
 from public.signing.signer import Signer

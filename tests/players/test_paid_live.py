@@ -7,10 +7,10 @@ import pytest
 
 from conformance.zone import force_level, started_zone
 from edge.config import PACKAGE
+from edge.demo.reserved_ports import reserve_ports
 from edge.public.signing.container import claim_for_prefix
 from http_client import fetch
 from live_demo.browser import play
-from loadtest.nodes.ports import reserve_ports
 from needs import CHROMIUM, needs
 from players.browser import start_player
 from programs import Process, output_of

@@ -6,10 +6,10 @@ import orjson
 import pytest
 
 from edge.config import PACKAGE
+from edge.demo.reserved_ports import reserve_ports
 from edge.public.signing.container import claim_for_prefix
 from http_client import fetch
 from live_demo.browser import wait_for
-from loadtest.nodes.ports import reserve_ports
 from needs import CHROMIUM, needs
 from nginx.site import Site, nodes_for_viewers
 from players.balancer import Balancer

@@ -12,7 +12,7 @@ from tempfile import TemporaryDirectory
 from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
-from loadtest.nodes.ports import reserve_port
+from edge.demo.reserved_ports import reserve_port
 from surface.facts import of_answer, of_schema
 from surface.processes import STORED, ask, node, process, until
 

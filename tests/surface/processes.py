@@ -10,7 +10,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from types import SimpleNamespace
 
-from loadtest.nodes.ports import reserve_ports
+from edge.demo.reserved_ports import reserve_ports
 from wait import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[2]

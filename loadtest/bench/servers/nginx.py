@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from edge.config import Source, load
+from edge.demo.reserved_ports import reserve_port
 from edge.nginx.config import render
 from loadtest.nodes.cluster import nginx_settings, run_nginx
-from loadtest.nodes.ports import reserve_port
 from loadtest.nodes.program import Program
 
 _MINIMAL = """

@@ -5,9 +5,9 @@ import time
 
 import pytest
 
+from edge.demo.reserved_ports import reserve_port
 from edge.model import ConfigError
 from loadtest.drive.coordination import Coordinator, Machine, Participant
-from loadtest.nodes.ports import reserve_port
 
 
 @pytest.fixture

@@ -5,7 +5,8 @@ import random
 import socket
 from collections import deque
 
-_PORTS = range(10_000, 30_000)  # below the ephemeral ports, so that the kernel gives them to no other socket
+# Above those that browsers refuse, and below the ephemeral ports, so that the kernel gives them to no other socket.
+_PORTS = range(10_100, 30_000)
 _RESERVED_MAX = 400  # each takes a file descriptor; the oldest reservation ends first
 _ATTEMPTS = 1000
 _reserved: deque[int] = deque()

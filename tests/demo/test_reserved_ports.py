@@ -1,18 +1,18 @@
-"""Reserved ports."""
+"""Reserved reserved_ports."""
 
 import socket
 
 import pytest
 
-from loadtest.nodes import ports
+from edge.demo import reserved_ports
 
 
 def test_port_stays_reserved_between_two_servers(monkeypatch):
-    port = ports.reserve_port()
-    monkeypatch.setattr(ports, "_PORTS", [port])
+    port = reserved_ports.reserve_port()
+    monkeypatch.setattr(reserved_ports, "_PORTS", [port])
     for _ in range(2):
         with pytest.raises(OSError, match="no free port"):
-            ports.reserve_port()
+            reserved_ports.reserve_port()
         with pytest.raises(ConnectionRefusedError):
             socket.create_connection(("127.0.0.1", port))
         with socket.create_server(("127.0.0.1", port)):
