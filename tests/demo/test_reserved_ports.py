@@ -1,4 +1,4 @@
-"""Reserved reserved_ports."""
+"""A reserved port goes to no other caller, also while no server listens there."""
 
 import socket
 
