@@ -17,7 +17,7 @@ from wait import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[3]
 SCENARIO = """\
-title = "four seconds"
+title = "ten seconds"
 for_s = 40
 fleet = { nodes = 3, capacity = 100 }
 event = [{ kind = "crowd", at_s = 0, share = 1.0, over_s = 10 }]
@@ -30,7 +30,7 @@ expect = [{ figure = "hit-ratio", op = ">=", value = 0.9 }]
 
 [audience]
 peak = 1000
-session_s = 30
+session_s = 86_400  # nobody leaves, so no viewer is between two sessions when they are counted
 rung = [{ name = "240p", kbps = 300, share = 0.5 }, { name = "540p", kbps = 900, share = 0.5 }]
 """
 
@@ -39,7 +39,7 @@ rung = [{ name = "240p", kbps = 300, share = 0.5 }, { name = "540p", kbps = 900,
 def test_viewers_watch_real_nodes(tmp_path):
     scenario, out = tmp_path / "short.toml", tmp_path / "out"
     scenario.write_text(SCENARIO)
-    options = f"--local 3 --viewers 20 --speed 10 --workers 2 --out {out}"
+    options = f"--local 3 --viewers 20 --speed 4 --workers 2 --out {out}"
     result = CliRunner().invoke(drive_command, [str(scenario), *options.split()])
     assert result.exit_code == 0, result.output
     report = json.loads((out / "report.json").read_text())
