@@ -10,9 +10,7 @@ import secrets
 import time
 from collections.abc import Callable
 from contextlib import AsyncExitStack, ExitStack
-from dataclasses import replace
-from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from edge.admin.app import AdminApi, AdminSources
 from edge.admin.event_stream import EventHistory
@@ -21,10 +19,10 @@ from edge.admin.port import AdminPort
 from edge.admin.schedule import ScheduleApi
 from edge.admin.services import service_totals, services_json
 from edge.admin.view_json import served_json, view_json
-from edge.cache.fills.upstream import PeerTls
 from edge.config import Config
-from edge.config.protection import Protection
 from edge.gossip import GossipNode
+from edge.http.observer import NO_OBSERVER
+from edge.http_client import ClientTls
 from edge.kubernetes.platform import AttachedNode, Kubernetes
 from edge.metrics.collector import MetricSources, NodeCollector, exposition
 from edge.model import Address, ConfigError, GossipEvent
@@ -34,8 +32,9 @@ from edge.net.discovery import Discovery
 from edge.net.tasks import Job, TaskSupervisor
 from edge.net.tls import PublicTls
 from edge.net.udp import GossipTransport
-from edge.node.backend import public_port
+from edge.node.build import Serving, Surroundings
 from edge.node.cdn_purges import CdnPurges
+from edge.node.cdn_registry import CdnRegistry
 from edge.node.contact import ContactMonitor
 from edge.node.event_handlers import EventHandlers
 from edge.node.events import DurableEvents
@@ -45,16 +44,15 @@ from edge.node.lag import LagMeter
 from edge.node.listeners import bind_sockets, create_member
 from edge.node.load_visits import LoadVisitor
 from edge.node.monsoon import MonsoonRunner
+from edge.node.origin_registry import OriginRegistry
 from edge.node.origins import OriginMonitor
 from edge.node.prewarm import Prewarmer
 from edge.node.publishing import LoadPublisher
-from edge.node.registry import Registry
 from edge.node.schedule import Schedule
-from edge.node.services import Services
-from edge.node.serving import create_serving
 from edge.public.connections import ViewerConnections
-from edge.public.server import PublicServer
-from edge.tracing.hooks import create_tracing
+
+if TYPE_CHECKING:
+    from edge.tracing.observer import Tracing
 
 log = logging.getLogger("edge")
 
@@ -91,15 +89,13 @@ class Node:
         self._tasks = TaskSupervisor()
         self._history = EventHistory()
         self._name_conflict = asyncio.Event()
-        self.services = Services(config.cache.services_file, partial(Protection.of, config))
         with ExitStack() as undo:
             self._sockets = bind_sockets(config, undo)
             self.member = create_member(config, self._sockets)
             self._admin = AdminPort(config.admin)
-            peer_tls = self._peer_tls = PeerTls()
+            peer_tls = self._peer_tls = ClientTls()
             self._tls = PublicTls(config.public, peer_tls)
-            self._viewer_connections = self._create_viewer_connections()
-            self._tracing = create_tracing(config)
+            self._tracing = _create_tracing(config) if config.tracing.enabled else None
 
             identity = create_identity(config, self.member, self._wall_offset_s)
             rng = random.Random(secrets.randbits(64))
@@ -113,21 +109,23 @@ class Node:
             seeds = [Address.parse(seed, "gossip.seeds") for seed in config.gossip.seeds]
             self._discovery = Discovery(seeds, self._on_seeds, config.gossip.reseed_s, self._is_alone)
 
-            serving = self._serving = create_serving(
-                config, self.gossip, self._tracing, peer_tls, self._on_event
+            observer = self._tracing or NO_OBSERVER
+            serving = self.serving = Serving(
+                Surroundings(config, self.gossip, peer_tls, observer, self._on_event)
             )
             self.cache, self.backend, self.traffic = serving.cache, serving.backend, serving.traffic
-            self.audience, self.cdns = serving.audience, serving.cdns
-            serving.connect(self.services)
-            self._origins = OriginMonitor(serving.upstreams, config.origin, self._on_event)
+            self.services, self.cdns = serving.services, serving.cdns
+            self._viewer_connections = self._create_viewer_connections()
+            self._origins = OriginMonitor(self.cache.origins, config.origin, self._on_event)
             self.cdn_purges = CdnPurges(self.backend, self.cdns, config.node.name)
-            purges = self._tracing.wrap_purges(self.cdn_purges)
+            purges = self._tracing.wrap_purges(self.cdn_purges) if self._tracing else self.cdn_purges
             self.events = DurableEvents(self.gossip, purges, time.monotonic, send)
             self._event_handlers = EventHandlers(config.node.event_handlers, self.events)
-            self._registry = Registry(self.gossip, self.events, self.services, self._origins, self.cdns)
-            purge = PurgeMethod(self.events, self._admin.authorizer).handle
-            features = replace(serving.features, purge=purge)
-            self._server = PublicServer(self.cache, self.traffic, serving.routes, features)
+            self._origin_registry = OriginRegistry(
+                self.gossip, self.events, self.services, self.cache.origins.configured, self._origins.status
+            )
+            self._cdn_registry = CdnRegistry(self.gossip, self.events, self.cdns)
+            self._server = serving.create_server(PurgeMethod(self.events, self._admin.authorizer).handle)
 
             self._lag = LagMeter()
             self._keys = KeyringManager(self.gossip, config, self.events, self._on_event)
@@ -139,10 +137,9 @@ class Node:
             undo.pop_all()
 
     def _create_viewer_connections(self) -> ViewerConnections:
-        port = public_port(self.config)
-        return ViewerConnections(
-            lambda: self._tls.server if port.uses_tls else None, is_proxied=port.viewers_connect_to != ""
-        )
+        if self.serving.front:  # it ends TLS, and has all connections
+            return ViewerConnections(lambda: None, lambda _: True)
+        return ViewerConnections(lambda: self._tls.server, self.serving.proxies.is_trusted)
 
     def _create_schedule(self) -> Schedule:
         return Schedule(
@@ -158,12 +155,11 @@ class Node:
         return Prewarmer(
             self.config,
             view=self.gossip.view,
-            popularity=self._serving.popularity,
+            popularity=self.serving.popularity,
             cache=self.cache,
-            backend=self.backend,
-            fill_sources=self._serving.fill_sources,
+            front=self.serving.front,
             traffic=self.traffic,
-            policy=lambda: self._serving.load_shedder.policy,
+            policy=lambda: self.serving.audience.policy,
             events=self.events,
             schedule=self.schedule,
             wall=self._wall,
@@ -174,8 +170,8 @@ class Node:
             self.config.monsoon,
             node=self.gossip,
             cache=self.cache,
-            load_shedder=self._serving.load_shedder,
-            fill_sources=self._serving.fill_sources,
+            load_shedder=self.serving.load_shedder,
+            fill_sources=self.serving.fill_sources,
             lag=self._lag,
             events=self.events,
             on_event=self._on_event,
@@ -188,9 +184,9 @@ class Node:
             node=self.gossip,
             traffic=self.traffic,
             lag=self._lag,
-            backend=self.backend,
+            front=self.serving.front,
             monsoon=self.monsoon,
-            audience=self.audience,
+            audience=self.serving.audience,
             pump=self._transport.pump,
         )
 
@@ -201,19 +197,12 @@ class Node:
             transport=self._transport,
             backup=self._backup,
             discovery=self._discovery,
-            cache=self.cache,
-            backend=self.backend,
-            traffic=self.traffic,
-            public=self._server,
+            serving=self.serving,
             viewer_connections=self._viewer_connections,
             lag=self._lag,
             monsoon=self.monsoon,
             prewarm=self.prewarm,
             schedule=self.schedule,
-            audience=self.audience,
-            upstreams=self._serving.upstreams,
-            services=self.services,
-            cdns=self.cdns,
             cdn_purges=self.cdn_purges,
             tls=self._tls,
             tracing=self._tracing,
@@ -248,7 +237,8 @@ class Node:
         await self.backend.start()
         stack.push_async_callback(self.backend.close)
         stack.push_async_callback(self._bulk.close)
-        stack.push_async_callback(self._tracing.close)
+        if self._tracing:
+            stack.push_async_callback(self._tracing.close)
         self._transport.start()
         stack.callback(self._transport.close)
         self._backup.start()
@@ -269,14 +259,14 @@ class Node:
 
     def _jobs(self) -> dict[str, Job]:
         """The background tasks, by name."""
-        steering, signing = self._server.steering, self._server.signing
+        steering, signing, front = self.serving.steering, self.serving.signing, self.serving.front
         jobs: dict[str, Job] = {
             "event-loop-lag": self._lag.run,
             "event-handlers": self._event_handlers.run,
             "load": self._publisher.run,
             "monsoon": self.monsoon.run,
             "origins": self._origins.run,
-            "registry": self._registry.run,
+            "registry": self._renew_changes,
             "tls-files": self._tls.files.run,
             "admin-files": self._admin.authorizer.files.run,
             "gossip-keys": self._keys.run,
@@ -285,23 +275,26 @@ class Node:
             "services": self.services.run,
             "cdns": self.cdns.run,
             "cdn-purges": self.cdn_purges.run,
-            "quality": self.audience.quality.run,
-            "load-visits": LoadVisitor(self.gossip, self._serving.routes.last_paths, self._peer_tls).run,
-            "places-file": self._serving.routes.locator.places.files.run,
-            **self.backend.jobs,
+            "quality": self.serving.audience.quality.run,
+            "load-visits": LoadVisitor(self.gossip, self.serving.routes.last_paths, self._peer_tls).run,
+            "places-file": self.serving.routes.locator.places.files.run,
+            **(front.jobs if front else {}),
         }
-        if steering and steering.enabled:
+        if steering.enabled:
             jobs["steering"] = steering.run
         if signing:
-            jobs["signing-keys"] = signing.files.run
+            jobs["signing-keys"] = signing.verifiers.files.run
         if self._expects_others:
             jobs["seeds"] = self._discovery.run
             jobs["contact"] = ContactMonitor(self.gossip, self._is_alone, self._discovery.addresses).run
         return jobs
 
+    async def _renew_changes(self) -> None:
+        await asyncio.gather(self._origin_registry.changes.run(), self._cdn_registry.changes.run())
+
     async def _open_public_port(self, stack: AsyncExitStack, close_s: float) -> None:
-        handler = self.backend.handler(self._tracing.wrap_handler(self._server))
-        accept = await self._viewer_connections.open(stack, handler, self._sockets.public, close_s)
+        sockets, handler = self._sockets, self._server.handle
+        accept = await self._viewer_connections.open(stack, handler, sockets.public, close_s, sockets.proxied)
         stack.callback(self._tasks.start("public-connections", accept).cancel)
 
     async def _open_admin_port(self, stack: AsyncExitStack, close_s: float) -> None:
@@ -314,12 +307,13 @@ class Node:
             sync=BulkHandler(self.gossip, time.monotonic).handle,
             monsoon=self.monsoon,
             prewarm=self.prewarm,
-            routes=self._serving.routes,
+            routes=self.serving.routes,
             schedule=ScheduleApi(self.schedule, self.events, self.gossip.view),
             keys=self._keys,
-            registry=self._registry,
-            audience=self.audience,
-            services=lambda: services_json(name, self.cache.services, self._serving.upstreams.pools),
+            origins=self._origin_registry,
+            cdns=self._cdn_registry,
+            sessions=self.serving.sessions,
+            services=lambda: services_json(name, self.cache.services, self.cache.origins.pools),
             history=self._history,
         )
         admin = AdminApi(sources, self._admin.authorizer, self.config.admin.page_origins)
@@ -339,7 +333,7 @@ class Node:
         log.info("%s is leaving", self.member.name)
         self._publisher.draining = self._server.draining = True
         self._publisher.publish()
-        self._serving.routes.router.refresh()
+        self.serving.routes.router.refresh()
         await asyncio.sleep(self.config.node.drain_s)
         self.gossip.leave(time.monotonic())
         self._transport.pump()
@@ -361,8 +355,7 @@ class Node:
 
     def _on_event(self, event: GossipEvent) -> None:
         self._history.add(event)
-        if self._server.steering:
-            self._server.steering.update()
+        self.serving.steering.update()
         if self._kubernetes:
             self._kubernetes.on_gossip_event(event)
         if event.kind == "conflict":
@@ -388,7 +381,7 @@ class Node:
         is_joining = self._is_alone() and self._expects_others
         if is_joining and time.monotonic() - self._started_at < JOIN_PATIENCE_S:
             return "joining"
-        return self.backend.trouble
+        return self.serving.front.trouble if self.serving.front else ""
 
     @property
     def _expects_others(self) -> bool:
@@ -396,3 +389,20 @@ class Node:
 
     def _is_alone(self) -> bool:
         return len(self.gossip.view().alive) <= 1
+
+
+def _create_tracing(config: Config) -> "Tracing":
+    """Start tracing.
+
+    Raises:
+        ConfigError: a package that it needs is not installed.
+    """
+    try:
+        from edge.tracing.observer import Tracing  # noqa: PLC0415  # an extra, which may not be installed
+    except ModuleNotFoundError as error:
+        package = (error.name or "").partition(".")[0]
+        hint = "run `pip install 'edge-coordinator[tracing]'`, or set it to false"
+        raise ConfigError(
+            "tracing.enabled", f"is true, but the package {package} is not installed", hint
+        ) from None
+    return Tracing(config)

@@ -1,8 +1,18 @@
 """Creates all HTTP clients."""
 
+import ssl
+from dataclasses import dataclass
 from typing import Any
 
 import aiohttp
+
+
+@dataclass(slots=True)
+class ClientTls:
+    """How to verify servers whose URL is https://. It may be changed at any time."""
+
+    context: ssl.SSLContext | bool = True  # True: with the certificate authorities of the system
+    name: str | None = None  # the name in their certificates; None: the host in their URL
 
 
 def create_client(**options: Any) -> aiohttp.ClientSession:

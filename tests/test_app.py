@@ -67,10 +67,10 @@ async def test_purge_reaches_and_is_acknowledged_by_all_nodes(running, http):
     await until(lambda: status(pune, "delhi") is status(delhi, "pune") is Status.ALIVE)
     for node in (pune, delhi):
         assert (await fetch(http, node.member.public + SEGMENT)).body == b"media"
-    assert delhi.cache.stored_objects == 1
+    assert len(delhi.cache.store.memory) == 1
     async with http.post(pune.member.admin + "/v1/purge", json={"url": SEGMENT}) as answer:
         assert answer.status == 202
-    await until(lambda: pune.cache.stored_objects == delhi.cache.stored_objects == 0)
+    await until(lambda: len(pune.cache.store.memory) == len(delhi.cache.store.memory) == 0)
     await until(lambda: [one["reached"] for one in pune.events.to_json()] == [["delhi", "pune"]])
     assert (await fetch(http, delhi.member.public + SEGMENT)).cache.startswith("fwd=uri-miss")
 

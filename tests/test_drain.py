@@ -77,7 +77,7 @@ async def test_last_node_serves_to_the_end(running, http):
     await until(lambda: last._publisher.draining)
     async with http.get(last.member.public + SEGMENT) as answer:
         assert (answer.status, await answer.read()) == (200, b"media")
-    assert last._server.routes.unroutable == 0
+    assert last.serving.routes.unroutable == 0
     await leaving
 
 

@@ -7,7 +7,6 @@ from functools import partial
 import pytest
 
 from cache.fake_origin import MEDIA_PLAYLIST
-from edge.cache.fills.peers import PeerFetcher
 from edge.decide.placement import ORIGIN, FillSource, fill_sources
 from http_client import Viewer
 
@@ -41,7 +40,7 @@ def _asks_origin(node, path):
     return next(fill_sources(node.gossip.view(), path, ())) == ORIGIN
 
 
-def _sources_with_wrong_owner(other, _path, hops, _failing):
+def _sources_with_wrong_owner(other, _path, hops, *_):
     """A wrong choice of sources: the other node is the owner."""
     return [ORIGIN] if hops else [FillSource(other.member.name, other.member.public), ORIGIN]
 
@@ -97,9 +96,8 @@ async def test_nodes_that_disagree_on_the_owner_do_not_wait_for_each_other(pair,
     """This happens while only one of them knows that the other drains."""
     nodes = (pair.near, pair.owner)
     for node, other in (nodes, nodes[::-1]):
-        fills = node.cache._upstream
-        assert isinstance(fills, PeerFetcher)
-        fills._choose = partial(_sources_with_wrong_owner, other)
+        sources = node.cache._sources
+        sources._cluster = sources._cluster._replace(choose=partial(_sources_with_wrong_owner, other))
     origin.serve(pair.next, b"eight", LATER)
     asking = (Viewer(http, node.member.public).get(pair.next) for node in nodes for _ in range(VIEWERS))
     async with asyncio.timeout(3.5):  # the timeout of requests between nodes is four seconds

@@ -146,9 +146,9 @@ async def test_changes_are_renewed_by_the_first_member(origins, running):
     await until(delhi.gossip.durables)
     [event] = pune.gossip.durables()
     for now, renewed in ((time.time(), False), (time.time() + 4 * 86_400, True)):
-        pune._registry.origins.changes.renew(now)
+        pune._origin_registry.changes.renew(now)
         assert pune.gossip.durables() == [event]
-        delhi._registry.origins.changes.renew(now)
+        delhi._origin_registry.changes.renew(now)
         assert (delhi.gossip.durables() != [event]) == renewed
 
 

@@ -128,7 +128,7 @@ async def test_nodes_that_do_not_know_a_service_yet_are_not_asked_for_it(site, h
     for name, node in zip("bc", site.nodes[1:], strict=True):
         site.files[name].write_text("")
         node.services.reload()
-    await until(lambda: not any(node.cache.services.exist for node in site.nodes[1:]))
+    await until(lambda: not any(node.cache.services.table.services for node in site.nodes[1:]))
     for number in range(12):
         site.vod.serve(f"/{number}.mp4", b"vod")
         assert (

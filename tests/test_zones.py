@@ -153,7 +153,7 @@ async def test_level_2_prefers_copies_in_the_zone(origin, zones, http):
     for level, more in ((2, 0), (0, 1)):
         owner.monsoon.order_override({"level": level})
         await until(partial(holds_level, owner, level), 5)
-        owner.cache._store.drop(path)
+        owner.cache.store.drop(path)
         assert (await get(http, owner, path)).body == b"video" * 2000
         assert origin.counts[path] == before + more
 

@@ -26,14 +26,15 @@ from edge.admin.view_stream import ViewFeed
 from edge.gossip.bulk import PATH as SYNC
 from edge.model import ConfigError
 from edge.net.connections import SERVER
+from edge.node.cdn_registry import CdnRegistry
 from edge.node.events import DurableEvents
 from edge.node.keyring import KeyringManager
 from edge.node.monsoon import MonsoonRunner
+from edge.node.origin_registry import OriginRegistry
 from edge.node.prewarm import Prewarmer
-from edge.node.registry import Registry
-from edge.public.audience import Audience
+from edge.public.parser import NOT_UTF8, is_utf8
 from edge.public.redirects import BadRouteRequestError, Routes
-from edge.public.targets import refused_target
+from edge.public.sessions import Sessions
 
 log = logging.getLogger(__name__)
 
@@ -72,9 +73,10 @@ class AdminSources:
     routes: Routes
     schedule: ScheduleApi
     keys: KeyringManager
-    registry: Registry
+    origins: OriginRegistry
+    cdns: CdnRegistry
     services: Callable[[], dict[str, Any]] = dict
-    audience: Audience | None = None
+    sessions: Sessions | None = None
     history: EventHistory = field(default_factory=EventHistory)
 
 
@@ -119,8 +121,8 @@ class AdminApi:
             ("/v1/log", _json_handler(self._log_status)),
             ("/v1/schedule", _json_handler(sources.schedule.status)),
             ("/v1/keys", _json_handler(keys.status)),
-            ("/v1/origins", _json_handler(sources.registry.origins.status)),
-            ("/v1/cdns", _json_handler(sources.registry.cdns.status)),
+            ("/v1/origins", _json_handler(sources.origins.status)),
+            ("/v1/cdns", _json_handler(sources.cdns.status)),
             ("/v1/services", _json_handler(sources.services)),
         ):
             app.router.add_get(path, get)
@@ -136,8 +138,8 @@ class AdminApi:
             ("/v1/monsoon", sources.monsoon.order_override),
             ("/v1/prewarm", sources.prewarm.announcements.announce),
             ("/v1/schedule", sources.schedule.add),
-            ("/v1/origins", sources.registry.origins.change),
-            ("/v1/cdns", sources.registry.cdns.change),
+            ("/v1/origins", sources.origins.change),
+            ("/v1/cdns", sources.cdns.change),
         ):
             app.router.add_post(path, self._create_event(accept))
         app.router.add_post("/v1/log", _with_body(self._set_log_level))
@@ -156,7 +158,7 @@ class AdminApi:
         """Check each request before it is handled, and record its outcome."""
         try:
             refusal = (
-                refused_target(request)
+                (None if is_utf8(request.raw_path) else web.Response(status=400, text=f"{NOT_UTF8}\n"))
                 or preflight(request, self._page_origins)
                 or self._authorizer.authorize(request)
             )
@@ -207,7 +209,7 @@ class AdminApi:
         return {"events": self._sources.events.to_json(), "seen": self._sources.view()["events"]}
 
     def _quality(self) -> dict[str, Any]:
-        return self._sources.audience.status() if self._sources.audience else {}
+        return self._sources.sessions.status() if self._sources.sessions else {}
 
     def _log_status(self) -> dict[str, Any]:
         return {"self": self._sources.events.node_name} | self._levels.status()

@@ -17,10 +17,12 @@ EDGE = "edge"  # parent of all loggers of this program
 ROOT = "root"  # parent of all loggers, including those of libraries
 FOR_S = 900
 FOR_MAX_S = 86_400
-RELEASED_NAMES = {  # loggers of release 0.1.0, and those that write their messages today
+RELEASED_NAMES = {  # loggers of earlier releases, and those that write their messages today
     "edge.cache.disk.opening": "edge.cache.disk.open",
     "edge.cache.disk.recorder": "edge.cache.disk.purge_recorder",
-    "edge.cache.fill": "edge.cache.fills.fill",
+    "edge.cache.fills": "edge.cache",
+    "edge.cache.fills.fill": "edge.cache.fill",
+    "edge.cache.fills.unreachable_nodes": "edge.cache.upstream.peer",
     "edge.shell": EDGE,
     "edge.shell.admin": "edge.admin.app",
     "edge.shell.announcements": "edge.node.announcements",

@@ -9,8 +9,8 @@ from aiohttp import web
 from aiohttp.http_exceptions import HttpProcessingError
 
 from edge.admin.auth import Authorizer
-from edge.cache.fills.upstream import PeerTls
 from edge.config import AdminConfig
+from edge.http_client import ClientTls
 from edge.net.connections import IDLE_S, LINGER_S, ConnectionLimiter, Limits, OnRefused
 from edge.net.tasks import Job
 
@@ -59,7 +59,7 @@ class AdminPort:
         self._log.addFilter(_MalformedRequestFilter(on_refused))
 
     @property
-    def peers(self) -> PeerTls:
+    def peers(self) -> ClientTls:
         """How the admin ports of other nodes are verified."""
         return self.authorizer.tls.peers
 

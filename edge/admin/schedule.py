@@ -4,11 +4,11 @@ import difflib
 from collections.abc import Callable
 from typing import Any
 
-from edge.cache.keys import BadTargetError, normal_target
 from edge.decide import capacity
 from edge.decide.announced import DELAY_MAX_S, cluster_clock_offset_s
 from edge.decide.capacity import CapacityCheck
 from edge.decide.scheduled import DURATION_DEFAULT_S, GROWTH_SHARE_DEFAULT, ScheduledEvent, validate_event
+from edge.http.keys import BadTargetError, normal_target
 from edge.model import ConfigError
 from edge.node.events import TTL_MAX_S, DurableEvents
 from edge.node.schedule import SCHEDULED_MAX, Schedule

@@ -4,12 +4,12 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from typing import Any
 
-from edge.cache.services import CacheServices
 from edge.config.services import Service
 from edge.decide.origins import OriginPool
+from edge.http.services import ServiceIndex
 
 
-def services_json(node_name: str, services: CacheServices, pools: Mapping[str, OriginPool]) -> dict[str, Any]:
+def services_json(node_name: str, services: ServiceIndex, pools: Mapping[str, OriginPool]) -> dict[str, Any]:
     """The body of `GET /v1/services`; `pools` are the origins by name of the service."""
     listed = [
         _settings(one) | {"origins": _origins(pools[one.name]), "totals": asdict(services.counters[one.name])}
@@ -18,7 +18,7 @@ def services_json(node_name: str, services: CacheServices, pools: Mapping[str, O
     return {"self": node_name, "services": listed, "others": asdict(services.others) if listed else None}
 
 
-def service_totals(services: CacheServices) -> list[dict[str, Any]]:
+def service_totals(services: ServiceIndex) -> list[dict[str, Any]]:
     """What the view of the cluster has of each service."""
     return [
         {"name": name, "requests": one.requests, "hits": one.hits, "served_bytes": one.served_bytes}

@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from edge.admin.tokens import Caller, Role
-from edge.cache.fills.upstream import PeerTls
 from edge.config import AdminConfig
+from edge.http_client import ClientTls
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
 from edge.net.text import printable
@@ -42,7 +42,7 @@ class AdminTls:
         self.server: ssl.SSLContext | None = None  # for the next connection
         self.expires_s: float | None = None  # of the certificate; seconds since 1970
         # How the admin ports of other nodes are verified.
-        self.peers = PeerTls(name=config.tls_peer_name or None)
+        self.peers = ClientTls(name=config.tls_peer_name or None)
         files.add((self._cert.file, self._key.file, self._clients.file), self._read_server)
         files.add((self._ca.file,), self._read_ca)
 

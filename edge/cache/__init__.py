@@ -1,5 +1,5 @@
-"""The HTTP cache: stored responses and their lifetimes, fills from the origin, purges, and responses to viewers.
+"""The HTTP cache: stored responses and their lifetimes, fills, and purges.
 
-It may import `edge.decide` and the packages below it. Only `fills`, `disk`, `tiers`, `cache`, `http` and the backends
-use asyncio or aiohttp; the other modules are pure functions and tables. All clocks are arguments.
+A miss goes from `cache` through `collapse` and `fill` to `upstream`. The clock for lifetimes is an argument; timeouts
+use that of the event loop.
 """

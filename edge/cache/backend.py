@@ -1,22 +1,11 @@
-"""The interface of what serves cache hits: this process (`embedded`), or nginx in front of it (`edge.nginx.backend`).
+"""What a node needs of its caches. With nginx in front, that backend includes the cache of this process."""
 
-`edge.node.backend` chooses one of the two. Nothing else in the node depends on that choice.
-"""
-
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from aiohttp import web
-
-from edge.cache.objects import CacheResponse
 from edge.cache.purge import Purge
 from edge.cache.tiers import Tier
-from edge.config.protection import Protection
-
-Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
-Personalize = Callable[[web.BaseRequest, str, CacheResponse], Awaitable[CacheResponse]]  # with the raw path
-Mark = Callable[[web.StreamResponse], None]  # adds headers that are valid only now
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,18 +39,7 @@ class Purges(Protocol):
 
 
 class Backend(Purges, Protocol):
-    """Serves cache hits."""
-
-    user_agent: str  # of the requests that the backend makes itself; empty: it makes none
-    authorize_path: str  # where the backend asks whether a viewer's token is valid; empty: it does not ask
-
-    @property
-    def trouble(self) -> str:
-        """Why this node cannot serve viewers; empty if it can."""
-
-    @property
-    def jobs(self) -> Mapping[str, Callable[[], Awaitable[None]]]:
-        """Background tasks, by name; they run from after `start` until before `close`."""
+    """All caches of a node: `EdgeCache`, or a `FrontCache`."""
 
     async def start(self) -> None:
         """Open files and connections.
@@ -73,43 +51,8 @@ class Backend(Purges, Protocol):
     async def close(self) -> None:
         """Close files and connections."""
 
-    def update_services(self, protection: Protection) -> None:
-        """Select these services, and require these tokens, for viewers' requests from now on."""
-
-    def holds(self, path: str) -> bool:
-        """Whether an object is stored under a raw path, fresh or stale."""
-
-    async def warm(self, path: str) -> None:
-        """Copy the object with this normal path from the cache of this process to where hits are served."""
+    def holds(self, target: str) -> bool:
+        """Whether an object is stored for a raw path and query, fresh or stale."""
 
     def figures(self) -> Figures:
         """Sizes and counters."""
-
-    def handler(self, handle: Handler) -> Handler:
-        """A handler for the public port that calls `handle` with the viewer's address as `request.remote`."""
-
-    def is_cache_fill(self, request: web.BaseRequest) -> bool:
-        """Whether a cache in front of this process asks for a response to store."""
-
-    def accepts_gzip(self, request: web.BaseRequest) -> bool:
-        """Whether that cache decompresses what it stores for viewers who do not accept gzip."""
-
-    async def answer_cache_fill(
-        self, request: web.BaseRequest, path: str, personalize: Personalize, mark: Mark
-    ) -> web.StreamResponse:
-        """Send the response to a request for which `is_cache_fill` is true.
-
-        Args:
-            request: the cache's request.
-            path: raw path of the object.
-            personalize: adapts a playlist to its viewer; such a response is not stored.
-            mark: adds headers that are valid only now, to a response that is not stored for long.
-        """
-
-    async def answer_manifest(
-        self, request: web.BaseRequest, path: str, body: bytes, headers: Mapping[str, str]
-    ) -> web.StreamResponse:
-        """Send a steering manifest. A cache in front of this process may store it until `drop_manifests`."""
-
-    def drop_manifests(self, are_outdated: Callable[[], bool]) -> None:
-        """Remove stored steering manifests if `are_outdated()`, which is called only if any can be stored."""

@@ -1,188 +1,256 @@
-"""The HTTP cache of a node. It serves stored responses, collapses misses, and serves stale if the origin fails."""
+"""The HTTP cache of a node. It finds stored responses, waits for fills, and serves stale if the origin fails."""
 
 import asyncio
 import time
 from collections.abc import Callable, Container
-
-from msgspec.structs import replace
+from contextlib import suppress
+from typing import NamedTuple
 
 from edge.cache.backend import Figures
+from edge.cache.collapse import Fills
 from edge.cache.counters import CacheCounters
-from edge.cache.fills.fill import Filler
-from edge.cache.fills.large_body import LargeBody
-from edge.cache.fills.single_flight import FillFailure, FillOutcome
-from edge.cache.fills.slice_keys import is_slice
-from edge.cache.fills.streaming_body import StreamingSpan
-from edge.cache.fills.upstream import CdnLoop, Fetcher, caches_in_loop
-from edge.cache.keys import BadTargetError, normal_target, object_target
-from edge.cache.lifetime import Kind, kind_of
-from edge.cache.objects import CacheRequest, CacheResponse, PrewarmResult, StoredResponse
-from edge.cache.playlists.live_windows import Content
-from edge.cache.playlists.upcoming_segments import upcoming_s_of
+from edge.cache.fill import Filler
+from edge.cache.live import LiveStreams
+from edge.cache.lookup import Lookup, is_usable_on_error, look_up
 from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
-from edge.cache.respond import (
-    bytes_needed,
-    exceeds_known_size,
-    peer_headers,
-    preflight,
-    respond,
-    text_response,
-)
-from edge.cache.services import SERVICE_HEADER
-from edge.cache.settings import CacheSettings, StalePolicy
-from edge.cache.tiers import Tier, TieredStore
-from edge.cache.variants import fits_request, split_variant, variant_key
+from edge.cache.settings import StalePolicy
+from edge.cache.slices import SlicedBody, SliceReader
+from edge.cache.tiers import TieredStore
+from edge.cache.upstream import peer
+from edge.cache.upstream.fetch import CdnLoop, Failure, Fetch
+from edge.cache.upstream.origin import Origins
+from edge.cache.upstream.sources import Cluster, Sources
 from edge.config.services import SCOPE, ServiceTable
+from edge.http.body import BrokenBodyError, ChangedBodyError, LargeBody
+from edge.http.keys import MEDIA, CacheKey, is_slice
+from edge.http.observer import NO_OBSERVER, Observer
+from edge.http.ranges import ByteSpan, UnsatisfiableError, bytes_needed, is_not_modified, requested_range
+from edge.http.request import Client, Request
+from edge.http.response import NO_STORE, Response, StoredResponse, text_response
+from edge.http.variants import fits, variant_key
 
-# An object of which a range is missing may have grown; this is checked at most so often.
-_GROWTH_CHECK_S = 1.0
 LOOP_MAX_BYTES = 1024  # of a CDN-Loop field; a longer one has passed far too many caches
+_PIECEWISE_BYTES = 1024 * 1024  # larger media is sent in pieces
+
+
+class PrewarmResult(NamedTuple):
+    """The result of fetching an object before a viewer requests it."""
+
+    response: StoredResponse | None  # None: the fill failed
+    filled_bytes: int = 0  # 0: it was stored already
+    reason: str = ""  # why it is not stored; empty if it is
 
 
 class EdgeCache:
     """The cache of one node.
 
     Args:
-        node_name: the name of this cache in Cache-Status and CDN-Loop.
-        settings: limits and timeouts.
-        upstream: sends requests to the origin or other nodes.
-        clock: seconds, monotonic.
+        origins: of all services. Their name, settings, services and clock are those of the cache.
+        cluster: other nodes to ask first; None: only origins are asked.
         wall: seconds since 1970, for what is on disk.
+        observer: of fills.
     """
 
     def __init__(
         self,
-        node_name: str,
-        settings: CacheSettings,
-        upstream: Fetcher,
-        clock: Callable[[], float],
+        origins: Origins,
+        cluster: Cluster | None = None,
         wall: Callable[[], float] = time.time,
+        observer: Observer = NO_OBSERVER,
     ) -> None:
-        self._name = node_name
-        self._upstream = upstream
-        self._clock = clock
-        self.counters = CacheCounters()
-        self.services = settings.services
-        self.purges = PurgeLog()
-        self._store = TieredStore(settings, self.counters, clock, wall)
-        self._filler = Filler(settings, upstream, self._store, self.counters, clock)
-        self.bodies = self._filler.bodies
-        self.on_restart(self.purge)
-        self._hit_status = f'"{node_name}"; hit; ttl='
+        self.origins, self.services = origins, origins.services
+        self._name, self._clock = origins.client.name, origins.clock
+        self.counters, self.purges = CacheCounters(), PurgeLog()
+        self.live = LiveStreams(self._clock, self.services.text_of)
+        self.store = TieredStore(origins.settings, self.counters, self._clock, wall)
+        self._sources = Sources(origins, self.counters, self.purges, cluster)
+        filler = Filler(self._sources, self.store, self.counters, self.live, self._on_restart)
+        self.bodies = filler.bodies
+        self.fills = Fills(filler, origins, self.store, self.counters, self.live, observer=observer)
+        self._slices = SliceReader(self.store, self.fills, filler, self._sources)
         self.stale_policy = StalePolicy()  # may be replaced at any time
         self._retained: Container[str] = ()
+        self._restart_subscribers: list[Callable[[Purge], object]] = []
 
-    @property
-    def stored_bytes(self) -> int:
-        """Size of all responses in memory."""
-        return self._store.memory.size_bytes
+    def lookup(self, request: Request) -> Response | None:
+        """The whole response, if a fresh one is in memory. Otherwise `fill` has to follow."""
+        key, now = request.key, self._clock()
+        if key.kind in MEDIA and request.client is not Client.PEER:
+            self.live.on_viewer_request(key.path)
+        stored = self.store.get(key.text)
+        if stored and (stored.varies or stored.digest or request.forwarded):
+            variant = _variant_key(request, key, stored)
+            stored = _if_fitting(request, self.store.get(variant.text) if variant else stored)
+        if stored is None or isinstance(stored.body, LargeBody):
+            return None
+        is_hit = look_up(request, stored, self.stale_policy, now) is Lookup.HIT
+        return self._hit(request, stored, now) if is_hit else None
 
-    @property
-    def stored_objects(self) -> int:
-        """Number of responses in memory."""
-        return len(self._store.memory)
+    async def fill(self, request: Request) -> Response:
+        """The whole response, from disk or from a fill. A stale one is served as far as that is allowed."""
+        with suppress(BrokenBodyError):
+            for _ in range(2):  # once more if the origin has just replaced a large body
+                response = await self._find(request, request.key)
+                with suppress(ChangedBodyError):
+                    if isinstance(response.body, SlicedBody) and (span := _sent_range(request, response)):
+                        await response.body.begin(span.first, span.last + 1)
+                    return response
+        return _failure_response(502, "the origin's response is incomplete\n")
 
-    @property
-    def evictions(self) -> int:
-        """Number of responses evicted from memory since the start."""
-        return self._store.memory.evictions
+    async def _find(self, request: Request, key: CacheKey) -> Response:
+        stored = self.store.peek(key.text)
+        from_disk = stored is None and (stored := await self.store.load(key.text)) is not None
+        if stored and (variant := _variant_key(request, key, stored)):
+            return await self._find(request, variant)
+        stored, now, policy = _if_fitting(request, stored), self._clock(), self.stale_policy
+        found = look_up(request, stored, policy, now, is_popular=key.text in self._retained)
+        if stored and found is Lookup.HIT:
+            self.counters.disk_hits += from_disk
+            return self._hit(request, stored, now)
+        fetch = self._fetch_for(request, key)
+        if refusal := self._refusal(request, fetch):
+            return refusal
+        if stored and found in (Lookup.STALE_SERVE, Lookup.STALE_REFRESH):
+            if found is Lookup.STALE_REFRESH:
+                self.fills.start(Fetch(key, fetch.forwarded, fetch.cdn_loop), stored)
+            self.counters.stale_served += 1
+            return self._respond(request, stored, f'"{self._name}"; hit; ttl={int(stored.ttl_s(now))}', now)
+        status, collapsed = f'"{self._name}"; fwd={found.value}', self.fills.joinable(fetch) is not None
+        self.counters.collapsed += collapsed
+        self.counters.misses += not collapsed
+        # The fill continues after this time, and later requests get its response.
+        patience_s = policy.patience_s if stored and is_usable_on_error(stored, policy, now) else None
+        try:
+            async with asyncio.timeout(patience_s):
+                outcome = await self.fills.outcome(fetch, stored)
+        except TimeoutError:
+            return await self._on_failure(request, key, Failure.SLOW, status, now)
+        if isinstance(outcome, Failure):
+            return await self._on_failure(request, key, outcome, status, self._clock())
+        if variant := _variant_key(
+            request, key, outcome.response
+        ):  # the first response says that there are some
+            return await self._find(request, variant)
+        if outcome.response.playlist:
+            await self.fills.wait_for_newest(key.target)
+        status += f"; fwd-status={outcome.origin_status}"
+        status += ("; stored" if outcome.stored else "") + ("; collapsed" if collapsed else "")
+        status = f"{outcome.via}, {status}" if outcome.via else status
+        return self._respond(request, outcome.response, status, self._clock())
 
-    @property
-    def tiers(self) -> list[Tier]:
-        """The sizes of memory and disk."""
-        return self._store.tiers
+    def _fetch_for(self, request: Request, key: CacheKey) -> Fetch:
+        from_peer, value = request.client is Client.PEER, request.headers.get("CDN-Loop", "")
+        cdn_loop = CdnLoop.of(value if value.isascii() and value.isprintable() else "", from_peer=from_peer)
+        expected = self.live.expected(key) or (peer.expected_by(request.headers) if from_peer else None)
+        return Fetch(key, request.forwarded, cdn_loop, bytes_needed(request), expected)
 
-    def figures(self) -> Figures:
-        """Sizes, for metrics. `counters` has the totals."""
-        return Figures(self.tiers, gauges={"cache_disk_full": float(self._store.disk_full)})
+    def _refusal(self, request: Request, fetch: Fetch) -> Response | None:
+        """The response to a request for which this node must not start a fill."""
+        if fetch.cdn_loop.field != request.headers.get("CDN-Loop", ""):
+            self.counters.refused += 1
+            return text_response(400, "CDN-Loop must be printable ASCII\n")
+        if len(fetch.cdn_loop.field) > LOOP_MAX_BYTES or self._name in fetch.cdn_loop.caches:
+            self.counters.refused += 1
+            return text_response(508, "this request has passed this cache before (CDN-Loop)\n")
+        if request.client is not Client.PEER:
+            return None
+        if "only-if-cached" in request.headers.get("Cache-Control", ""):  # RFC 9111 §5.2.1.7
+            return text_response(504, "not cached here\n")
+        may_fetch = self._sources.may_fetch_for_peer(fetch)
+        return None if may_fetch else text_response(504, "this node cannot reach the origin\n")
 
-    @property
-    def fills_in_flight(self) -> int:
-        """Number of fills in flight."""
-        return self._filler.in_flight_count
+    async def _on_failure(
+        self, request: Request, key: CacheKey, failure: Failure, status: str, usable_at: float
+    ) -> Response:
+        """A stale response if one was allowed at that time, else an error. A purge may have removed it meanwhile."""
+        status = f"{status}; detail={failure}"
+        stored = _if_fitting(request, self.store.peek(key.text) or await self.store.load(key.text))
+        if stored and is_usable_on_error(stored, self.stale_policy, usable_at):
+            self.counters.stale_served += 1
+            return self._respond(request, stored, status, self._clock())
+        is_busy = failure.status == 503 and failure is not Failure.NOT_YET
+        problem = "this node is too busy" if is_busy else "the origin did not answer"
+        response = _failure_response(failure.status, f"{problem} ({failure})\n")
+        response.headers["Cache-Status"] = status
+        return response
+
+    def _hit(self, request: Request, stored: StoredResponse, now: float) -> Response:
+        self.counters.hits += 1
+        if request.client is not Client.PEER:
+            self.services.counters_of(request.key.service).hits += 1
+        return self._respond(request, stored, f'"{self._name}"; hit; ttl={int(stored.ttl_s(now))}', now)
+
+    def _respond(self, request: Request, stored: StoredResponse, status: str, now: float) -> Response:
+        """The response for one request; `status` is its Cache-Status."""
+        headers = {**stored.headers, "Age": str(int(stored.age_s(now))), "Cache-Status": status}
+        if request.client is Client.PEER:
+            self.counters.peer_requests += 1
+            headers |= peer.response_fields(request.key.service, stored, now)
+        body = stored.body
+        if isinstance(body, LargeBody):
+            body = SlicedBody(self._slices, body, self._fetch_for(request, request.key))
+        elif isinstance(body, bytes) and len(body) > _PIECEWISE_BYTES and stored.format is None:
+            body = self.bodies.open(stored.key, body)
+        return Response(stored.status, headers, body, stored, stored.cookies)
+
+    async def prewarm(self, target: str, only_from: tuple[str, ...] = ()) -> PrewarmResult:
+        """Fill a normal target before a viewer requests it, unless it is fresh; for `only_from` see `Fetch`."""
+        key = self.services.key_of(target)
+        stored = self.store.peek(key.text) or await self.store.load(key.text)
+        if stored and stored.ttl_s(self._clock()) > 0:
+            return PrewarmResult(stored)
+        forwarded = dict.fromkeys(map(str.title, key.service.forward_headers))
+        fill = self.fills.start(
+            Fetch(key, forwarded, expected=self.live.expected(key), only_from=only_from), stored
+        )
+        outcome = fill if isinstance(fill, Failure) else await asyncio.shield(fill.ended)
+        if isinstance(outcome, Failure):
+            return PrewarmResult(None, reason=outcome.value)
+        if isinstance(outcome.response.body, LargeBody):  # nobody knows which slices viewers will need
+            return PrewarmResult(outcome.response, reason="too_large")
+        return PrewarmResult(
+            outcome.response, len(outcome.response.body), "" if outcome.stored else "not_stored"
+        )
 
     def holds(self, target: str) -> bool:
         """Whether a response is stored for a raw path and query, fresh or stale, without counting a use."""
-        try:
-            key = normal_target(self.services.kept_target(target))
-        except BadTargetError:
-            return False
-        return self._store.holds(key)
+        return self.store.holds(self.services.text_of(target))
 
-    def content(self, target: str) -> Content:
-        """Whether the object at a raw path and query is live, DVR or VOD, as far as playlists have said."""
-        return self._filler.windows.content(self.services.kept_target(target))
+    def retain(self, keys: Container[str]) -> None:
+        """Evict responses for these keys last, and use them longer if `stale_policy` says so."""
+        self._retained = keys
+        self.store.retain(keys)
 
-    def is_in_running_stream(self, path: str) -> bool:
-        """Whether a live playlist leads to the folder of a raw path, or viewers get segments from it.
-
-        Whole folders count, because a viewer may have a newer playlist from another node.
-        """
-        return self._filler.windows.has_live_folder(path) or self._filler.watched.is_watched(
-            path, self._clock()
-        )
-
-    def on_viewer_request(self, path: str) -> None:
-        """A cache in front of this one has served a raw path to a viewer."""
-        self._filler.watched.on_viewer_request(path, self._clock())
-
-    def watched_newest_segment(self, key: str) -> str:
-        """The key of the last segment in the live playlist of `key`; empty if no viewer of this node watches it.
-
-        It is also empty if the segments are parts of one file.
-        """
-        newest = self._filler.windows.newest(key)
-        if self.is_growing(newest):
-            return ""
-        return newest if newest and self._filler.watched.is_watched(newest, self._clock()) else ""
-
-    def is_growing(self, key: str) -> bool:
-        """Whether `key` is a file to which an encoder adds segments, or did so."""
-        return self._filler.windows.is_growing(key)
-
-    def upcoming_s(self, key: str) -> float:
-        """The target duration, seconds, if `key` is the next segment of a live playlist; else 0."""
-        return self._filler.windows.upcoming_s(key)
-
-    async def start(self) -> None:
-        """Open the disk and the connection pool.
-
-        Raises:
-            ConfigError: the folder on disk cannot be used, or another process uses it.
-        """
-        await self._store.start()
-        await self._upstream.start()
-
-    async def close(self) -> None:
-        """Cancel fills, close connections and the disk."""
-        await self._filler.close()
-        await self._upstream.close()
-        await self._store.close()
+    def figures(self) -> Figures:
+        """Sizes, for metrics. `counters` has the totals."""
+        return Figures(self.store.tiers, gauges={"cache_disk_full": float(self.store.disk_full)})
 
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
-        """Remove the responses that `purge` matches, or make them stale if it is soft; return their number.
+        """See `Purges.purge`. It takes effect immediately, also for fills in flight and for recent failures.
 
-        This takes effect immediately. `recorded` says when it also survives a restart. A fill in flight that the purge
-        matches only answers requests from before it. Failures of matching fills are forgotten, so that the next request
-        asks the origin.
-
-        Args:
-            purge: what to purge.
-            ident: id of the event that ordered it. After a restart, events are received again. Those that were applied
-                to this disk already are skipped, so that newer responses stay.
-            issued_s: seconds since it was ordered.
+        After a restart, events are received again. Those that were applied to this disk already are skipped, so that
+        newer responses stay.
         """
-        if purge.what == "url" and (kept := self.services.kept_target(purge.value)) != purge.value:
-            purge = Purge("url", kept, purge.soft)
+        if purge.what == "url":
+            purge = Purge("url", self.services.key_of(purge.value).target, purge.soft)
         now = self._clock()
         self.purges.add(purge, now, issued_s)
-        matched = self._store.purge(purge, now, ident)
-        self._filler.purge(purge, matched)
+        matched = self.store.purge(purge, now, ident)
+        self.fills.purge(purge, matched)
         self.counters.purges += 1
         count = len(matched) - sum(map(is_slice, matched))  # slices are parts of an object
         self.counters.purged_objects += count
         return count
+
+    @property
+    def recorded(self) -> bool:
+        """Whether all purges so far survive a restart. Always true without a disk."""
+        return self.store.recorded
+
+    def when_recorded(self, callback: Callable[[], None]) -> None:
+        """Call `callback` as soon as all purges so far survive a restart."""
+        self.store.when_recorded(callback)
 
     def update_services(self, table: ServiceTable) -> None:
         """Use these services from now on, and revalidate what is stored for paths that have changed hands.
@@ -190,231 +258,54 @@ class EdgeCache:
         The objects in the scope of a removed service are dropped, because no rule protects them any longer.
         """
         scopes = tuple(f"{one.scope}/" for one in table.services if one.hosts)
+        self._sources.update_services(table)
         for prefix in self.services.update(table):
             is_removed = prefix.startswith(SCOPE) and not prefix.startswith(scopes)
-            self._filler.on_restart(Purge("prefix", prefix, soft=not is_removed))
+            self._on_restart(Purge("prefix", prefix, soft=not is_removed))
 
-    def on_restart(self, purge: Callable[[Purge], object]) -> None:
-        """Call `purge` when a live stream starts again under the same names, to make its old objects stale."""
-        self._filler.on_restart = purge
+    def subscribe_restarts(self, subscriber: Callable[[Purge], object]) -> None:
+        """Call `subscriber` with each purge that the cache makes itself, because paths have new content."""
+        self._restart_subscribers.append(subscriber)
 
-    @property
-    def recorded(self) -> bool:
-        """Whether all purges so far survive a restart. Always true without a disk."""
-        return self._store.recorded
+    def _on_restart(self, purge: Purge) -> None:
+        self.purge(purge)
+        for subscriber in self._restart_subscribers:
+            subscriber(purge)
 
-    def when_recorded(self, callback: Callable[[], None]) -> None:
-        """Call `callback` as soon as all purges so far survive a restart."""
-        self._store.when_recorded(callback)
+    async def start(self) -> None:
+        """Open the disk and the connection pool.
 
-    def retain(self, keys: Container[str]) -> None:
-        """Evict responses for these keys last, and use them longer if `stale_policy` says so."""
-        self._retained = keys
-        self._store.retain(keys)
-
-    async def prewarm(self, key: str) -> PrewarmResult:
-        """Fill `key` before a viewer requests it, unless a fresh response is stored."""
-        key = self.services.kept_target(key)
-        stored = self._store.peek(key) or await self._store.load(key)
-        if stored and stored.ttl_s(self._clock()) > 0:
-            return PrewarmResult(stored)
-        self.services.forward(key, {})
-        outcome = await self._filler.fill_completely(key, stored)
-        if isinstance(outcome, FillFailure):
-            return PrewarmResult(None, reason=outcome.reason)
-        if isinstance(outcome.response.body, LargeBody):
-            # Nobody knows which slices viewers will need.
-            return PrewarmResult(outcome.response, reason="too_large")
-        reason = "" if outcome.stored else "not_stored"
-        return PrewarmResult(outcome.response, len(outcome.response.body), reason)
-
-    def lookup(self, request: CacheRequest) -> CacheResponse | None:
-        """The response to GET or HEAD if a fresh one is in memory, counted as a hit. This is the fast path.
-
-        Keys are normalised before a response is stored, so a raw target that finds one is valid.
+        Raises:
+            ConfigError: the folder on disk cannot be used, or another process uses it.
         """
-        if request.method not in ("GET", "HEAD"):
-            return None
-        if not request.from_peer:
-            self._filler.watched.on_viewer_request(request.path, self._clock())
-        target = self._target(request) if request.query else request.path
-        stored = self._store.get(target)
-        if stored and (stored.digest or stored.status != 200 or "Vary" in stored.headers):
-            self.services.forward(request.path, request.headers)
-            if not fits_request(stored) or (stored.varies and "Accept-Language" in request.headers):
-                return None
-        return self._serve_fresh(request, stored)
+        await self.store.start()
+        await self.origins.client.start()
 
-    def _target(self, request: CacheRequest) -> str:
-        """The raw path with the fields of the query that name the object."""
-        return object_target(request.path, self.services.kept_query(request.path, request.query))
+    async def close(self) -> None:
+        """Cancel fills, close connections and the disk."""
+        await self.fills.close()
+        await self.origins.client.close()
+        await self.store.close()
 
-    find_hit = lookup  # for callers that need no span of a hit; with tracing it finds none
 
-    async def handle(self, request: CacheRequest) -> CacheResponse:
-        """The response to any request."""
-        if hit := self.lookup(request):
-            return hit
-        if request.method == "OPTIONS":
-            return self._count_response(request, preflight(request))
-        if request.method not in ("GET", "HEAD"):
-            allow = {"Allow": "GET, HEAD, OPTIONS"}
-            return self._refuse(request, text_response(405, "use GET, HEAD or OPTIONS\n", allow))
-        target = self._target(request)
-        try:
-            key = normal_target(target)
-        except BadTargetError as error:
-            return self._refuse(request, text_response(error.status, f"{error}\n"))
-        stored = self._store.get(key) if key != target else self._store.peek(key)
-        from_disk = stored is None and (stored := await self._store.load(key)) is not None
-        self.services.forward(key, request.headers)
-        if stored and (variant := variant_key(key, stored, request.headers)) != key:
-            key, stored = variant, self._store.get(variant) or await self._store.load(variant)
-        stored = stored if stored and fits_request(stored) else None
-        if hit := self._serve_fresh(request, stored):
-            self.counters.disk_hits += from_disk
-            return hit
-        loop = request.headers.get("CDN-Loop", "")
-        if not (loop.isascii() and loop.isprintable()):
-            return self._refuse(request, text_response(400, "CDN-Loop must be printable ASCII\n"))
-        if len(loop) > LOOP_MAX_BYTES or self._name in caches_in_loop(loop):
-            return self._refuse(
-                request, text_response(508, "this request has passed this cache before (CDN-Loop)\n")
-            )
-        return await self._handle_miss(request, stored, key, loop)
+def _variant_key(request: Request, key: CacheKey, first: StoredResponse) -> CacheKey | None:
+    return variant_key(key, first, request.forwarded, request.headers.get("Accept-Language", ""))
 
-    def _serve_fresh(self, request: CacheRequest, stored: StoredResponse | None) -> CacheResponse | None:
-        """A hit, if `stored` is fresh, and has the requested range or was received a moment ago."""
-        now = self._clock()
-        if stored is None or (ttl := stored.ttl_s(now)) <= 0:
-            return None
-        response = self._create_response(request, stored, f"{self._hit_status}{int(ttl)}")
-        if (
-            response.status >= 206
-            and now - stored.stored_at >= _GROWTH_CHECK_S
-            and exceeds_known_size(request, response, len(stored.body))
-        ):
-            return None
-        self.counters.hits += 1
-        if self.services.exist and not request.from_peer:
-            self.services.counters_of(request.path).hits += 1
-        return self._count_response(request, response)
 
-    async def _handle_miss(
-        self, request: CacheRequest, stored: StoredResponse | None, key: str, loop: str
-    ) -> CacheResponse:
-        """Serve a stale response if that is allowed; otherwise wait for a fill."""
-        if request.from_peer and (refusal := self._refuse_peer(request, key, loop)):
-            return self._count_response(request, text_response(504, refusal))
-        cdn_loop = CdnLoop.of(loop, from_peer=request.from_peer)
-        stale_s = -stored.ttl_s(self._clock()) if stored else 0.0
-        is_stale = stale_s >= 0  # otherwise, a range of it is missing
-        if stored and is_stale and self._has_extended_lifetime(stored):
-            return self._serve_stale(request, stored, f"{self._hit_status}{-int(stale_s)}")
-        if stored and is_stale and stale_s < stored.lifetime.stale_while_revalidate_s:
-            self._filler.start_fill(key, stored, cdn_loop)
-            return self._serve_stale(request, stored, f"{self._hit_status}{-int(stale_s)}")
-        status = f'"{self._name}"; fwd={("stale" if is_stale else "partial") if stored else "uri-miss"}'
-        collapsed = self._filler.in_flight(key)
-        self.counters.collapsed += collapsed
-        self.counters.misses += not collapsed
-        outcome = await self._fill(key, stored, cdn_loop, bytes_needed(request))
-        if isinstance(outcome, FillFailure):
-            return await self._on_fill_failure(request, key, outcome, f"{status}; detail={outcome.reason}")
-        variant = variant_key(key, outcome.response, request.headers)
-        if variant != key:  # this was the first response, which says that there are variants
-            stored = self._store.get(variant)
-            return await self._handle_miss(
-                request, stored if stored and fits_request(stored) else None, variant, loop
-            )
-        await self._filler.wait_for_newest(key)
-        status += f"; fwd-status={outcome.origin_status}"
-        status += "; stored" if outcome.stored else ""
-        status += "; collapsed" if collapsed else ""
-        status = f"{outcome.via}, {status}" if outcome.via else status
-        return self._count_response(request, self._create_response(request, outcome.response, status))
+def _if_fitting(request: Request, stored: StoredResponse | None) -> StoredResponse | None:
+    return stored if stored and fits(stored, request.forwarded) else None
 
-    def _refuse_peer(self, request: CacheRequest, key: str, loop: str) -> str:
-        """Why another node has to send its request elsewhere; "" if this node may fill the object for it."""
-        if "only-if-cached" in request.headers.get("Cache-Control", ""):  # RFC 9111 §5.2.1.7
-            return "not cached here\n"
-        if segment_s := upcoming_s_of(request.headers):
-            self._filler.windows.on_peer_upcoming(key, segment_s)
-        return self._upstream.refuse_peer(split_variant(key)[0], loop)
 
-    async def _fill(
-        self, key: str, stored: StoredResponse | None, loop: CdnLoop, needed: float
-    ) -> FillOutcome:
-        """Wait for a fill, but only for a short time if a stale response can be served instead."""
-        patience_s = self.stale_policy.patience_s if stored and self._usable_on_error(stored) else None
-        try:
-            async with asyncio.timeout(patience_s):
-                return await self._filler.fill(key, stored, loop, needed)
-        except TimeoutError:  # the fill continues, and later requests get its response
-            return FillFailure(504, "slow")
+def _sent_range(request: Request, response: Response) -> ByteSpan | None:
+    """The bytes of a whole response that `edge.http.ranges.select` will leave; None if no body is sent."""
+    size = len(response.body)
+    if request.method == "GET" and response.stored and not is_not_modified(request.headers, response.headers):
+        with suppress(UnsatisfiableError):
+            return requested_range(request, response.stored, response.headers, size) or ByteSpan(0, size - 1)
+    return None
 
-    def _has_extended_lifetime(self, stored: StoredResponse) -> bool:
-        """Whether `stale_policy` treats a stale response as fresh. Playlists and purged responses never are."""
-        policy, life, now = self.stale_policy, stored.lifetime, self._clock()
-        factor = policy.ttl_factor * (policy.popular_factor if stored.key in self._retained else 1.0)
-        if factor <= 1 or life.stale_if_error_s <= 0 or now >= stored.stale_from:
-            return False
-        is_playlist = stored.playlist or kind_of(stored.key) is Kind.PLAYLIST
-        return not is_playlist and stored.age_s(now) < factor * life.fresh_s
 
-    def _usable_on_error(self, stored: StoredResponse, waited_s: float = 0.0) -> bool:
-        """Whether a response may be served if the origin fails (RFC 5861 §4), or might `waited_s` ago."""
-        allowed_s = stored.lifetime.stale_if_error_s
-        if allowed_s > 0:
-            allowed_s = max(allowed_s, self.stale_policy.stale_s) + waited_s
-        return -stored.ttl_s(self._clock()) < allowed_s
-
-    async def _on_fill_failure(
-        self, request: CacheRequest, key: str, failure: FillFailure, status: str
-    ) -> CacheResponse:
-        """Serve a stale response if one is allowed, else an error.
-
-        The response is looked up again, because a purge may have removed it during the fill.
-        """
-        stored = self._store.peek(key) or await self._store.load(key)
-        waited_s = self.stale_policy.patience_s if failure.reason == "slow" else 0.0
-        if stored and fits_request(stored) and self._usable_on_error(stored, waited_s):
-            return self._serve_stale(request, stored, status)
-        headers = {"Retry-After": "1", "Cache-Control": "no-store", "Cache-Status": status}
-        problem = "this node is too busy" if failure.status == 503 else "the origin did not answer"
-        text = f"{problem} ({failure.reason})\n"
-        return self._count_response(request, text_response(failure.status, text, headers))
-
-    def _serve_stale(self, request: CacheRequest, stored: StoredResponse, status: str) -> CacheResponse:
-        self.counters.stale_served += 1
-        return self._count_response(request, self._create_response(request, stored, status))
-
-    def _create_response(self, request: CacheRequest, stored: StoredResponse, status: str) -> CacheResponse:
-        """Create a response from a stored one, with what another node or nginx needs besides."""
-        now = self._clock()
-        response = respond(request, self.bodies.shared(stored), status, now)
-        if request.from_peer:
-            self.counters.peer_requests += 1
-            fields = peer_headers(stored, now)
-            if service := self.services.of(request.path):
-                fields[SERVICE_HEADER] = service.name
-            return replace(response, headers={**response.headers, **fields})
-        if request.from_front:
-            return replace(response, stored=stored)
-        return response
-
-    def _refuse(self, request: CacheRequest, response: CacheResponse) -> CacheResponse:
-        self.counters.refused += 1
-        return self._count_response(request, response)
-
-    def _count_response(self, request: CacheRequest, response: CacheResponse) -> CacheResponse:
-        """Count a request and the bytes of its response. This runs once for each response."""
-        self.counters.requests += 1
-        if self.services.exist and not request.from_peer:
-            self.services.counters_of(request.path).count(request, response)
-        if request.method != "HEAD":
-            if isinstance(response.body, StreamingSpan):
-                response.body.on_sent(self.counters.on_sent)
-            else:
-                self.counters.served_bytes += len(response.body)
-        return response
+def _failure_response(status: int, text: str) -> Response:
+    response = text_response(status, text, {"Retry-After": "1", **NO_STORE})
+    response.is_failure = True
+    return response

@@ -50,10 +50,6 @@ class CacheCounters:
         default_factory=lambda: {outcome: Histogram(_FILLS_S) for outcome in OUTCOMES}
     )
 
-    def on_sent(self, size_bytes: int) -> None:
-        """Count a part of a body that was sent to a viewer."""
-        self.served_bytes += size_bytes
-
     def disk_skip(self, reason: str) -> None:
         """Count a response that is stored in memory only."""
         self.disk_skipped[reason] = self.disk_skipped.get(reason, 0) + 1

@@ -9,8 +9,9 @@ That takes effect immediately, because the mark is applied before a key is looke
 
 from typing import Protocol, TypeVar
 
-from edge.cache.purge import Purge, matching_keys, path_of, split_prefix
+from edge.cache.purge import Purge, matching_keys, split_prefix
 from edge.cache.store import Store
+from edge.http.keys import path_of
 
 SLICE_OBJECTS = 256  # takes about 1 ms
 

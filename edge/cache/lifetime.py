@@ -1,28 +1,17 @@
 """Freshness lifetimes: RFC 9111, with CDN-Cache-Control (RFC 9213), and short limits for live playlists."""
 
+import math
 import re
 from collections.abc import Mapping
-from datetime import UTC, datetime
-from email.utils import parsedate_to_datetime
-from enum import Enum
-from functools import lru_cache
 
-from multidict import MultiMapping
-
-from edge.cache.objects import Lifetime
-from edge.cache.playlists.dash import Mpd
-from edge.cache.playlists.hls import MediaPlaylist, MultivariantPlaylist
-from edge.cache.playlists.parse import Playlist
-from edge.cache.services import forwards_credentials
 from edge.cache.settings import CacheSettings
+from edge.http.fields import joined_field, parse_http_date, unmodified_s
+from edge.http.keys import Kind, kind_of
+from edge.http.response import Lifetime
+from edge.playlists.dash import Mpd
+from edge.playlists.hls import MediaPlaylist, MultivariantPlaylist
+from edge.playlists.parse import Playlist
 
-PLAYLIST_SUFFIXES = frozenset({".m3u8", ".mpd"})
-MEDIA_SUFFIXES = frozenset(
-    {
-        *(".m4s", ".mp4", ".m4v", ".m4a", ".m4f", ".cmfv", ".cmfa", ".cmft", ".ts", ".webm"),
-        *(".aac", ".ac3", ".ac4", ".ec3", ".mp3", ".vtt", ".webvtt"),
-    }
-)
 PLAYLIST_TYPES = ("mpegurl", "dash+xml")  # in content types
 PLAYLIST_MIN_S, PLAYLIST_MAX_S = 0.5, 5.0
 PLAYLIST_DEFAULT_S = 1.0  # for playlists without a target duration, or that cannot be parsed
@@ -33,7 +22,9 @@ HEURISTIC_MIN_S, HEURISTIC_MAX_S = 4.0, 3600.0
 UNVALIDATED_S = 10.0  # without Last-Modified and ETag, each revalidation transfers the whole object
 NEGATIVE_S = 1.0  # for errors: a missing segment may appear within a second
 LIVE_NEGATIVE_S = 0.5  # for missing live objects; the shortest segments take one second
-_STORABLE = frozenset({200, 301, 308, 404, 410})
+_RELOAD_SEGMENTS = 6  # longest lifetime of a blocking reload, in target durations (RFC 8216bis appendix B.1)
+_DIRECTIVE = re.compile(r"[?&]_HLS_(msn|part)=(\d+)")
+_STORABLE = frozenset({200, 301, 308, 403, 404, 410})
 _REDIRECTS = frozenset({302, 303, 307})  # storable only with an explicit lifetime
 _SECONDS_MAX = 2**31  # of delta-seconds (RFC 9111 §1.2.2)
 _NOT_MEDIA = ("text/plain", "text/html", "json")  # content types of clocks and other services
@@ -44,29 +35,8 @@ _FOR_ALL = frozenset({"public", "s-maxage", "must-revalidate"})
 # A dictionary of structured fields (RFC 8941 §3.2), with the value types that directives have.
 _VALUE = r"(?:-?\d{1,15}(?:\.\d{1,3})?|\"(?:[^\"\\]|\\.)*\"|[A-Za-z*][\w!#$%&'*+.^`|~:/-]*|\?[01])"
 _PARAMETERS = rf"(?:; *[a-z*][a-z0-9_.*-]*(?:={_VALUE})?)*"
-_MEMBER = rf"[a-z*][a-z0-9_.*-]*(?:={_VALUE})?{_PARAMETERS}"
-_DICTIONARY = re.compile(rf"{_MEMBER}(?:[ \t]*,[ \t]*{_MEMBER})*", re.ASCII)
-
-
-class Kind(Enum):
-    """What a path names. It decides default lifetimes and which requests count for popularity."""
-
-    PLAYLIST = "playlist"
-    INIT = "init"
-    SEGMENT = "segment"
-    OTHER = "other"
-
-
-@lru_cache(maxsize=1024)  # this runs for every request
-def kind_of(path: str) -> Kind:
-    """The kind of an object, by its name."""
-    name = path.partition("?")[0].rpartition("/")[2].lower()
-    stem, dot, suffix = name.rpartition(".")
-    if not stem:
-        return Kind.OTHER
-    if dot + suffix in MEDIA_SUFFIXES:
-        return Kind.INIT if stem.startswith("init") else Kind.SEGMENT
-    return Kind.PLAYLIST if dot + suffix in PLAYLIST_SUFFIXES else Kind.OTHER
+_MEMBER = re.compile(rf"([a-z*][a-z0-9_.*-]*)(?:=({_VALUE}))?{_PARAMETERS}", re.ASCII)
+_DICTIONARY = re.compile(rf"{_MEMBER.pattern}(?:[ \t]*,[ \t]*{_MEMBER.pattern})*", re.ASCII)
 
 
 def parse_directives(value: str) -> dict[str, str]:
@@ -83,16 +53,12 @@ def parse_directives(value: str) -> dict[str, str]:
 
 
 def lifetime(
-    path: str,
-    status: int,
-    headers: Mapping[str, str],
-    playlist: Playlist | None,
-    settings: CacheSettings,
+    target: str, status: int, headers: Mapping[str, str], playlist: Playlist | None, settings: CacheSettings
 ) -> Lifetime | None:
     """How long a response may be used; None if it must not be stored.
 
     Args:
-        path: of the request.
+        target: of the request.
         status: of the response.
         headers: of the response, case-insensitive.
         playlist: the parsed body; None for media and for playlists that cannot be parsed.
@@ -102,7 +68,7 @@ def lifetime(
     control = targeted or parse_directives(joined_field(headers, "Cache-Control"))
     if is_personal(status, headers) or status not in _STORABLE | _REDIRECTS:
         return None
-    kind = Kind.PLAYLIST if is_playlist(path, headers, playlist) else kind_of(path)
+    kind = Kind.PLAYLIST if playlist or is_playlist(target, headers) else kind_of(target)
     fresh_s = _explicit_lifetime_s(control, {} if targeted else headers)
     if fresh_s is None:
         fresh_s = _default_lifetime_s(kind, status, headers, playlist)
@@ -114,35 +80,27 @@ def lifetime(
     if status != 200:
         return Lifetime(min(fresh_s, NEGATIVE_S) if kind is Kind.PLAYLIST else fresh_s)
     if kind is Kind.PLAYLIST:
-        max_s = playlist_lifetime_max_s(playlist)
-        fresh_s = min(fresh_s, max_s)
+        min_s, max_s = playlist_lifetimes_s(target, playlist)
+        fresh_s = min(max(fresh_s, min_s), max_s)
         while_revalidate_s = min(while_revalidate_s, max_s - fresh_s)
         if_error_s = min(if_error_s, settings.stale_if_error_playlist_s)
     return Lifetime(fresh_s, while_revalidate_s, if_error_s)
 
 
-def is_personal(status: int, headers: Mapping[str, str]) -> bool:
+def is_personal(status: int, headers: Mapping[str, str], *, with_credentials: bool = False) -> bool:
     """Whether only the request that caused a response may get it, although others wait for the same URL."""
     control = _targeted_directives(headers) or parse_directives(joined_field(headers, "Cache-Control"))
-    if forwards_credentials() and not control.keys() & _FOR_ALL:
+    if with_credentials and not control.keys() & _FOR_ALL:
         return True
     if "Set-Cookie" in headers or control.keys() & _PERSONAL or "*" in joined_field(headers, "Vary"):
         return True
     return status in _REDIRECTS and not _explicit_lifetime_s(control, headers)
 
 
-def joined_field(headers: Mapping[str, str], name: str) -> str:
-    """The value of a list field: all its lines, joined by commas (RFC 9110 §5.3)."""
-    lines = headers.getall(name, ()) if isinstance(headers, MultiMapping) else [headers.get(name, "")]
-    return ", ".join(filter(None, lines))
-
-
-def is_playlist(path: str, headers: Mapping[str, str], playlist: Playlist | None) -> bool:
-    """Whether a response is a playlist, by its content, its type or its name."""
-    if playlist is not None or kind_of(path) is Kind.PLAYLIST:
-        return True
+def is_playlist(path: str, headers: Mapping[str, str]) -> bool:
+    """Whether a response is a playlist by its name or its type."""
     content_type = headers.get("Content-Type", "").lower()
-    return any(name in content_type for name in PLAYLIST_TYPES)
+    return kind_of(path) is Kind.PLAYLIST or any(name in content_type for name in PLAYLIST_TYPES)
 
 
 def has_lifetime(headers: Mapping[str, str]) -> bool:
@@ -173,16 +131,26 @@ def viewer_cache_control(field: str, life: Lifetime) -> str:
     return ", ".join(f"{name}={argument}" if argument else name for name, argument in control.items())
 
 
-def playlist_lifetime_max_s(playlist: Playlist | None) -> float:
-    """The longest freshness lifetime of a playlist, seconds.
+def playlist_lifetimes_s(target: str, playlist: Playlist | None) -> tuple[float, float]:
+    """The shortest and the longest freshness lifetime of a playlist, seconds.
 
-    Half the target duration for a live one, since players reload it that often (RFC 8216 §6.3.4). Multivariant and
-    ended playlists do not change.
+    The longest is half the target duration for a live one, since players reload it that often (RFC 8216 §6.3.4).
+    Multivariant and ended playlists do not change. Neither does the answer to a blocking reload, whose URL names a
+    version: it is right for all players that ask a moment later, even if the origin says `no-cache`.
     """
     match playlist:
         case MultivariantPlaylist() | MediaPlaylist(ended=True) | Mpd(live=False):
-            return ENDED_MAX_S
-    return _half_segment_s(playlist)
+            return 0.0, ENDED_MAX_S
+        case MediaPlaylist() if _has_requested_version(target, playlist):
+            min_s = _half_segment_s(playlist)
+            return min_s, max(min_s, min(_RELOAD_SEGMENTS * playlist.target_duration_s, ENDED_MAX_S))
+    return 0.0, _half_segment_s(playlist)
+
+
+def _has_requested_version(target: str, playlist: MediaPlaylist) -> bool:
+    """Whether a playlist has the segment or part that a blocking reload waits for. Origins may ignore the wish."""
+    wanted = {name: int(number) for name, number in _DIRECTIVE.findall(target)}
+    return "msn" in wanted and playlist.end > (wanted["msn"], wanted.get("part", math.inf))
 
 
 def _half_segment_s(playlist: Playlist | None) -> float:
@@ -220,18 +188,19 @@ def _default_lifetime_s(
     content_type = headers.get("Content-Type", "").lower()
     if kind is Kind.OTHER and any(name in content_type for name in _NOT_MEDIA):
         return 0.0
-    modified, date = parse_http_date(headers.get("Last-Modified")), parse_http_date(headers.get("Date"))
-    if modified is None or date is None:
-        return HEURISTIC_MIN_S if modified or headers.get("ETag") else UNVALIDATED_S
+    if (age_s := unmodified_s(headers)) is None:
+        has_validator = parse_http_date(headers.get("Last-Modified")) or headers.get("ETag")
+        return HEURISTIC_MIN_S if has_validator else UNVALIDATED_S
     if kind is Kind.INIT:  # it is old when the encoder restarts
         return HEURISTIC_MIN_S
-    return min(HEURISTIC_MAX_S, max(HEURISTIC_MIN_S, (date - modified).total_seconds() / 10))
+    return min(HEURISTIC_MAX_S, max(HEURISTIC_MIN_S, age_s / 10))
 
 
 def _targeted_directives(headers: Mapping[str, str]) -> dict[str, str]:
     """The directives for CDNs; none if the field is malformed (RFC 9213 §2.1)."""
-    field = joined_field(headers, "CDN-Cache-Control")
-    return parse_directives(field) if _DICTIONARY.fullmatch(field.strip()) else {}
+    field = joined_field(headers, "CDN-Cache-Control").strip()
+    members = _MEMBER.findall(field) if _DICTIONARY.fullmatch(field) else []
+    return {name: value.strip('"') for name, value in members}
 
 
 def _parse_seconds(text: str | None) -> float | None:
@@ -242,13 +211,3 @@ def _parse_seconds(text: str | None) -> float | None:
 
 def _or(value: float | None, default: float) -> float:
     return default if value is None else value
-
-
-def parse_http_date(text: str | None) -> datetime | None:
-    """The time of a date field, with its time zone; None if it is absent or malformed."""
-    try:
-        date = parsedate_to_datetime(text) if text else None
-    except (ValueError, OverflowError):
-        return None
-    # -0000 means an unknown time zone.
-    return date.replace(tzinfo=UTC) if date and date.tzinfo is None else date

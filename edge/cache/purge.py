@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
-from edge.cache.keys import BadTargetError, normal_path, normal_target
+from edge.http.keys import BadTargetError, normal_path, normal_target, path_of, target_of
 from edge.model import ConfigError
 
 What = Literal["url", "prefix", "tag"]
@@ -75,16 +75,6 @@ def split_prefix(value: str) -> tuple[str, tuple[str, ...]]:
     """The prefix in the value of a purge, and the longer prefixes that it leaves out."""
     prefix, _, others = value.partition(_EXCEPT)
     return prefix, tuple(others.split(",")) if others else ()
-
-
-def path_of(key: str) -> str:
-    """The path of a cache key, without its query."""
-    return key.partition("?")[0]
-
-
-def target_of(key: str) -> str:
-    """The path and query of a cache key, without the marks of variants and slices."""
-    return key.partition("#")[0].removesuffix("?") if "#" in key else key
 
 
 def matches_key(purge: Purge, key: str) -> bool:

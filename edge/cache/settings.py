@@ -3,7 +3,6 @@
 from dataclasses import dataclass, field, fields
 from typing import Self
 
-from edge.cache.services import CacheServices
 from edge.config import CacheConfig, Config, OriginConfig
 from edge.config.origins import OriginServer, parse_origins
 
@@ -17,18 +16,17 @@ class CacheSettings(CacheConfig):
 
     origins: tuple[OriginServer, ...] = ()  # type: ignore[assignment]  # parsed; empty: only `origin`
     origin_rules: OriginConfig = field(default_factory=OriginConfig)
-    services: CacheServices = field(default_factory=CacheServices)  # they change while the node runs
 
     # Fills
     connect_timeout_s: float = 1.0
     read_timeout_s: float = 4.0  # longest pause within a body
     stream_after_s: float = 0.005  # a body that is still incomplete so long after its header is streamed
     failover_after_s: float = 1.5  # another origin is asked if the first has not begun to answer by then
-    peer_timeout_s: float = 4.0  # for other nodes, which may wait for the origin themselves
-    blocking_timeout_s: float = BLOCKING_TIMEOUT_S  # in place of fill_timeout_s for blocking playlist reloads
-    connections_max: int = 128  # to each origin, and to other nodes
+    blocking_timeout_s: float = BLOCKING_TIMEOUT_S  # for blocking reloads, if fill_timeout_s is shorter
+    connections_max: int = 128  # of each service to each origin or node, besides those for held requests
     fills_max: int = 1024  # in flight; further misses get 503, so that a dead origin cannot pile up work
     failure_memory_s: float = 0.25  # a failed fill answers further requests for so long
+    hit_for_miss_s: float = 60.0  # after a personal response, requests for the object are not collapsed
     retry_share: float = 0.1  # retries per fill, on average, so that they do not overload a weak origin
     edge_wait_s: float = 0.5  # a live playlist is delayed at most so long for its newest segment
 

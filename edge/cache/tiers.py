@@ -13,11 +13,12 @@ from edge.cache.disk.body import FileBody
 from edge.cache.disk.health import DiskHealth
 from edge.cache.disk.reader import DiskContext
 from edge.cache.disk.tier import DiskTier, open_tier
-from edge.cache.fills.large_body import LargeBody
 from edge.cache.index import IndexedStore
-from edge.cache.objects import StoredResponse
-from edge.cache.purge import Purge, target_of
+from edge.cache.purge import Purge
 from edge.cache.settings import CacheSettings
+from edge.http.body import LargeBody
+from edge.http.keys import target_of
+from edge.http.response import StoredResponse
 
 Clock = Callable[[], float]
 
@@ -36,7 +37,10 @@ class _Memory(IndexedStore[StoredResponse]):
     """The tier in memory. It reports uses to the disk."""
 
     disk: DiskTier | None = None
-    on_removed: Callable[[str], None] | None = None  # called with the keys that leave the store
+
+    def __init__(self, settings: CacheSettings) -> None:
+        super().__init__(settings.memory_bytes, settings.objects_max, settings.purge_slice)
+        self.subscribers: list[Callable[[str], None]] = []  # called with the keys that leave the store
 
     def _on_used(self, key: str) -> None:
         if self.disk:
@@ -44,8 +48,8 @@ class _Memory(IndexedStore[StoredResponse]):
 
     def _on_removed(self, key: str, value: StoredResponse) -> None:
         super()._on_removed(key, value)
-        if self.on_removed:
-            self.on_removed(key)
+        for subscriber in self.subscribers:
+            subscriber(key)
 
 
 class _WithSlices:
@@ -73,7 +77,7 @@ class TieredStore:
         self._counters = counters
         self._clock = clock
         self._wall = wall
-        self.memory = _Memory(settings.memory_bytes, settings.objects_max, settings.purge_slice)
+        self.memory = _Memory(settings)
         self.get = self.memory.get
         self.peek = self.memory.peek
         self._sweeping: asyncio.Task[None] | None = None

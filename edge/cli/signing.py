@@ -7,10 +7,10 @@ import click
 import orjson
 from yarl import URL
 
-from edge.cache.lifetime import Kind, kind_of
 from edge.cli.examples import examples
 from edge.cli.numbers import parse_duration
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
+from edge.http.keys import Kind, kind_of
 from edge.model import ConfigError
 from edge.public.signing.container import claim_for_prefix, claim_for_uri
 from edge.public.signing.keys import Key, read_keys
@@ -88,7 +88,7 @@ def sign_url(
     claims |= {name: value for name, value in (("iss", issuer), ("aud", audience)) if value}
     token = create_token(claims, _signer(key_file, key_id))
     query = f"{parsed.raw_query_string}&" if parsed.raw_query_string else ""
-    signed = f"{url_without_query}?{query}{PACKAGE}={token}"
+    signed = f"{url_without_query}?{query}{TOKEN_FIELD}={token}"
     if output == "json":
         click.echo(
             orjson.dumps({"url": signed, "token": token, "claims": claims}, option=orjson.OPT_INDENT_2)

@@ -20,12 +20,12 @@ from edge.config.quality import QualityConfig
 from edge.config.routing import RoutingConfig
 from edge.config.schedule import ScheduleConfig
 from edge.config.sections import Config
-from edge.config.signing import PACKAGE, SigningConfig
+from edge.config.signing import TOKEN_FIELD, SigningConfig
 from edge.config.steering import SteeringConfig
 from edge.config.tracing import TracingConfig
 
 __all__ = [
-    "PACKAGE",
+    "TOKEN_FIELD",
     "AdminConfig",
     "AdmissionConfig",
     "CacheConfig",

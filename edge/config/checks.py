@@ -58,6 +58,14 @@ def _check_addresses(config: Config) -> None:
             Address.parse(advertise, advertise_field)
     if gossip.backup_advertise and not gossip.backup_bind:
         raise ConfigError("gossip.backup_advertise", "is given without gossip.backup_bind", "set both")
+    if public.proxy_protocol_bind:
+        if not Address.parse(public.proxy_protocol_bind, "public.proxy_protocol_bind").port:
+            raise ConfigError(
+                "public.proxy_protocol_bind", "has port 0", "choose the port that load balancers use"
+            )
+        if not config.routing.trusted_proxies:
+            hint = "list the networks of the load balancers, e.g. 10.0.0.0/8"
+            raise ConfigError("routing.trusted_proxies", "is needed with public.proxy_protocol_bind", hint)
     for index, seed in enumerate(gossip.seeds):
         Address.parse(seed, f"gossip.seeds[{index}]")
 

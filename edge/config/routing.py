@@ -41,8 +41,8 @@ class RoutingConfig:
     trusted_proxies: Annotated[
         tuple[str, ...],
         setting(
-            "Addresses or networks of proxies, comma-separated, whose headers with the viewer's address and "
-            "place are trusted.",
+            "Addresses or networks of proxies, comma-separated, whose headers with the viewer's address, "
+            "scheme and place are trusted.",
             max_length=256,
             examples=["10.0.0.0/8"],
         ),

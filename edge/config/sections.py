@@ -49,3 +49,8 @@ class Config:
     kubernetes: KubernetesConfig = field(default_factory=KubernetesConfig)
     tracing: TracingConfig = field(default_factory=TracingConfig)
     log: LogConfig = field(default_factory=LogConfig)
+
+    @property
+    def may_need_tokens(self) -> bool:
+        """Whether any request can need a token, also after the services file has changed."""
+        return self.signing.enabled or self.cache.services_file != ""

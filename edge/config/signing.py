@@ -5,7 +5,7 @@ from typing import Annotated
 
 from edge.config.values import setting
 
-PACKAGE = "URISigningPackage"  # name of the token as query parameter and cookie (RFC 9246 §3.2)
+TOKEN_FIELD = "URISigningPackage"  # noqa: S105  # name of the token as query parameter and cookie (RFC 9246 §3.2)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -41,7 +41,6 @@ class FillSource:
 
 
 ORIGIN = FillSource()
-NO_SOURCE = FillSource(cached_only=True)  # end of the list: do not ask the origin
 
 
 def fill_sources(

@@ -7,8 +7,8 @@ from prometheus_client.core import Metric
 
 from edge.cache.backend import Backend
 from edge.cache.cache import EdgeCache
-from edge.cache.services import CacheServices
 from edge.decide.origins import OriginPool
+from edge.http.services import ServiceIndex
 from edge.metrics.families import counter, gauge, histogram, totals_of
 from edge.net.file_watcher import FileWatcher
 from edge.node.prewarm import Prewarmer
@@ -50,8 +50,8 @@ def request_metrics(cache: EdgeCache) -> Iterator[Metric]:
     yield total("purges", "Purges carried out.")
     yield total("purged_objects", "Objects that purges removed or marked stale.")
     yield total("tags_ignored", "Object tags ignored because they were invalid, too long or too many.")
-    yield gauge("edge_cache_stored_bytes", "Body bytes stored in memory.", cache.stored_bytes)
-    yield gauge("edge_cache_stored_objects", "Objects stored in memory.", cache.stored_objects)
+    yield gauge("edge_cache_stored_bytes", "Body bytes stored in memory.", cache.store.memory.size_bytes)
+    yield gauge("edge_cache_stored_objects", "Objects stored in memory.", len(cache.store.memory))
 
 
 def fill_metrics(cache: EdgeCache) -> Iterator[Metric]:
@@ -145,9 +145,9 @@ def origin_metrics(pools: Mapping[str, OriginPool]) -> Iterator[Metric]:
     yield counter("edge_origin_checks", "Health checks of an origin.", checks, "origin", "outcome")
 
 
-def service_metrics(services: CacheServices, files: Mapping[str, FileWatcher]) -> Iterator[Metric]:
+def service_metrics(services: ServiceIndex, files: Mapping[str, FileWatcher]) -> Iterator[Metric]:
     """Requests and fills of each service; the label of what belongs to no service is `-`. `files` are by content."""
-    counters = services.counters | ({"-": services.others} if services.exist else {})
+    counters = services.counters | ({"-": services.others} if services.counters else {})
     for attribute, text in (
         ("requests", "Requests of viewers."),
         ("hits", "Requests of viewers that were answered without a fill."),

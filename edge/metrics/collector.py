@@ -2,15 +2,13 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.core import Metric
 from prometheus_client.registry import Collector
 
 from edge.admin.port import AdminPort
-from edge.cache.backend import Backend
-from edge.cache.cache import EdgeCache
-from edge.cache.fills.service_upstreams import ServiceUpstreams
 from edge.gossip import GossipNode
 from edge.kubernetes.platform import Kubernetes
 from edge.metrics import cache, cluster, operations, viewers
@@ -22,8 +20,8 @@ from edge.net.file_watcher import FileWatcher
 from edge.net.tasks import TaskSupervisor
 from edge.net.tls import PublicTls
 from edge.net.udp import GossipTransport
+from edge.node.build import Serving
 from edge.node.cdn_purges import CdnPurges
-from edge.node.cdns import Cdns
 from edge.node.event_handlers import EventHandlers
 from edge.node.events import DurableEvents
 from edge.node.keyring import KeyringManager
@@ -31,12 +29,10 @@ from edge.node.lag import LagMeter
 from edge.node.monsoon import MonsoonRunner
 from edge.node.prewarm import Prewarmer
 from edge.node.schedule import Schedule
-from edge.node.services import Services
-from edge.public.audience import Audience
 from edge.public.connections import ViewerConnections
-from edge.public.server import PublicServer
-from edge.state.traffic import Traffic
-from edge.tracing.hooks import NoTracing
+
+if TYPE_CHECKING:  # an extra, which may not be installed
+    from edge.tracing.observer import Tracing
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,22 +44,15 @@ class MetricSources:
     transport: GossipTransport
     backup: BackupSocket
     discovery: Discovery
-    cache: EdgeCache
-    backend: Backend
-    traffic: Traffic
-    public: PublicServer
+    serving: Serving
     viewer_connections: ViewerConnections
     lag: LagMeter
     monsoon: MonsoonRunner
     prewarm: Prewarmer
     schedule: Schedule
-    audience: Audience
-    upstreams: ServiceUpstreams
-    services: Services
-    cdns: Cdns
     cdn_purges: CdnPurges
     tls: PublicTls
-    tracing: NoTracing
+    tracing: "Tracing | None"
     admin: AdminPort
     events: DurableEvents
     event_handlers: EventHandlers
@@ -81,7 +70,7 @@ class NodeCollector(Collector):
     def collect(self) -> Iterator[Metric]:
         """The current values."""
         sources = self._sources
-        node, public = sources.node, sources.public
+        node, serving = sources.node, sources.serving
         yield gauge("edge_event_loop_lag_seconds", "Smoothed lag of the event loop.", sources.lag.lag_s)
         yield counter(
             "edge_gossip_send_errors",
@@ -107,49 +96,49 @@ class NodeCollector(Collector):
         yield from cluster.sync_metrics(node)
         yield from cluster.key_metrics(sources.keys)
         yield from cluster.trust_metrics(node)
-        yield from cache.request_metrics(sources.cache)
-        yield from cache.fill_metrics(sources.cache)
-        yield from cache.disk_metrics(sources.cache)
-        yield from cache.backend_metrics(sources.backend)
-        yield from cache.origin_metrics(sources.upstreams.pools)
-        yield from cache.service_metrics(sources.cache.services, _services_files(sources))
+        yield from cache.request_metrics(serving.cache)
+        yield from cache.fill_metrics(serving.cache)
+        yield from cache.disk_metrics(serving.cache)
+        yield from cache.backend_metrics(serving.backend)
+        yield from cache.origin_metrics(serving.cache.origins.pools)
+        yield from cache.service_metrics(serving.cache.services, _services_files(sources))
         yield from cache.prewarm_metrics(sources.prewarm)
-        yield from cdn_metrics(sources.cdns, sources.cdn_purges)
-        yield from viewers.routing_metrics(sources.traffic, public.routes)
-        yield from viewers.admission_metrics(sources.audience)
-        yield from viewers.quality_metrics(sources.audience)
+        yield from cdn_metrics(serving.cdns, sources.cdn_purges)
+        yield from viewers.routing_metrics(serving.traffic, serving.routes)
+        yield from viewers.admission_metrics(serving.sessions)
+        yield from viewers.quality_metrics(serving.audience)
         yield from viewers.connection_metrics(sources.viewer_connections)
         yield from viewers.tls_metrics(sources.tls)
-        if public.steering:
-            yield from viewers.steering_metrics(public.steering)
-        if public.signing:
-            yield from viewers.signing_metrics(public.signing)
+        yield from viewers.steering_metrics(serving.steering)
+        if serving.signing:
+            yield from viewers.signing_metrics(serving.signing)
         yield from operations.event_metrics(sources.events, sources.event_handlers)
         yield from operations.admin_metrics(sources.admin)
         yield from operations.monsoon_metrics(sources.monsoon)
         yield from operations.schedule_metrics(sources.schedule)
         if sources.kubernetes:
             yield from operations.kubernetes_metrics(sources.kubernetes)
-        yield from sources.tracing.metrics()
+        if sources.tracing:
+            yield from sources.tracing.metrics()
 
 
 def _services_files(sources: MetricSources) -> dict[str, FileWatcher]:
     """What reads the services file, and the files that it names."""
     return {
-        "services": sources.services.files,
-        "origin_headers": sources.services.header_files,
-        "cdn_keys": sources.cdns.key_files,
+        "services": sources.serving.services.files,
+        "origin_headers": sources.serving.services.header_files,
+        "cdn_keys": sources.serving.cdns.key_files,
     }
 
 
 def _rejected_files(sources: MetricSources) -> Metric:
     """Which changed files are wrong now. A node that starts with such a file ends at once."""
-    signing = sources.public.signing
+    signing = sources.serving.signing
     rejected = {content: files.rejected for content, files in _services_files(sources).items()} | {
         "admin": sources.admin.authorizer.files.rejected,
         "gossip_keys": sources.keys.file_error,
-        "networks": sources.public.routes.locator.places.files.rejected,
-        "signing_keys": signing.rejected_files if signing else (),
+        "networks": sources.serving.routes.locator.places.files.rejected,
+        "signing_keys": signing.verifiers.rejected_files if signing else (),
         "tls": sources.tls.files.rejected,
     }
     return gauge(

@@ -11,6 +11,7 @@ from edge.net.tls import PublicTls
 from edge.public.audience import Audience
 from edge.public.connections import ViewerConnections
 from edge.public.redirects import Routes
+from edge.public.sessions import Sessions
 from edge.public.steering import SteeringApi
 from edge.state.traffic import Traffic
 
@@ -74,9 +75,9 @@ def steering_metrics(steering: SteeringApi) -> Iterator[Metric]:
     yield gauge("edge_steering_shards", "Viewer shards with a pathway order.", len(shards))
 
 
-def admission_metrics(audience: Audience) -> Iterator[Metric]:
+def admission_metrics(sessions: Sessions) -> Iterator[Metric]:
     """New sessions, and the viewers that this node can serve."""
-    sessions, safe = audience.sessions, audience.safe_load
+    safe = sessions.audience.safe_load
     yield counter(
         "edge_admission_refused",
         "Refused requests: no capacity for a new session (full), or a bitrate above the cap (capped).",
@@ -146,11 +147,15 @@ def quality_metrics(audience: Audience) -> Iterator[Metric]:
 def signing_metrics(guard: "TokenGuard") -> Iterator[Metric]:
     """Signed URLs."""
     yield counter("edge_signing_refused", "Requests without a valid token.", guard.refused, "reason")
-    yield counter("edge_signing_verified", "Token signatures verified.", guard.verified)
-    yield gauge("edge_signing_keys", "Keys that can verify tokens.", guard.keys)
-    yield counter("edge_signing_reloads", "Times a changed keys file was loaded.", guard.files.reloads)
+    yield counter("edge_signing_verified", "Token signatures verified.", guard.verifiers.verified)
+    yield gauge("edge_signing_keys", "Keys that can verify tokens.", guard.verifiers.keys)
     yield counter(
-        "edge_signing_reload_failures", "Changed keys files that were rejected.", guard.files.failures
+        "edge_signing_reloads", "Times a changed keys file was loaded.", guard.verifiers.files.reloads
+    )
+    yield counter(
+        "edge_signing_reload_failures",
+        "Changed keys files that were rejected.",
+        guard.verifiers.files.failures,
     )
 
 

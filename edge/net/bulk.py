@@ -22,11 +22,10 @@ from collections.abc import Callable
 import aiohttp
 from aiohttp import web
 
-from edge.cache.fills.upstream import PeerTls
 from edge.gossip import GossipNode
 from edge.gossip.bulk import IDLE_S, TIMEOUT_S, BulkFetch
 from edge.gossip.bulk_server import RETRY_AFTER_S, Answer, Verdict
-from edge.http_client import create_client
+from edge.http_client import ClientTls, create_client
 from edge.wire.bulk import FRAME_MAX_BYTES, LENGTH
 from edge.wire.frame import DATAGRAM_MAX_BYTES
 
@@ -50,12 +49,12 @@ class BulkClient:
     """
 
     def __init__(
-        self, node: GossipNode, now: Now, pump: Callable[[], None], tls: PeerTls | None = None
+        self, node: GossipNode, now: Now, pump: Callable[[], None], tls: ClientTls | None = None
     ) -> None:
         self._node = node
         self._now = now
         self._pump = pump
-        self._tls = tls or PeerTls()
+        self._tls = tls or ClientTls()
         self._task: asyncio.Task[None] | None = None
 
     def start_next(self) -> None:

@@ -1,8 +1,8 @@
 """Limits the connections of a port, so that slow or idle clients cannot keep others out.
 
-The TLS handshake and each request's header must be complete within `HEAD_S`. A client that does not read its response
-for `STALLED_S` is disconnected. When the limit is reached, a new connection replaces the oldest one without a request;
-if all have a request in progress, the new connection is closed.
+The header of the PROXY protocol, the TLS handshake and each request's header must be complete within `HEAD_S`. A
+client that does not read its response for `STALLED_S` is disconnected. When the limit is reached, a new connection
+replaces the oldest one without a request; if all have a request in progress, the new one is closed.
 """
 
 import asyncio
@@ -16,6 +16,8 @@ from itertools import islice
 from typing import NamedTuple, TypeVar, cast
 
 from aiohttp import web
+
+from edge.net.proxy_protocol import read_client_address
 
 log = logging.getLogger(__name__)
 
@@ -49,15 +51,22 @@ class ConnectionLimiter:
         limits: of open connections.
         tls: the TLS settings for the next connection; None: no TLS.
         on_refused: is called for each connection that the limiter closes.
+        is_proxy: whether an address is that of a trusted proxy. It has the connections of many clients.
     """
 
     def __init__(
-        self, port: str, limits: Limits, tls: Callable[[], ssl.SSLContext | None], on_refused: OnRefused
+        self,
+        port: str,
+        limits: Limits,
+        tls: Callable[[], ssl.SSLContext | None],
+        on_refused: OnRefused,
+        is_proxy: Callable[[str], bool] = lambda _: False,
     ) -> None:
         self._port = port
         self._limits = limits
         self._tls = tls
         self.on_refused = on_refused
+        self._is_proxy = is_proxy
         self._connections: dict[_Connection, None] = {}  # the oldest first
         self._by_transport: dict[asyncio.BaseTransport, _Connection] = {}
         self._by_client = Counter[str]()  # only if their number is limited
@@ -66,19 +75,28 @@ class ConnectionLimiter:
     def __len__(self) -> int:
         return len(self._connections)
 
-    async def run(self, sock: socket.socket, create_http: Callable[[], asyncio.Protocol]) -> None:
+    async def run(
+        self,
+        sock: socket.socket,
+        create_http: Callable[[], asyncio.Protocol],
+        proxied: socket.socket | None = None,
+    ) -> None:
         """Accept connections until cancelled; then close the socket and abort unfinished handshakes.
 
         Args:
             sock: the listening socket.
             create_http: creates the HTTP protocol of a connection.
+            proxied: another one, whose connections begin with a header of the PROXY protocol.
         """
         try:
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(self._keep_closing_slow())
-                await self._accept(sock, create_http)
+                if proxied:
+                    tasks.create_task(self._accept(proxied, create_http, has_header=True))
+                await self._accept(sock, create_http, has_header=False)
         except asyncio.CancelledError:
-            sock.close()
+            for one in filter(None, (sock, proxied)):
+                one.close()
             for connection in list(self._connections):
                 if connection.opening:
                     connection.opening.cancel()
@@ -99,10 +117,12 @@ class ConnectionLimiter:
         finally:
             connection.busy = False
 
-    def on_request(self, request: web.BaseRequest) -> None:
-        """The header of a request is complete. Cheaper than `handle`, but without its end."""
+    def on_request(self, request: web.BaseRequest) -> str:
+        """A request's header is complete; return its client's address. Cheaper than `handle`, but without its end."""
         if (transport := request.transport) and (connection := self._by_transport.get(transport)):
             connection.on_request()
+            return connection.address
+        return ""
 
     def on_open(self, connection: "_Connection", transport: asyncio.BaseTransport) -> None:
         """The connection is ready for HTTP."""
@@ -119,7 +139,9 @@ class ConnectionLimiter:
                 del self._by_client[connection.client]
             connection.client = ""
 
-    async def _accept(self, sock: socket.socket, create_http: Callable[[], asyncio.Protocol]) -> None:
+    async def _accept(
+        self, sock: socket.socket, create_http: Callable[[], asyncio.Protocol], *, has_header: bool
+    ) -> None:
         loop = asyncio.get_running_loop()
         while True:
             try:
@@ -128,30 +150,39 @@ class ConnectionLimiter:
                 log.warning("the %s port could not accept a connection: %s", self._port, error)
                 await asyncio.sleep(_RETRY_S)
                 continue
-            self._add(accepted, str(address[0]), create_http)
+            self._add(accepted, _Connection(self, create_http(), str(address[0])), has_header=has_header)
 
-    def _add(
-        self, accepted: socket.socket, address: str, create_http: Callable[[], asyncio.Protocol]
-    ) -> None:
+    def _add(self, accepted: socket.socket, connection: "_Connection", *, has_header: bool) -> None:
         self.accepted += 1
-        per_client_max = self._limits.per_client_max
-        client = client_network(address) if per_client_max is not None else ""
-        if per_client_max is not None and self._by_client[client] >= per_client_max:
-            self.on_refused("client_connections", address)
+        reason = "" if self._count_client(connection) else "client_connections"
+        if reason or (len(self) >= self._limits.connections_max and not self._close_idle()):
+            self.on_refused(reason or "connections", connection.address)
+            self.on_close(connection, None)
             accepted.close()
             return
-        if len(self) >= self._limits.connections_max and not self._close_idle():
-            self.on_refused("connections", address)
-            accepted.close()
-            return
-        connection = _Connection(self, create_http(), address, client)
-        if client:
-            self._by_client[client] += 1
         self._connections[connection] = None
-        connection.opening = task = asyncio.create_task(self._open(connection, accepted))
+        connection.opening = task = asyncio.create_task(
+            self._open(connection, accepted, has_header=has_header)
+        )
         task.add_done_callback(lambda task: self._on_opened(connection, accepted, task))
 
-    async def _open(self, connection: "_Connection", accepted: socket.socket) -> None:
+    def _count_client(self, connection: "_Connection") -> bool:
+        """Count a connection for its client; False if that has too many."""
+        if self._limits.per_client_max is None or self._is_proxy(connection.address):
+            return True
+        client = connection.client = client_network(connection.address)
+        self._by_client[client] += 1
+        return self._by_client[client] <= self._limits.per_client_max
+
+    async def _open(self, connection: "_Connection", accepted: socket.socket, *, has_header: bool) -> None:
+        if has_header:
+            async with asyncio.timeout(HEAD_S):
+                address = await read_client_address(accepted)
+            if address and self._is_proxy(connection.address):
+                connection.address = address
+                if not self._count_client(connection):
+                    self.on_refused("client_connections", address)
+                    raise asyncio.CancelledError
         loop, tls = asyncio.get_running_loop(), self._tls()
         await loop.connect_accepted_socket(
             lambda: connection, accepted, ssl=tls, ssl_handshake_timeout=HEAD_S if tls else None
@@ -164,7 +195,7 @@ class ConnectionLimiter:
         connection.opening = None
         error = None if task.cancelled() else task.exception()
         if error:
-            log.debug("%s: TLS handshake failed: %s", connection.address, error)
+            log.debug("%s: the handshake failed: %s", connection.address, error)
             self.on_refused("handshake", connection.address)
         if error or task.cancelled():
             self.on_close(connection, None)
@@ -214,8 +245,9 @@ class _Connection(asyncio.Protocol):
         "stalled_since",
     )
 
-    def __init__(self, limiter: ConnectionLimiter, http: asyncio.Protocol, address: str, client: str) -> None:
-        self._limiter, self._http, self.address, self.client = limiter, http, address, client
+    def __init__(self, limiter: ConnectionLimiter, http: asyncio.Protocol, address: str) -> None:
+        self._limiter, self._http, self.address = limiter, http, address
+        self.client = ""  # for which it counts against the limit
         self._transport: asyncio.Transport | None = None
         self._time = asyncio.get_running_loop().time
         self.header_bytes = 0

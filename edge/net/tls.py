@@ -7,8 +7,8 @@ import pathlib
 import ssl
 from typing import NamedTuple
 
-from edge.cache.fills.upstream import PeerTls
 from edge.config import PublicConfig
+from edge.http_client import ClientTls
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
 
@@ -38,7 +38,7 @@ class PublicTls:
         ConfigError: a file cannot be used.
     """
 
-    def __init__(self, config: PublicConfig, peers: PeerTls) -> None:
+    def __init__(self, config: PublicConfig, peers: ClientTls) -> None:
         self._cert = NamedFile(config.tls_cert_file, "public.tls_cert_file")
         self._key = NamedFile(config.tls_key_file, "public.tls_key_file")
         self._ca = NamedFile(config.tls_ca_file, "public.tls_ca_file")

@@ -3,6 +3,6 @@
 nginx serves cache hits. It sends misses to this process, which fills them and gives nginx responses to store. Purges
 remove nginx's cache files, and its access log is the source of load and popularity.
 
-This package may import only `edge.cache` and the packages below it. nginx's cache files are accessed in threads; the
-access log, the flags and the services file are accessed in the event loop.
+The rest of the node knows this package only as an `edge.public.front.FrontCache`. nginx's cache files are accessed in
+threads; the access log, the flags and the services file are accessed in the event loop.
 """

@@ -12,15 +12,16 @@ from pathlib import Path
 
 import msgspec
 
-from edge.cache.lifetime import Kind, kind_of
-from edge.cache.viewer_name import client_name, viewer_name
+from edge.http.cmcd import session_id
+from edge.http.keys import Kind, kind_of
+from edge.http.request import client_name
 from edge.nginx.keys import encode_path
 from edge.state.traffic import Batch
 
-LOG_FORMAT = (
+LOG_FORMAT = (  # with the variables of `edge.nginx.proxies`
     '[$status,$body_bytes_sent,"$upstream_cache_status","$edge_scope$uri",'
-    '"$remote_addr","$http_user_agent","$arg_CMCD","$http_cmcd_session",'
-    '"$http_cmcd_object","$http_cmcd_request","$http_cmcd_status","$edge_query","$edge_service"]'
+    '"{sender}","$http_user_agent","$arg_CMCD","$http_cmcd_session",'
+    '"$http_cmcd_object","$http_cmcd_request","$http_cmcd_status","$edge_query","$edge_service","{forwarded}"]'
 )
 POLL_INTERVAL_S = 0.1
 TRUNCATE_BYTES = 4 * 1024 * 1024  # a file of at least this size is truncated
@@ -36,14 +37,14 @@ _HITS = frozenset({"HIT", "STALE", "UPDATING"})
 OnCmcd = Callable[[str, tuple[str, ...], str], None]
 
 
-class LogLine(msgspec.Struct, frozen=True, gc=False, array_like=True):
+class LogLine(msgspec.Struct, gc=False, array_like=True):
     """One request. The fields are in the order of `LOG_FORMAT`."""
 
     status: int
     size_bytes: int
     cache_status: str  # empty if nginx did not look in its cache
     path: str  # inside the cluster, decoded
-    address: str  # of the viewer
+    address: str  # of the sender, until it is replaced by that of the viewer
     user_agent: str
     cmcd: str  # CMCD query argument, encoded
     cmcd_session: str  # CMCD headers
@@ -52,6 +53,7 @@ class LogLine(msgspec.Struct, frozen=True, gc=False, array_like=True):
     cmcd_status: str = ""
     query: str = ""  # the fields that name the object
     service: str = ""  # its name, perhaps after an @; -: none of the services; empty: there are no services
+    forwarded: str = ""  # the header in which proxies name the viewer
 
 
 _line_decoder = msgspec.json.Decoder(LogLine)
@@ -68,6 +70,7 @@ class AccessLogReader:
         on_cmcd: called for each request with CMCD data: query argument, headers (Object, Request, Session, Status) and
             the viewer's address.
         on_hits: called with the name of a service and the number and bytes of its hits since the last call.
+        viewer_address: finds it from that of the sender and the header of proxies.
     """
 
     def __init__(
@@ -77,12 +80,15 @@ class AccessLogReader:
         on_requests: Callable[[Batch], None],
         on_cmcd: OnCmcd,
         on_hits: Callable[[str, int, int], None],
+        *,
+        viewer_address: Callable[[str, str], str] = lambda sender, _: sender,
     ) -> None:
         self._path = path
         self._own_user_agent = own_user_agent
         self._on_requests = on_requests
         self._on_cmcd = on_cmcd
         self._on_hits = on_hits
+        self._viewer_address = viewer_address
         self._fd = -1
         self._offset = 0
         self._backlog = deque[bytes]()  # read from the file, but not counted yet
@@ -158,8 +164,10 @@ class AccessLogReader:
         viewers, received_bytes = dict[str, str](), Counter[str]()
         clients = defaultdict[tuple[str, str], set[str]](set)
         for line in served:
-            viewer = viewer_name(line.address, line.user_agent, line.cmcd, line.cmcd_session)
-            viewers[viewer] = line.address
+            if line.forwarded:
+                line.address = self._viewer_address(line.address, line.forwarded)
+            session = session_id(line.cmcd, line.cmcd_session) if line.cmcd or line.cmcd_session else ""
+            viewers[session or client_name(line.address, line.user_agent)] = line.address
             received_bytes[line.address] += line.size_bytes
             if line.query and line.status in _MEDIA_SENT:
                 clients[line.path, line.query].add(client_name(line.address, line.user_agent))

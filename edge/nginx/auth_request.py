@@ -8,7 +8,9 @@ Some services need tokens, and nginx learns of them only while it runs. A reques
 that is like its own but asks this process. So other requests cost no more.
 """
 
-from edge.config import PACKAGE, Config
+from edge.config import TOKEN_FIELD, Config
+from edge.nginx import proxies
+from edge.nginx.headers import CACHE_FILL, VIEWER_ADDRESS
 from edge.nginx.http3 import HOST
 from edge.nginx.keys import CHECKED
 from edge.nginx.shared_folder import SharedFolder
@@ -23,35 +25,30 @@ REFUSAL_HEADER = "Edge-Refusal"
 COOKIE_HEADER = "Edge-Cookie"
 RENEWED_HEADER = "Edge-Renewed"  # a cookie with a new token
 _INTERNAL_PATH = "/-/authorize"  # location of the authorization request in nginx; viewers cannot request it
-_ARGUMENT = PACKAGE.lower()
+_ARGUMENT = TOKEN_FIELD.lower()
 # Internal status codes that move requests to the locations of services that need tokens.
 SIGNED_OBJECTS, SIGNED_PLAYLISTS = 421, 422
 
 
-def is_possible(config: Config) -> bool:
-    """Whether any request can need a token."""
-    return config.signing.enabled or config.cache.services_file != ""
-
-
 def http_directives(config: Config, folder: SharedFolder) -> list[str]:
     """The directives in the `http` block."""
-    if not is_possible(config):
+    if not config.may_need_tokens:
         return []
     return [
         f"proxy_cache_path {folder.root}/agreed levels=1:2 use_temp_path=off keys_zone=edge-agreed:16m "
         f"max_size=256m inactive={ANSWER_CACHED_S}s;",
         f"map $arg_{_ARGUMENT} $edge_token {{",
         f"    default $arg_{_ARGUMENT};",
-        f'    "" $cookie_{PACKAGE};',
+        f'    "" $cookie_{TOKEN_FIELD};',
         "}",
         "map $edge_token $edge_signature {",
         '    default "";',
         r'    "~^[^.]+\.[^.]+\.(?<edge_token_end>[A-Za-z0-9_-]+)$" $edge_token_end;',
         "}",
-        # Playlists for players that send no cookies: this process adds the token to their URIs.
-        f'map "$http_origin $arg_{_ARGUMENT}" $edge_personal {{',
+        # For pages of other sites and players without the cookie, this process adds the token to playlists' URIs.
+        f'map "$arg_{_ARGUMENT} $http_origin $cookie_{TOKEN_FIELD}" $edge_personal {{',
         '    default "";',
-        '    "~^[^ ]+ ." 1;',
+        '    "~^[^ ]+ ([^ ]| $)" 1;',
         "}",
         "map $uri $edge_folder {",
         '    default "";',
@@ -60,20 +57,22 @@ def http_directives(config: Config, folder: SharedFolder) -> list[str]:
         f'map "$arg_{_ARGUMENT} $edge_cookie_attributes" $edge_set_cookie {{',
         '    default "";',
         f'    "~^(?<edge_cookie_value>[^ ]+) (?<edge_cookie_rest>.+)$" '
-        f'"{PACKAGE}=$edge_cookie_value; $edge_cookie_rest";',
+        f'"{TOKEN_FIELD}=$edge_cookie_value; $edge_cookie_rest";',
         "}",
     ]
 
 
 def server_directives(config: Config) -> list[str]:
     """The directives in the `server` block."""
-    if not is_possible(config):
+    if not config.may_need_tokens:
         return []
     request_headers = (
         f"proxy_set_header {URI_HEADER} $request_uri;",
         f"proxy_set_header {TOKEN_HEADER} $edge_checked_token;",
         f"proxy_set_header {SCOPE_HEADER} $edge_checked_scope;",
         f"proxy_set_header Host {HOST};",
+        f"proxy_set_header {VIEWER_ADDRESS} {proxies.sender(config)};",
+        f'proxy_set_header {CACHE_FILL} "";',
         'proxy_set_header Connection "";',
         'proxy_set_header Content-Length "";',
         'proxy_set_header Cookie "";',
@@ -115,7 +114,7 @@ def request_directives() -> list[str]:
     """The directives that ask this process in each request."""
     return [
         # The authorization request has its own URI and query, but shares variables that are set here.
-        f'set $edge_checked_token "$arg_{_ARGUMENT} $cookie_{PACKAGE}";',
+        f'set $edge_checked_token "$arg_{_ARGUMENT} $cookie_{TOKEN_FIELD}";',
         f'set $edge_authorization_key "$edge_signature|$scheme://{HOST}|$edge_service|$edge_folder";',
         'set $edge_checked_scope "$edge_scope/";',
         f'set $edge_checked "{CHECKED}";',
@@ -134,7 +133,7 @@ def request_directives() -> list[str]:
 
 def playlist_directives(config: Config) -> list[str]:
     """The directives in a location for playlists."""
-    if not is_possible(config):
+    if not config.may_need_tokens:
         return []
     return [
         "add_header Set-Cookie $edge_set_cookie;",

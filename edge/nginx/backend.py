@@ -4,31 +4,32 @@ import asyncio
 import logging
 import os
 import secrets
+import time
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from aiohttp import web
-
-from edge.cache.backend import Figures, Handler, Mark, Personalize
+from edge.cache.backend import Figures
 from edge.cache.cache import EdgeCache
 from edge.cache.disk.workers import BusyError
-from edge.cache.keys import BadTargetError, normal_target
 from edge.cache.purge import Purge
 from edge.cache.tiers import Tier
-from edge.config import NginxConfig
+from edge.config import Config
 from edge.config.protection import Protection
-from edge.decide.degradation import DegradationPolicy
+from edge.http.keys import path_of
+from edge.http.request import STEERING_PREFIX, Request
+from edge.http.response import Response
+from edge.model import Address
 from edge.nginx import flags
-from edge.nginx.access_log import AccessLogReader, OnCmcd
+from edge.nginx.access_log import AccessLogReader
 from edge.nginx.auth_request import AUTHORIZE_PATH
 from edge.nginx.cache_files import volume_usage
 from edge.nginx.cache_index import EVERYTHING, NginxCacheIndex
 from edge.nginx.cache_state import NginxCacheState
 from edge.nginx.fill_responder import FillResponder
 from edge.nginx.headers import CACHE_FILL, VIEWER_ADDRESS
-from edge.nginx.heartbeat import Heartbeat
-from edge.nginx.prefetch import Prefetcher
+from edge.nginx.heartbeat import Heartbeat, neighbour_url
+from edge.nginx.prefetch import Prefetcher, as_local
 from edge.nginx.purger import Purger
 from edge.nginx.scanner import Scanner
 from edge.nginx.services import NO_SERVICE, ServicesFile
@@ -36,7 +37,11 @@ from edge.nginx.shared_folder import SharedFolder, open_folder, touch_alive_file
 from edge.nginx.status import StubStatus
 from edge.nginx.steering import SteeringManifestCache
 from edge.nginx.write_limit import WriteLimiter
+from edge.public.audience import Audience
+from edge.public.front import Forwarding, Send
+from edge.public.proxies import Proxies
 from edge.state.traffic import Batch, Traffic
+from edge.state.view import ClusterView
 
 log = logging.getLogger(__name__)
 
@@ -47,46 +52,48 @@ _SCAN_INTERVAL_OVER_LIMIT_S = 10.0
 
 
 class NginxBackend:
-    """nginx in front of this process.
-
-    Args:
-        config: settings that nginx and this process share.
-        url: of nginx, http(s)://host:port, as this machine reaches it.
-    """
+    """The `FrontCache` for nginx."""
 
     def __init__(
         self,
-        config: NginxConfig,
-        url: str,
+        node_config: Config,
         *,
         cache: EdgeCache,
         traffic: Traffic,
-        policy: Callable[[], DegradationPolicy],  # the current one
-        clock: Callable[[], float],  # monotonic, seconds
-        on_cmcd: OnCmcd,
-        other_node: Callable[[], str],  # URL of another node for this node's viewers; empty: none
+        audience: Audience,
+        proxies: Proxies,
+        view: Callable[[], ClusterView],
+        authorize: Callable[[Request], Response] | None,  # None: no path needs a token
     ) -> None:
+        config, clock, public = node_config.nginx, time.monotonic, node_config.public
         self._cache = cache
         self._traffic = traffic
-        self._policy = policy
+        self._audience = audience
+        self._authorize = authorize
         self._clock = clock
         self._config = config
         self._folder = SharedFolder(Path(config.folder))
         self._nginx = NginxCacheState(self._folder, NginxCacheIndex(config.objects_max), clock)
         self.user_agent = f"edge-{secrets.token_hex(8)}"
-        self.authorize_path = AUTHORIZE_PATH
         self._purger = Purger(self._nginx)
         self._scanner = Scanner(self._nginx)
+        url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
         self._prefetcher = Prefetcher(url, self.user_agent, self._nginx.index)
         self._access_log = AccessLogReader(
-            self._folder.access_log, self.user_agent, self._on_requests, on_cmcd, self._on_service_hits
+            self._folder.access_log,
+            self.user_agent,
+            self._on_requests,
+            audience.quality.on_log,
+            self._on_service_hits,
+            viewer_address=proxies.viewer_address,
         )
         self._flags = flags.FlagFiles(self._folder)
-        self._heartbeat = Heartbeat(self._folder, other_node)
+        self._heartbeat = Heartbeat(self._folder, lambda: neighbour_url(view()))
         self.services = ServicesFile(self._folder)
         self.status = StubStatus(config.status_bind)
         self._write_limiter = WriteLimiter(config, clock)
-        cache.on_restart(self._on_restart)
+        # nginx would serve each stale object of a restarted stream once more, so it forgets them.
+        cache.subscribe_restarts(lambda purge: self._purger.start(replace(purge, soft=False)))
         self.fill_responder = FillResponder(
             cache, self._nginx, self._prefetcher, self._write_limiter, self.services
         )
@@ -150,7 +157,7 @@ class NginxBackend:
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
         """Purge this process's cache at once, and start to purge nginx's. Return how many objects match."""
         if purge.what == "url":
-            purge = replace(purge, value=self._cache.services.kept_target(purge.value))
+            purge = replace(purge, value=self._cache.services.key_of(purge.value).target)
         own = self._cache.purge(purge, ident, issued_s)
         return max(own, self._purger.start(purge, issued_s))  # most objects are in both caches
 
@@ -163,37 +170,25 @@ class NginxBackend:
         for prefix in protection.closed_since(former):
             self._purger.start(Purge("prefix", prefix))
 
-    def _on_restart(self, purge: Purge) -> None:
-        """Purge the old objects of a live stream that has started again.
-
-        nginx would serve each stale one once more, so it forgets them. This process revalidates those that it has.
-        """
-        self._cache.purge(purge)
-        self._purger.start(replace(purge, soft=False))
-
     def when_recorded(self, callback: Callable[[], None]) -> None:
         """Call `callback` once all purges so far are complete and survive a restart."""
         self._purger.call_when_idle(lambda: self._cache.when_recorded(callback))
 
-    def holds(self, path: str) -> bool:
-        """Whether nginx or this process stores an object under a raw path."""
-        try:
-            in_nginx = normal_target(self._cache.services.kept_target(path)) in self._nginx.index
-        except BadTargetError:
-            return False
-        return in_nginx or self._cache.holds(path)
+    def holds(self, target: str) -> bool:
+        """Whether nginx or this process stores an object for a raw path and query."""
+        return self._cache.services.text_of(target) in self._nginx.index or self._cache.holds(target)
 
-    async def warm(self, path: str) -> None:
-        """Make nginx fetch a normal path from this process, unless nginx has it or its volume is full."""
+    async def warm(self, target: str) -> None:
+        """Make nginx fetch a normal target from this process, unless nginx has it or its volume is full."""
         if not self._write_limiter.is_volume_full:
-            await self._prefetcher.prefetch(path)
+            await self._prefetcher.prefetch(target)
 
     def figures(self) -> Figures:
         """Sizes and counters of both caches."""
         index, access_log, fills = self._nginx.index, self._access_log, self.fill_responder
         tier = Tier("nginx", index.size_bytes, self._config.max_bytes, len(index), self._evicted_files)
         return Figures(
-            tiers=[*self._cache.tiers, tier],
+            tiers=[*self._cache.store.tiers, tier],
             totals={
                 "nginx_answers_stored": fills.stored,
                 "nginx_halves_removed": self._partial_files,
@@ -217,48 +212,32 @@ class NginxBackend:
             },
         )
 
-    def handler(self, handle: Handler) -> Handler:
-        """A handler that takes the viewer's address from the header in which nginx sends it."""
+    def identify(self, headers: Mapping[str, str]) -> Forwarding:
+        """Read the headers that nginx adds to requests."""
+        is_prefetch = headers.get("User-Agent") == self.user_agent
+        return Forwarding(headers.get(VIEWER_ADDRESS, ""), CACHE_FILL in headers, is_prefetch)
 
-        async def handle_for_viewer(request: web.BaseRequest) -> web.StreamResponse:
-            response = await handle(request.clone(remote=request.headers.get(VIEWER_ADDRESS, "")))
-            if response.prepared or not self.is_cache_fill(request):
-                return response
-            # This process refuses the viewer.
-            path = request.rel_url.raw_path
-            return self.fill_responder.replace_stale(request, path, response.status) or response
+    def answer(self, request: Request) -> Response | None:
+        """The response to an `auth_request`; None for other requests."""
+        return self._authorize(request) if self._authorize and request.raw_path == AUTHORIZE_PATH else None
 
-        return handle_for_viewer
+    def accepted_encodings(self, request: Request) -> str:
+        """What nginx can decompress. As earlier versions configured it, it cannot, and sends no `?`."""
+        return "gzip" if "?" in request.headers[CACHE_FILL] else ""
 
-    def is_cache_fill(self, request: web.BaseRequest) -> bool:
-        """Whether nginx wants to store the response. Its access log counts such requests; others it only forwards."""
-        return CACHE_FILL in request.headers
-
-    def accepts_gzip(self, request: web.BaseRequest) -> bool:
-        """Whether nginx can decompress it. As earlier versions configured it, it cannot, and sends no `?`."""
-        return "?" in request.headers.get(CACHE_FILL, "")
-
-    async def answer_cache_fill(
-        self, request: web.BaseRequest, path: str, personalize: Personalize, mark: Mark
-    ) -> web.StreamResponse:
+    async def deliver(self, request: Request, response: Response, send: Send) -> None:
         """Send a response that nginx may store."""
-        return await self.fill_responder.respond(request, path, personalize, mark)
+        is_manifest = response.status == 200 and request.raw_path.startswith(STEERING_PREFIX)
+        await (self.manifest_cache if is_manifest else self.fill_responder).deliver(request, response, send)
 
-    async def answer_manifest(
-        self, request: web.BaseRequest, path: str, body: bytes, headers: Mapping[str, str]
-    ) -> web.StreamResponse:
-        """Send a steering manifest that nginx may store for a second."""
-        return await self.manifest_cache.send(request, path, body, headers)
-
-    def drop_manifests(self, are_outdated: Callable[[], bool]) -> None:
-        """Remove the steering manifests that nginx stores, if they are outdated."""
-        if are_outdated():
-            self.manifest_cache.purge()
+    def drop_manifests(self) -> None:
+        """Remove the steering manifests that nginx stores."""
+        self.manifest_cache.purge()
 
     def _on_requests(self, batch: Batch) -> None:
         self._traffic.record_batch(batch, self._clock())
-        for path in batch.segments:
-            self._cache.on_viewer_request(path)
+        for target in batch.segments:
+            self._cache.live.on_viewer_request(path_of(target))
 
     def _on_service_hits(self, name: str, hits: int, size_bytes: int) -> None:
         """Count what this process has not seen."""
@@ -296,8 +275,7 @@ class NginxBackend:
         alive_at = float("-inf")
         while True:
             try:
-                policy = self._policy()
-                self._flags.set(flags.RECORDED, policy.shed_recorded)
+                self._flags.set(flags.RECORDED, self._audience.policy.shed_recorded)
                 self._flags.set(flags.CACHED_ONLY, False)
                 self.services.write(self._clock())
                 if self.status.is_up:

@@ -11,10 +11,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from itertools import islice
 
-from aiohttp import web
-
-from edge.cache.objects import StoredResponse
 from edge.cache.purge import Purge, matches
+from edge.http.response import StoredResponse
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_index import CacheEntry, NginxCacheIndex
 from edge.nginx.keys import cache_file_name
@@ -94,18 +92,15 @@ class NginxCacheState:
     session: str = field(default_factory=lambda: secrets.token_hex(8))
     was_scanned: asyncio.Event = field(default_factory=asyncio.Event)  # the index contains all files
 
-    def expect_write(
-        self, key: str, size_bytes: int, stored: StoredResponse | None = None, serial: int = 0
-    ) -> PendingWrite:
+    def expect_write(self, key: str, size_bytes: int, stored: StoredResponse | None = None) -> PendingWrite:
         """Enter a response that nginx will store.
 
         Args:
             key: this process's cache key.
             size_bytes: of the cache file, as far as it is known.
             stored: the object; None: this process has just created the response.
-            serial: the response's serial number; 0 takes the next one.
         """
-        serial = serial or self.pending_writes.next_serial()
+        serial = self.pending_writes.next_serial()
         tags, age_s = (stored.tags, stored.age_s(self.clock())) if stored else ((), 0.0)
         may_be_stale = stored is not None and stored.lifetime.stale_if_error_s > 0
         response_id = ResponseId(self.session, serial, int(time.time() - age_s))
@@ -114,15 +109,3 @@ class NginxCacheState:
         entry = CacheEntry(write.file_name, tags, serial, response_id.created_at, may_be_stale)
         self.index.put(key, entry, size_bytes)
         return write
-
-
-async def send_to_nginx(request: web.BaseRequest, response: web.Response) -> bool:
-    """Send a response to nginx. Return False if that failed; nginx does not store an incomplete response."""
-    try:
-        await response.prepare(request)
-        await response.write_eof()
-    except ConnectionError:  # nginx closed the connection, or the body could not be read to its end
-        if request.transport:
-            request.transport.abort()
-        return False
-    return True

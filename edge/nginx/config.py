@@ -17,15 +17,15 @@ anyway.
 from collections.abc import Mapping
 from pathlib import Path
 
-from edge.cache.respond import CORS, HEADER_NAMES, PREFLIGHT
 from edge.cache.settings import BLOCKING_TIMEOUT_S
 from edge.config import Config
+from edge.http.cors import ALLOW_CREDENTIALS, ALLOW_HEADERS, ALLOW_ORIGIN, CORS, HEADER_NAMES, PREFLIGHT
+from edge.http.request import STEERING_PREFIX
 from edge.model import Address
-from edge.nginx import auth_request, flags, headers, heartbeat, http3, services, status
+from edge.nginx import auth_request, flags, headers, heartbeat, http3, proxies, services, status
 from edge.nginx.access_log import LOG_FORMAT
 from edge.nginx.keys import CACHE_KEY, FILL, KEY_MAPS
 from edge.nginx.shared_folder import SharedFolder
-from edge.nginx.steering import STEERING_PREFIX
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
 _KEYS_PER_MIB = 8000  # of keys_zone, from nginx's documentation
@@ -43,7 +43,11 @@ _EXTRA_TIMEOUT_S = 2  # so that this process gives up a fill before nginx does
 # With TLS, nginx reads bodies into a buffer of this size. HTTP/2 adds a header of 9 bytes to each 8 KiB, and ends a TLS
 # record after each buffer: so a buffer fills four records. Smaller ones need more processor time.
 _TLS_BUFFER_BYTES = 4 * 16384 - 8 * 9
-_ALLOW_HEADERS = "Access-Control-Allow-Headers"
+_PREFLIGHT = PREFLIGHT | {
+    ALLOW_HEADERS: "$edge_allowed_headers",
+    ALLOW_ORIGIN: "$edge_site",
+    ALLOW_CREDENTIALS: "$edge_credentials",
+}
 _INDENT = "    "
 _PLAYLISTS = r"location ~* \.(m3u8|mpd)$"
 
@@ -68,6 +72,7 @@ def render(config: Config) -> str:
 
 
 def _http(config: Config, folder: SharedFolder) -> list[str]:
+    log_format = LOG_FORMAT.format(sender=proxies.sender(config), forwarded=proxies.forwarded(config))
     temporary = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
     return [
         "default_type application/octet-stream;",
@@ -84,7 +89,7 @@ def _http(config: Config, folder: SharedFolder) -> list[str]:
         "send_timeout 30s;",
         "reset_timedout_connection on;",
         *(f"{name}_temp_path {folder.root}/{name}-temp;" for name in temporary),
-        f"log_format edge escape=json '{LOG_FORMAT}';",
+        f"log_format edge escape=json '{log_format}';",
         "access_log off;",
         *_cache(config, folder),
         "map_hash_bucket_size 320;",  # for the longest host names
@@ -94,6 +99,7 @@ def _http(config: Config, folder: SharedFolder) -> list[str]:
         *services.http_directives(folder),
         *heartbeat.http_directives(folder),
         *http3.http_directives(config),
+        *proxies.http_directives(config),
         *_viewer_header_maps(config.node.name),
         *auth_request.http_directives(config, folder),
         *_block("upstream edge", [f"server {config.nginx.bind} max_fails=0;", "keepalive 64;"]),
@@ -124,12 +130,12 @@ def _cache(config: Config, folder: SharedFolder) -> list[str]:
     ]
 
 
-def _proxy(upstream: str, request_headers: Mapping[str, str]) -> list[str]:
+def _proxy(config: Config, upstream: str, request_headers: Mapping[str, str]) -> list[str]:
     """Forward requests to this process. Headers that only nginx may set are always overwritten."""
     all_headers = {
         "Connection": '""',
         "Host": http3.HOST,
-        headers.VIEWER_ADDRESS: "$remote_addr",
+        headers.VIEWER_ADDRESS: proxies.sender(config),
         headers.CACHE_FILL: '""',
         **request_headers,
     }
@@ -153,6 +159,15 @@ def _viewer_header_maps(node_name: str) -> list[str]:
                 f"UPDATING '{hit}; detail=stale';",
             ],
         ),
+        # Only what has just come from this process has the right Age.
+        *_block(
+            "map $upstream_cache_status $edge_age",
+            ["default $upstream_http_age;", 'HIT "";', 'STALE "";', 'UPDATING "";'],
+        ),
+        *_block(
+            "map $edge_forwards_origin:$http_origin $edge_site", ['default "*";', '"~^1:." $http_origin;']
+        ),
+        *_block("map $edge_site $edge_credentials", ["default true;", '"*" "";']),
         *_block(
             f"map {cache_control} $edge_cache_control",
             [f"default {cache_control};", '"" $upstream_http_cache_control;', '"-" "";'],
@@ -160,7 +175,7 @@ def _viewer_header_maps(node_name: str) -> list[str]:
         *_block(
             "map $http_access_control_request_headers $edge_allowed_headers",
             [
-                f'default "{PREFLIGHT[_ALLOW_HEADERS]}";',
+                f'default "{PREFLIGHT[ALLOW_HEADERS]}";',
                 f'"~^{HEADER_NAMES}$" $http_access_control_request_headers;',
             ],
         ),
@@ -172,7 +187,8 @@ def _public_server(config: Config, folder: SharedFolder) -> list[str]:
         "proxy_cache edge;",
         "open_file_cache off;",  # otherwise nginx would serve a purged file for some time
         *(f"proxy_hide_header {name};" for name in _HIDDEN_HEADERS),
-        "proxy_pass_header Date;",  # of the object: viewers compute its age from it, because nginx sends no Age
+        "proxy_pass_header Date;",  # of the object: viewers compute its age from it, because hits have no Age
+        "add_header Age $edge_age always;",
         "add_header Cache-Control $edge_cache_control always;",
         "add_header Cache-Status $edge_cache_status always;",
         *http3.header_directives(config),
@@ -184,16 +200,17 @@ def _public_server(config: Config, folder: SharedFolder) -> list[str]:
     objects = [
         *logged,
         "proxy_cache_background_update on;",
-        *_proxy("$edge_upstream", {**fill_headers, **ranges}),
+        *_proxy(config, "$edge_upstream", {**fill_headers, **ranges}),
     ]
     leave = "if ($edge_elsewhere) { return 420; }"  # while this process hangs, viewers go to another node
+    reload_timeout_s = int(max(BLOCKING_TIMEOUT_S, config.cache.fill_timeout_s))
     playlists = [
         leave,
         *logged,
         one_packet,
         *auth_request.playlist_directives(config),
-        f"proxy_read_timeout {int(BLOCKING_TIMEOUT_S) + _EXTRA_TIMEOUT_S}s;",  # for blocking playlist reloads
-        *_proxy("edge", fill_headers),
+        f"proxy_read_timeout {reload_timeout_s + _EXTRA_TIMEOUT_S}s;",  # for blocking playlist reloads
+        *_proxy(config, "edge", fill_headers),
     ]
     steering_manifests = [
         leave,
@@ -202,9 +219,8 @@ def _public_server(config: Config, folder: SharedFolder) -> list[str]:
         "proxy_buffer_size 8k;",  # manifests are small, and each request allocates such buffers
         "proxy_buffers 4 8k;",
         "proxy_busy_buffers_size 16k;",
-        *_proxy("edge", fill_headers),
+        *_proxy(config, "edge", fill_headers),
     ]
-    preflight = PREFLIGHT | {_ALLOW_HEADERS: "$edge_allowed_headers"}
     return [
         *_listen(config),
         "server_name _;",
@@ -227,10 +243,10 @@ def _public_server(config: Config, folder: SharedFolder) -> list[str]:
         *_block(_PLAYLISTS, [*auth_request.location_directives(config, "/", playlists=True), *playlists]),
         *_signed_locations(config, objects, playlists),
         *_block(f"location ^~ {STEERING_PREFIX}", steering_manifests),
-        *_block("location ^~ /v1/", [leave, *_proxy("edge", {"Cache-Control": '""'})]),
+        *_block("location ^~ /v1/", [leave, *_proxy(config, "edge", {"Cache-Control": '""'})]),
         *_prefix_locations(config, folder, objects, playlists),
-        *_block("location @node", _proxy("edge", {})),
-        *_block("location @preflight", [*_add_headers(preflight), "return 204;"]),
+        *_block("location @node", _proxy(config, "edge", {})),
+        *_block("location @preflight", [*_add_headers(_PREFLIGHT), "return 204;"]),
         *_unavailable_location(),
     ]
 
@@ -261,7 +277,7 @@ def _prefix_locations(
             *auth_request.location_directives(config, prefix, playlists=True),
             *playlists,
         ]
-        nested = _block(_PLAYLISTS, for_playlists) if auth_request.is_possible(config) else []
+        nested = _block(_PLAYLISTS, for_playlists) if config.may_need_tokens else []
         lines += _block(f"location ^~ {prefix}", [*for_objects, *nested])
     return lines
 
@@ -282,13 +298,13 @@ def _signed_locations(config: Config, objects: list[str], playlists: list[str]) 
 def _listen(config: Config) -> list[str]:
     """The public port; with TLS and HTTP/2 if there is a certificate, which nginx reads again at each reload."""
     public = config.public
-    address = Address.parse(public.bind, "public.bind")
-    addresses = [address]
-    if address.host == "::":  # nginx takes only IPv6 there
-        addresses.append(Address("0.0.0.0", address.port))  # noqa: S104
+    addresses = _addresses(public.bind, "public.bind")
     # nginx before 1.25.1 does not know `http2 on`.
     options = " ssl http2" if public.tls_cert_file else ""
     listen = [f"listen {one}{options} backlog=4096;" for one in addresses]
+    if public.proxy_protocol_bind:
+        proxied = _addresses(public.proxy_protocol_bind, "public.proxy_protocol_bind")
+        listen += [f"listen {one}{options} proxy_protocol backlog=4096;" for one in proxied]
     if not public.tls_cert_file:
         return listen
     return [
@@ -302,6 +318,12 @@ def _listen(config: Config) -> list[str]:
         *(["ssl_conf_command Options KTLS;"] if config.nginx.kernel_tls else []),
         *http3.listen_directives(config, addresses),
     ]
+
+
+def _addresses(bind: str, field: str) -> list[Address]:
+    """The addresses to listen on. nginx takes only IPv6 at `::`."""
+    address = Address.parse(bind, field)
+    return [address, Address("0.0.0.0", address.port)] if address.host == "::" else [address]  # noqa: S104
 
 
 def _status_server(bind: str) -> list[str]:

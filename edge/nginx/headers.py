@@ -8,14 +8,14 @@ which is at most one second too long. Cache-Control must be the first header, or
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from edge.cache.fills.large_body import LargeBody
-from edge.cache.lifetime import Kind, is_playlist, kind_of
-from edge.cache.objects import CacheResponse, StoredResponse
-from edge.cache.playlists.multivariant import is_multivariant
-from edge.cache.playlists.steered_hls import STEERING_HEADER
-from edge.cache.purge import path_of
+from edge.cache.lifetime import is_playlist
+from edge.http.body import LargeBody
+from edge.http.keys import MEDIA, kind_of, path_of
+from edge.http.response import Response, StoredResponse
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.keys import is_unambiguous
+from edge.playlists.parse import PLAYLISTS, Format
+from edge.public.steering import STEERING_HEADER
 
 # In responses that nginx stores; it does not forward them to viewers.
 RESPONSE_ID = "Edge-Fill"
@@ -37,10 +37,8 @@ _HEADERS_MAX_BYTES = (
     32 * 1024
 )  # of a stored response: nginx's cache files have less than 64 KB before the body
 _UNLIMITED_S = 30 * 86_400
-_MEDIA = frozenset({Kind.SEGMENT, Kind.INIT})
-_NOT_FORWARDED = frozenset({"Age", "Cache-Control"})  # nginx would send the same Age for ever
 # Their lengths differ between responses with the same playlist. Together, they seldom have more bytes than this.
-_VARYING = frozenset({"Cache-Status", CACHE_STATUS_DETAIL, RESPONSE_ID})
+_VARYING = frozenset({"Age", "Cache-Status", CACHE_STATUS_DETAIL, RESPONSE_ID})
 _VARYING_BYTES = 320
 _OTHERS_STEP_BYTES = 64  # so that small differences in the origin's headers seldom matter
 
@@ -52,22 +50,22 @@ class Now(NamedTuple):
     unix: float  # since 1970
 
 
-def reason_not_storable(response: CacheResponse, key: str, now: float) -> str:
+def reason_not_storable(response: Response, stored: StoredResponse, key: str, now: float) -> str:
     """Why nginx must not store a response; empty if it may.
 
     Args:
         response: for nginx.
+        stored: what it was created from.
         key: this process's key for what nginx would store. nginx may know other services, or find another query.
         now: monotonic, seconds.
     """
-    stored = response.stored
-    if stored is None or response.status not in _STORABLE_STATUSES or response.status != stored.status:
+    if response.status not in _STORABLE_STATUSES or response.status != stored.status:
         return "status"
     if isinstance(stored.body, LargeBody):
         return "large"  # this process has its slices
     if STEERING_HEADER in response.headers:
         return "steered"  # valid for one viewer only
-    if stored.personal:
+    if stored.personal or response.is_personal:
         return "personal"
     if stored.key != key or not is_unambiguous(path_of(key)):
         return "key"
@@ -79,7 +77,7 @@ def reason_not_storable(response: CacheResponse, key: str, now: float) -> str:
         return "lifetime"
     if sum(len(name) + len(value) for name, value in response.headers.items()) > _HEADERS_MAX_BYTES:
         return "headers"
-    if is_multivariant(stored.body):
+    if stored.format is Format.MULTIVARIANT:
         return "multivariant"  # sessions begin with it, and this process decides on their admission
     return ""
 
@@ -90,7 +88,7 @@ def last_fresh_second(ttl_s: float, now: float) -> int:
 
 
 def storable_headers(
-    response: CacheResponse, stored: StoredResponse, response_id: ResponseId, now: Now
+    response: Response, stored: StoredResponse, response_id: ResponseId, now: Now
 ) -> dict[str, str]:
     """The headers of a response that nginx stores, in the order that nginx needs."""
     ttl_s = stored.ttl_s(now.monotonic)
@@ -99,13 +97,13 @@ def storable_headers(
         "X-Accel-Expires": f"@{last_fresh_second(max(0.0, ttl_s), now.unix)}",
         VIEWER_CACHE_CONTROL: response.headers.get("Cache-Control") or _NO_CACHE_CONTROL,
         RESPONSE_ID: str(response_id),
-        **{name: value for name, value in response.headers.items() if name not in _NOT_FORWARDED},
+        **{name: value for name, value in response.headers.items() if name != "Cache-Control"},
     }
     if stored.tags:
         headers[TAGS] = " ".join(stored.tags)
     if ttl_s <= 0:
         headers[CACHE_STATUS_DETAIL] = "; detail=stale"
-    if isinstance(response.body, bytes) and is_playlist(stored.key, stored.headers, stored.playlist):
+    if isinstance(response.body, bytes) and _is_playlist(stored):
         headers[RESPONSE_ID] += _padding(headers, len(response.body))
     return headers
 
@@ -131,12 +129,16 @@ def _nginx_cache_control(stored: StoredResponse) -> str:
     this process or the origin fails, nginx serves all but playlists without limit, unless the origin states one.
     """
     lifetime = stored.lifetime
-    if is_playlist(stored.key, stored.headers, stored.playlist):
+    if _is_playlist(stored):
         return f"stale-if-error={int(lifetime.stale_if_error_s)}"
     while_revalidate_s, if_error_s = lifetime.stale_while_revalidate_s, lifetime.stale_if_error_s
     control = stored.headers.get("Cache-Control", "")
-    if kind_of(stored.key) in _MEDIA and control:
+    if kind_of(stored.key) in MEDIA and control:
         while_revalidate_s = max(while_revalidate_s, if_error_s)
     if if_error_s > 0 and "stale-if-error" not in control.lower():
         if_error_s = _UNLIMITED_S
     return f"stale-while-revalidate={int(while_revalidate_s)}, stale-if-error={int(if_error_s)}"
+
+
+def _is_playlist(stored: StoredResponse) -> bool:
+    return stored.format in PLAYLISTS or is_playlist(stored.key, stored.headers)

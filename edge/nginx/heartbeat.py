@@ -10,7 +10,9 @@ import os
 import re
 from collections.abc import Callable
 
+from edge.decide.rendezvous import rank_nodes
 from edge.nginx.shared_folder import SharedFolder
+from edge.state.view import ClusterView
 
 log = logging.getLogger(__name__)
 
@@ -58,3 +60,19 @@ class Heartbeat:
             new.replace(self._path)
         except OSError:
             os.utime(self._path)
+
+
+def neighbour_url(view: ClusterView) -> str:
+    """The URL of the node that takes this node's viewers if this one hangs; empty if there is none.
+
+    It is a near one, and the same as long as that takes viewers.
+    """
+    me = view.node(view.self_name)
+    if me is None:
+        return ""
+    others = rank_nodes(
+        view.self_name, [node for node in view.nodes if node is not me and node.takes_viewers]
+    )
+    own, members = me.member, [node.member for node in others]
+    members.sort(key=lambda one: (one.zone != own.zone, one.region != own.region))
+    return members[0].public.rstrip("/") if members else ""

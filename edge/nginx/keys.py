@@ -10,8 +10,8 @@ import re
 from typing import NamedTuple
 from urllib.parse import quote, unquote_to_bytes
 
-from edge.cache.keys import IGNORED_FIELD, BadTargetError, normal_path, normal_target
 from edge.config.services import QueryRule
+from edge.http.keys import IGNORED_FIELD, BadTargetError, normal_path, normal_target
 
 CACHE_KEY = "$edge_scope$uri$edge_key_end"
 CHECKED = "!"  # value of $edge_checked once nginx has asked this process about the token

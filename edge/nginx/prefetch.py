@@ -10,6 +10,8 @@ import aiohttp
 from yarl import URL
 
 from edge.http_client import create_client
+from edge.model import Address
+from edge.net.sockets import has_ipv6
 from edge.nginx.cache_index import NginxCacheIndex
 
 WAIT_S = 0.2  # a playlist is delayed by at most this time
@@ -30,7 +32,7 @@ class Prefetcher:
 
     def __init__(self, url: str, user_agent: str, index: NginxCacheIndex) -> None:
         self._url = url
-        self.user_agent = user_agent
+        self._user_agent = user_agent
         self._index = index
         self._http: aiohttp.ClientSession | None = None
         self._fetches: dict[str, asyncio.Task[None]] = {}  # by path
@@ -43,7 +45,7 @@ class Prefetcher:
             base_url=self._url,
             connector=aiohttp.TCPConnector(limit=_CONNECTIONS_MAX, ssl=False),
             timeout=aiohttp.ClientTimeout(total=_FETCH_MAX_S),
-            headers={"User-Agent": self.user_agent},
+            headers={"User-Agent": self._user_agent},
         )
 
     async def close(self) -> None:
@@ -74,3 +76,9 @@ class Prefetcher:
                 self.failed += response.status != 200
         except (aiohttp.ClientError, TimeoutError):
             self.failed += 1
+
+
+def as_local(bound: Address) -> Address:
+    """The address at which this machine reaches a server that may listen on all addresses."""
+    loopback = {"0.0.0.0": "127.0.0.1", "::": "::1" if has_ipv6() else "127.0.0.1"}  # noqa: S104
+    return Address(loopback.get(bound.host, bound.host), bound.port)

@@ -29,7 +29,7 @@ _RESERVED = frozenset({"default", "hostnames", "include", "volatile"})  # nginx'
 
 def http_directives(folder: SharedFolder) -> list[str]:
     """The directives in the `http` block: the maps without services, and the file, which may be missing."""
-    variables = ("edge_services", "edge_service", "edge_scope", "edge_signed")
+    variables = ("edge_services", "edge_service", "edge_scope", "edge_signed", "edge_forwards_origin")
     pattern = f"{folder.services.with_suffix('')}.con[f]"  # unlike a name, it may match nothing
     return [*(f'map "" ${name} {{ default ""; }}' for name in variables), f"include {pattern};"]
 
@@ -136,6 +136,10 @@ def _rule_maps(table: ServiceTable) -> Iterator[str]:
     scopes = {one.name: one.scope for one in services if one.hosts}
     yield from _map("$edge_service", "$edge_scope", "", scopes)
     by_value = {value: one for one in services for value in (one.name, f"@{one.name}")}
+    with_origin = [
+        value for value, one in by_value.items() if "Origin" in map(str.title, one.forward_headers)
+    ]
+    yield from _map("$edge_service", "$edge_forwards_origin", "", dict.fromkeys(with_origin, "1"))
     rules = [_ALL, *sorted({one.query for one in services} - {_ALL})]
     for number, rule in enumerate(rules):
         yield from query_map(f"edge_query_{number}", QueryRule.parse(rule))

@@ -6,14 +6,14 @@ The query parameters that players add (`_HLS_pathway`, `_DASH_throughput`) are n
 import time
 from collections.abc import Callable, Mapping
 
-from aiohttp import web
-
 from edge.cache.purge import Purge
+from edge.http.request import STEERING_PREFIX, Request
+from edge.http.response import Response
 from edge.nginx.cache_file_header import ResponseId
-from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState, send_to_nginx
+from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState
 from edge.nginx.headers import CACHE_FILL, NO_STORE, RESPONSE_ID, VIEWER_CACHE_CONTROL
+from edge.public.front import Send
 
-STEERING_PREFIX = "/v1/steering/"
 _NO_QUERY = ("?", "")
 _STORED_MAX_S = 5.0  # no manifest stays in nginx's cache for longer
 
@@ -42,30 +42,22 @@ class SteeringManifestCache:
             self.purges += 1
             self._start_purge(Purge("prefix", STEERING_PREFIX))
 
-    async def send(
-        self, request: web.BaseRequest, path: str, body: bytes, headers: Mapping[str, str]
-    ) -> web.StreamResponse:
-        """Send a manifest. Return when it is sent, so that a purge until then matches it.
-
-        Args:
-            request: nginx's request.
-            path: normal path of the manifest.
-            body: the manifest.
-            headers: for viewers.
-        """
-        has_no_query = request.headers.get(CACHE_FILL, "").partition("?")[1:] == _NO_QUERY
-        if not has_no_query or not self._is_first_in_second(path):
-            return web.Response(body=body, headers={**headers, **NO_STORE})
-        write = self._cache.expect_write(path, len(body) + HEADER_BYTES)
+    async def deliver(self, request: Request, response: Response, send: Send) -> None:
+        """Send a manifest. Return when it is sent, so that a purge until then matches it."""
+        path, has_no_query = request.raw_path, request.headers[CACHE_FILL].partition("?")[1:] == _NO_QUERY
+        if response.is_personal or not has_no_query or not self._is_first_in_second(path):
+            response.headers |= NO_STORE
+            await send(response)
+            return
+        write = self._cache.expect_write(path, len(response.body) + HEADER_BYTES)
         self._last_stored_at = self._cache.clock()
         self.stored += 1
-        response = web.Response(body=body, headers=_storable_headers(headers, write.response_id))
+        response.headers = _storable_headers(response.headers, write.response_id)
         try:
-            if not await send_to_nginx(request, response):
+            if not await send(response):
                 self._stored_paths.discard(path)
         finally:
             write.sent_at = self._cache.clock()
-        return response
 
     def _is_first_in_second(self, path: str) -> bool:
         """Whether nginx has not received this manifest in this second. It need not store one for each request."""

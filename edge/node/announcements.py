@@ -9,7 +9,6 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Any
 
-from edge.cache.keys import BadTargetError, normal_target
 from edge.decide.announced import (
     DELAY_MAX_S,
     KEY_PREFIX,
@@ -18,6 +17,7 @@ from edge.decide.announced import (
     create_announcement,
     parse_announcement,
 )
+from edge.http.keys import BadTargetError, normal_target
 from edge.model import ConfigError, Durable, EventKind
 from edge.node.events import TTL_MAX_S, DurableEvents
 from edge.state.view import ClusterView

@@ -8,7 +8,6 @@ from edge.decide.cdn_changes import (
     KEY_PREFIX,
     SETTINGS,
     CdnChange,
-    change_cdns,
     is_drained,
     parse_change,
 )
@@ -33,7 +32,6 @@ class CdnRegistry:
         self.changes = OperatorChanges(node, events, parse_change, self._lasts)
         self._name = node.member.name
         self._cdns = cdns
-        cdns.overlay = lambda configured: change_cdns(configured, self.changes.all())
         events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: cdns.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:

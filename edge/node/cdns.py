@@ -33,17 +33,21 @@ class Cdns:
 
     Args:
         on_event: called when a CDN goes up or down.
+        overlay: applies the changes of operators (`edge.node.cdn_registry`).
     """
 
-    def __init__(self, on_event: Callable[[GossipEvent], None]) -> None:
+    def __init__(
+        self,
+        on_event: Callable[[GossipEvent], None],
+        overlay: Callable[[tuple[Cdn, ...]], tuple[Cdn, ...]] = lambda cdns: cdns,
+    ) -> None:
         self.selector = CdnSelector()
         self.services = ServiceTable()  # in the same file
         self.signers: dict[str, CdnSigner] = {}  # by name of the CDN
         self.key_files = FileWatcher()  # counts reloads and failures
         self._on_event = on_event
         self.configured: tuple[Cdn, ...] = ()
-        # Changes by operators (`edge.node.cdn_registry`).
-        self.overlay: Callable[[tuple[Cdn, ...]], tuple[Cdn, ...]] = lambda cdns: cdns
+        self._overlay = overlay
 
     async def run(self) -> None:
         """Follow changes of the files and check the health of the CDNs, until cancelled."""
@@ -53,7 +57,7 @@ class Cdns:
 
     def refresh(self) -> None:
         """Use the CDNs as they are configured and changed now."""
-        self.selector.replace(self.overlay(self.configured))
+        self.selector.replace(self._overlay(self.configured))
 
     async def _follow_files(self) -> None:
         while True:

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from edge.config import Config
 from edge.model import PEER_URL_TAG, Address, Member, Status, first_incarnation
 from edge.net.sockets import bind, local_address, resolve
-from edge.node.backend import public_port
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,6 +17,7 @@ class Sockets:
     gossip: socket.socket
     backup: socket.socket | None
     public: socket.socket
+    proxied: socket.socket | None  # for the PROXY protocol
     admin: socket.socket
 
 
@@ -31,11 +31,18 @@ def bind_sockets(config: Config, undo: ExitStack) -> Sockets:
     def bound(address: str, field: str, kind: socket.SocketKind) -> socket.socket:
         return undo.enter_context(bind(Address.parse(address, field), field, kind))
 
-    gossip, backup, public = config.gossip.bind, config.gossip.backup_bind, public_port(config)
+    gossip, backup, is_embedded = (
+        config.gossip.bind,
+        config.gossip.backup_bind,
+        config.cache.backend == "embedded",
+    )
+    public = (config.public.bind, "public.bind") if is_embedded else (config.nginx.bind, "nginx.bind")
+    proxied = config.public.proxy_protocol_bind if is_embedded else ""
     return Sockets(
         bound(gossip, "gossip.bind", socket.SOCK_DGRAM),
         bound(backup, "gossip.backup_bind", socket.SOCK_DGRAM) if backup else None,
-        bound(public.bind, public.field, socket.SOCK_STREAM),
+        bound(*public, socket.SOCK_STREAM),
+        bound(proxied, "public.proxy_protocol_bind", socket.SOCK_STREAM) if proxied else None,
         bound(config.admin.bind, "admin.bind", socket.SOCK_STREAM),
     )
 
@@ -49,8 +56,10 @@ def create_member(config: Config, sockets: Sockets) -> Member:
     node, gossip = config.node, config.gossip
     address = _advertised(gossip.advertise, "gossip.advertise", sockets.gossip)
     backup = _advertised(gossip.backup_advertise, "gossip.backup_advertise", sockets.backup)
-    nginx = public_port(config).viewers_connect_to
-    public = Address.parse(nginx, "public.bind") if nginx else local_address(sockets.public)
+    is_embedded = config.cache.backend == "embedded"
+    public = (
+        local_address(sockets.public) if is_embedded else Address.parse(config.public.bind, "public.bind")
+    )
     peer_url = {PEER_URL_TAG: config.public.peer_advertise} if config.public.peer_advertise else {}
     return Member(
         name=node.name,

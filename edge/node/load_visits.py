@@ -9,10 +9,9 @@ from collections.abc import Mapping
 import aiohttp
 from yarl import URL
 
-from edge.cache.fills.upstream import PeerTls
 from edge.gossip import GossipNode
 from edge.gossip.trust.peer_monitor import VISITS
-from edge.http_client import create_client
+from edge.http_client import ClientTls, create_client
 
 log = logging.getLogger(__name__)
 
@@ -32,7 +31,7 @@ class LoadVisitor:
         tls: how other nodes are verified.
     """
 
-    def __init__(self, gossip: GossipNode, last_paths: Mapping[str, str], tls: PeerTls) -> None:
+    def __init__(self, gossip: GossipNode, last_paths: Mapping[str, str], tls: ClientTls) -> None:
         self._gossip = gossip
         self._last_paths = last_paths
         self._tls = tls

@@ -142,7 +142,7 @@ class MonsoonRunner:
             "automatic": {"mode": machine.automatic.mode.value, "level": machine.automatic.level},
             "override": self._override.key if self._override else None,
             "signals": {name: _round(value) for name, value in signals.items()},
-            "measures": asdict(self.load_shedder.policy),
+            "measures": asdict(self.load_shedder.audience.policy),
             "zones": [asdict(one) for one in zone_levels(view)],
             "overrides": [_override_json(self._overrides[key]) for key in sorted(self._overrides)],
             "transitions": list(self._history),
@@ -151,7 +151,7 @@ class MonsoonRunner:
     def _apply(self, transition: Transition) -> None:
         """Apply the policy of the new level, and report the transition."""
         mode, level = transition.after
-        policy = self.load_shedder.policy = policy_for_level(level, self._config)
+        policy = self.load_shedder.audience.policy = policy_for_level(level, self._config)
         self._node.backup.wide = policy.backup_channel
         self._fill_sources.cross_zone = policy.cross_zone_fills
         self._cache.stale_policy = StalePolicy(

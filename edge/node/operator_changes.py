@@ -33,6 +33,11 @@ class Change(Protocol):
 AnyChange = TypeVar("AnyChange", bound=Change)
 
 
+def stored_changes(node: GossipNode, parse: Callable[[Durable], AnyChange | None]) -> list[AnyChange]:
+    """The changes of one kind among the events of a node, the oldest first."""
+    return [change for event in node.durables() if (change := parse(event))]
+
+
 class OperatorChanges(Generic[AnyChange]):
     """All changes of one kind, as this node knows them.
 
@@ -59,7 +64,7 @@ class OperatorChanges(Generic[AnyChange]):
 
     def all(self) -> list[AnyChange]:
         """The latest change of each key, the oldest first."""
-        return [change for event in self._node.durables() if (change := self._parse(event))]
+        return stored_changes(self._node, self._parse)
 
     def add(self, change: AnyChange) -> dict[str, Any]:
         """Send a change to all nodes, and describe its event.

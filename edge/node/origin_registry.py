@@ -9,7 +9,6 @@ from edge.decide.origin_changes import (
     ORIGINS_MAX,
     OriginChange,
     change_origins,
-    change_table,
     parse_change,
     parse_url,
 )
@@ -44,7 +43,6 @@ class OriginRegistry:
         self._services = services
         self._default = default
         self._states = states
-        services.overlay = lambda table: change_table(table, default, self.changes.all())
         events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: services.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:

@@ -13,7 +13,7 @@ from typing import Any
 import aiohttp
 from yarl import URL
 
-from edge.cache.fills.service_upstreams import ServiceUpstreams
+from edge.cache.upstream.origin import Origins
 from edge.config import OriginConfig
 from edge.decide.origins import OriginPool, OriginState
 from edge.http_client import create_client
@@ -34,9 +34,8 @@ class OriginMonitor:
     """
 
     def __init__(
-        self, upstreams: ServiceUpstreams, config: OriginConfig, on_event: Callable[[GossipEvent], None]
+        self, upstreams: Origins, config: OriginConfig, on_event: Callable[[GossipEvent], None]
     ) -> None:
-        self.configured = upstreams.configured  # the origins of section `cache`
         self._upstreams = upstreams
         self._config = config
         self._on_event = on_event
@@ -101,9 +100,9 @@ class OriginMonitor:
     ) -> None:
         url = URL(state.server.url + self._config.check_path, encoded=True)
         while True:
-            upstream = self._upstreams.upstream_of(service)
-            tls_name = upstream.tls_name if url.scheme == "https" else None
-            headers = {"User-Agent": "edge", **upstream.service_fields}
+            origin = self._upstreams.by_service.get(service) or self._upstreams.by_service[""]
+            tls_name = origin.tls.name if url.scheme == "https" else None
+            headers = {"User-Agent": "edge", **origin.fields}
             try:
                 async with http.get(
                     url, allow_redirects=False, headers=headers, server_hostname=tls_name

@@ -15,21 +15,18 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from edge.cache.backend import Backend
-from edge.cache.cache import EdgeCache
-from edge.cache.keys import BadTargetError, normal_target
-from edge.cache.lifetime import Kind, kind_of
-from edge.cache.objects import PrewarmResult
-from edge.cache.playlists.linked_paths import linked_paths
+from edge.cache.cache import EdgeCache, PrewarmResult
 from edge.config import Config
 from edge.decide.degradation import DegradationPolicy
 from edge.decide.popularity import Popularity, RecentlyPopular
 from edge.decide.prewarm import ByteBudget, Prefetch, select_prefetches
+from edge.http.keys import BadTargetError, Kind, kind_of
 from edge.model import Durable, EventKind
 from edge.node.announcements import Announcements
 from edge.node.events import DurableEvents
+from edge.node.linked_paths import linked_paths
 from edge.node.schedule import Schedule
-from edge.public.peers import FillSources
+from edge.public.front import FrontCache
 from edge.state.traffic import Traffic
 from edge.state.view import ClusterView
 
@@ -74,8 +71,7 @@ class Prewarmer:
         view: Callable[[], ClusterView],
         popularity: Popularity,
         cache: EdgeCache,
-        backend: Backend,
-        fill_sources: FillSources,
+        front: FrontCache | None,
         traffic: Traffic,
         policy: Callable[[], DegradationPolicy],
         events: DurableEvents,
@@ -85,8 +81,8 @@ class Prewarmer:
         self._view = view
         self._popularity = popularity
         self._cache = cache
-        self._backend = backend
-        self._fill_sources = fill_sources
+        self._front = front
+        self._backend = front or cache
         self._traffic = traffic
         self._policy = policy
         self._schedule = schedule
@@ -207,12 +203,12 @@ class Prewarmer:
         for prefetch in select_prefetches(trends, self._view(), policy, self._config.rate_min):
             if prefetch.holders and not self._peer_fill:
                 continue
-            service = self._cache.services.of(prefetch.path)
-            if service and not service.prewarm:
-                continue
             with suppress(BadTargetError):
-                path = normal_target(prefetch.path)
-                if not (path in self._failed or path in self._tasks or self._backend.holds(path)):
+                key = self._cache.services.key_of(prefetch.path)
+                path = key.target
+                if key.service.prewarm and not (
+                    path in self._failed or path in self._tasks or self._backend.holds(path)
+                ):
                     selected.append(Prefetch(path, prefetch.reason, prefetch.holders))
         return selected
 
@@ -251,16 +247,15 @@ class Prewarmer:
     async def _fetch(self, prefetch: Prefetch, link_depth: int) -> None:
         """Fetch an object, and enqueue what its playlist links to, up to `link_depth` links away."""
         path = prefetch.path
-        with self._fill_sources.only_from(path, prefetch.holders):
-            result = await self._cache.prewarm(path)
+        result = await self._cache.prewarm(path, tuple(prefetch.holders))
         self._count(path, result)
         if result.response is None or result.response.status != 200:
             return
         if link_depth and isinstance(result.response.body, bytes):
             for linked in linked_paths(path, result.response.body):
                 self._enqueue(linked, link_depth - 1)
-        if kind_of(path) is not Kind.PLAYLIST and not result.reason:
-            await self._backend.warm(path)
+        if self._front and kind_of(path) is not Kind.PLAYLIST and not result.reason:
+            await self._front.warm(path)
 
     def _count(self, path: str, result: PrewarmResult) -> None:
         counters = self.counters

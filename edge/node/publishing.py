@@ -4,11 +4,11 @@ import asyncio
 import time
 from collections.abc import Callable
 
-from edge.cache.backend import Backend
 from edge.gossip import GossipNode
 from edge.node.lag import LagMeter
 from edge.node.monsoon import MonsoonRunner
 from edge.public.audience import Audience
+from edge.public.front import FrontCache
 from edge.state.traffic import Traffic, Vitals
 
 PUBLISH_EVERY_S = 0.1  # the gossip core sends the load only if it has changed
@@ -28,7 +28,7 @@ class LoadPublisher:
         node: GossipNode,
         traffic: Traffic,
         lag: LagMeter,
-        backend: Backend,
+        front: FrontCache | None,
         monsoon: MonsoonRunner,
         audience: Audience,
         pump: Callable[[], None],
@@ -36,7 +36,7 @@ class LoadPublisher:
         self._node = node
         self._traffic = traffic
         self._lag = lag
-        self._backend = backend
+        self._front = front
         self._monsoon = monsoon
         self._audience = audience
         self._pump = pump
@@ -57,7 +57,7 @@ class LoadPublisher:
             capacity=self._capacity,
             lag_s=lag_s,
             fill_failures=1.0 if self._monsoon.origin_health.is_failing(now) else 0.0,
-            draining=self.draining or bool(self._backend.trouble),
+            draining=self.draining or bool(self._front and self._front.trouble),
             level=self._monsoon.level,
         )
         load = self._audience.with_safe_capacity(self._traffic.load(vitals, now), lag_s)

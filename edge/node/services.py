@@ -6,7 +6,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from edge.cache.services import OriginHeaders
+from edge.cache.upstream.origin import OriginHeaders
 from edge.config.origin_headers import parse_origin_headers
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable, parse_services
@@ -15,7 +15,6 @@ from edge.net.text_files import read_text
 
 log = logging.getLogger(__name__)
 
-Subscriber = Callable[[ServiceTable], None]
 # Gets the text of the services file, its name and its services. Raises a ConfigError if the file cannot be used.
 Reader = Callable[[str, str, ServiceTable], None]
 
@@ -28,25 +27,30 @@ class Services:
     Args:
         file: TOML file with `[[services]]`; empty: there are none.
         protect: finds out which paths of the services need a token.
+        check: raises a ConfigError if new services cannot be used.
+        read_also: reads the other tables of the file.
+        overlay: applies the changes of operators (`edge.node.origin_registry`).
 
     Raises:
         ConfigError: a file cannot be read, or a service is invalid.
     """
 
-    def __init__(self, file: str = "", protect: Callable[[ServiceTable], Protection] = Protection) -> None:
-        self.table = ServiceTable()
-        self._latest = protect(self.table)  # of the file as it was last read, in another thread
-        self._protect = protect
-        # Changes by operators (`edge.node.origin_registry`).
-        self.overlay: Callable[[ServiceTable], ServiceTable] = lambda table: table
-        self.check: Subscriber = lambda _: None  # raises a ConfigError if new services cannot be used
+    def __init__(
+        self,
+        file: str = "",
+        protect: Callable[[ServiceTable], Protection] = Protection,
+        *,
+        check: Callable[[ServiceTable], None] = lambda _: None,
+        read_also: Reader = lambda *_: None,
+        overlay: Callable[[ServiceTable], ServiceTable] = lambda table: table,
+    ) -> None:
+        self._latest = protect(ServiceTable())  # of the file as it was last read, in another thread
+        self._protect, self._check, self._read_also, self._overlay = protect, check, read_also, overlay
         self.files = FileWatcher(retry=True)  # counts reloads and failures
         self.header_files = FileWatcher()
         self._file = file
         self._origin_headers: dict[str, OriginHeaders] = {}  # by path of their file
-        self._subscribers: list[Subscriber] = []
-        self._text = ""
-        self._read_also: Reader = lambda _text, _where, _table: None
+        self._subscribers: list[Callable[[], None]] = []
         self._asked = asyncio.Event()
         self.files.add([file], self._read)
         self.table, self.protection = self.configured, self._latest  # these two change together
@@ -56,18 +60,8 @@ class Services:
         """The services in the file, without the changes of operators."""
         return self._latest.table
 
-    def read_also(self, reader: Reader) -> None:
-        """Let `reader` read the other tables of the file, now and whenever it changes.
-
-        Raises:
-            ConfigError: they are invalid.
-        """
-        if self._file:
-            reader(self._text, self._file, self.configured)
-        self._read_also = reader
-
-    def subscribe(self, subscriber: Subscriber) -> None:
-        """Call `subscriber` in the event loop with the new services whenever they have changed."""
+    def subscribe(self, subscriber: Callable[[], None]) -> None:
+        """Call `subscriber` in the event loop whenever the services have changed."""
         self._subscribers.append(subscriber)
 
     def origin_headers(self, name: str) -> OriginHeaders:
@@ -96,7 +90,7 @@ class Services:
         table = parse_services(text, self._file)
         protection = self._protect(table)
         protection.check_change(self._latest, self._file)
-        self.check(table)
+        self._check(table)
         files, headers = FileWatcher(), dict[str, OriginHeaders]()
         files.reloads, files.failures = self.header_files.reloads, self.header_files.failures
         for file in {one.origin_headers_file: None for one in table.services if one.origin_headers_file}:
@@ -106,19 +100,19 @@ class Services:
         for warning in protection.warnings():
             log.warning("%s", warning)
         self.header_files, self._origin_headers = files, headers
-        self._text, self._latest = text, protection
+        self._latest = protection
 
     def refresh(self) -> None:
         """Apply the services as they are configured and changed now. Tell the subscribers if they are others."""
         protection = self._latest
-        table = self.overlay(protection.table)
+        table = self._overlay(protection.table)
         if (table, protection.table) == (self.table, self.protection.table):
             return
         if table.services != self.table.services:
             log.info("the services are now: %s", ", ".join(one.name for one in table.services) or "none")
         self.table, self.protection = table, protection
         for subscriber in self._subscribers:
-            subscriber(self.table)
+            subscriber()
 
 
 def _read_headers(headers: OriginHeaders, file: str) -> None:

@@ -21,7 +21,7 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.config.cdns import Cdn
 from edge.model import ConfigError
 from edge.net.text_files import decode_text
@@ -108,7 +108,7 @@ def _rfc9246(cdn: Cdn) -> Sign:
 
     def sign(folder: str, expires: int) -> str:
         claims = {"exp": expires, "cdniv": 1, "cdniuc": claim_for_prefix(folder)}
-        return f"{PACKAGE}={create_token(claims, keys[0])}"
+        return f"{TOKEN_FIELD}={create_token(claims, keys[0])}"
 
     return sign
 

@@ -6,15 +6,14 @@ import time
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
-from aiohttp import web
-
-from edge.cache.keys import BadTargetError, normal_path
-from edge.cache.playlists.steered_hls import Pathway
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.config.cdns import Cdn
 from edge.config.services import ServiceTable
 from edge.decide.cdns import CdnQuery, CdnSelector, Membership, Need
+from edge.http.keys import BadTargetError, normal_path
+from edge.http.request import Request
 from edge.net.text import printable
+from edge.playlists.steered_hls import Pathway
 from edge.public.steering_reports import parse_report
 from edge.state.view import ClusterView
 
@@ -30,7 +29,7 @@ REASONS = {
 PATHWAY_PREFIX = "cdn-"  # so that a node may have the same name
 _OWN_FIELDS = re.compile(r"(?:^|&)edge-(?:moved|shard)=[^&]*")
 _AMBIGUOUS = re.compile("%2F|%25|//|;")  # with these, the CDN may take a folder for another one
-_TOKEN = re.compile(rf"(?:^|&){PACKAGE}=[^&]*")
+_TOKEN = re.compile(rf"(?:^|&){TOKEN_FIELD}=[^&]*")
 
 
 class CdnAnswer(NamedTuple):
@@ -66,6 +65,7 @@ class CdnRedirects:
         view: the current state of the cluster.
         services: the current services.
         signers: of the CDNs whose URLs are signed, by name.
+        guard: checks viewers' tokens; None: no path needs one.
     """
 
     def __init__(
@@ -74,27 +74,27 @@ class CdnRedirects:
         view: Callable[[], ClusterView],
         services: Callable[[], ServiceTable],
         signers: "Callable[[], Mapping[str, CdnSigner]]",
+        guard: "TokenGuard | None",
     ) -> None:
         self.selector = selector
-        self.guard: TokenGuard | None = None  # None: no path needs a token
+        self._guard = guard
         self._view = view
         self._services = services
         self._signers = signers
         self._started_at = time.monotonic()
         self._cluster = _Cluster(None, Membership(), 0)
 
-    def find(self, need: Need, request: web.BaseRequest, target: str, viewer: str) -> CdnAnswer | None:
+    def find(self, need: Need, request: Request, target: str = "") -> CdnAnswer | None:
         """The CDN for a new session, which is counted there; None if there is none for it.
 
         Args:
             need: why the viewer does not use a node.
             request: of the viewer.
-            target: raw path inside the cluster, and query.
-            viewer: name of the viewer.
+            target: raw path inside the cluster, and query; empty: those of the request.
         """
         if not self.selector.states:
             return None
-        path, _, query = target.partition("?")
+        path, _, query = target.partition("?") if target else (request.path, "", request.query)
         try:
             path = normal_path(path)
         except BadTargetError:
@@ -106,7 +106,7 @@ class CdnRedirects:
             allowed_until[cdn.name] = self._allowed_until(cdn, request, path)
             return allowed_until[cdn.name] > time.time()
 
-        asked = CdnQuery(viewer, service.name if service else "", may_use)
+        asked = CdnQuery(request.viewer, service.name if service else "", may_use)
         cdn = self.selector.choose(need, asked, self._current_cluster().membership, time.monotonic())
         if cdn is None:
             return None
@@ -127,13 +127,13 @@ class CdnRedirects:
             if not path or cdn.serves(name)
         )
 
-    def on_steering_request(self, request: web.BaseRequest, address: str) -> None:
-        """Count the throughput that a player at `address` reports when it asks for a steering manifest."""
+    def on_steering_request(self, request: Request) -> None:
+        """Count the throughput that a player reports when it asks for a steering manifest."""
         if not self.selector.states or (report := parse_report(request)) is None:
             return
         reports = {f"{PATHWAY_PREFIX}{state.cdn.name}": state.reports for state in self.selector.states}
         found = reports.get(report.pathway, self.selector.node_reports)
-        found.add(report.player, address, report.kbps, time.monotonic())
+        found.add(report.player, request.address, report.kbps, time.monotonic())
 
     def _current_cluster(self) -> _Cluster:
         """What choices depend on, computed once for each view."""
@@ -143,17 +143,17 @@ class CdnRedirects:
             self._cluster = _Cluster(view, Membership.of(view, time.monotonic() - self._started_at), viewers)
         return self._cluster
 
-    def _allowed_until(self, cdn: Cdn, request: web.BaseRequest, path: str) -> float:
+    def _allowed_until(self, cdn: Cdn, request: Request, path: str) -> float:
         """Until when a viewer may use a CDN for a normal path inside the cluster, seconds since 1970; 0: not at all."""
         table = self._services()
-        if not table.publishes(path) or (self.guard and self.guard.refusal(request, path)):
+        if not table.publishes(path) or (self._guard and not self._guard.allows(request, path)):
             return 0.0
         if cdn.name not in self._signers():
             return math.inf
         folder = path[: path.rfind("/") + 1]
         if _AMBIGUOUS.search(folder) or not table.publishes(folder):
             return 0.0
-        return self.guard.folder_allowed_until(request, folder, cdn) if self.guard else math.inf
+        return self._guard.folder_allowed_until(request, folder, cdn) if self._guard else math.inf
 
     def _url(self, cdn: Cdn, path: str, query: str, allowed_until: float) -> str:
         url, query = cdn.url.rstrip("/") + path, _OWN_FIELDS.sub("", query)

@@ -3,13 +3,12 @@
 import asyncio
 import gzip
 from collections import OrderedDict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import NamedTuple
 
 import zstandard
-from msgspec.structs import replace
 
-from edge.cache.objects import CacheResponse
+from edge.http.response import Response
 
 _SIZE_MIN_BYTES = 1024  # a smaller playlist fits into one packet anyway
 _IN_LOOP_BYTES = 32 * 1024  # compressing more would delay other requests by a millisecond
@@ -34,45 +33,46 @@ class PlaylistCompressor:
         self._kept: OrderedDict[tuple[int, str], _Compressed] = OrderedDict()
         self._kept_bytes = 0  # of originals; the results are much smaller
 
-    async def compress(self, headers: Mapping[str, str], response: CacheResponse) -> CacheResponse:
-        """The response for a viewer, compressed if the viewer accepts that.
+    async def compress(self, accepted: str, response: Response) -> None:
+        """Compress a whole playlist, if the Accept-Encoding of its request allows that."""
+        headers, body = response.headers, response.body
+        if response.status not in (200, 304) or "Content-Encoding" in headers:
+            return
+        if "accept-encoding" not in (vary := headers.get("Vary", "")).lower():
+            headers["Vary"] = f"{vary}, Accept-Encoding" if vary else "Accept-Encoding"
+        if (
+            not isinstance(body, bytes)
+            or len(body) < _SIZE_MIN_BYTES
+            or not (encoding := choose_encoding(accepted))
+        ):
+            return
+        headers["Content-Encoding"] = encoding
+        if (etag := headers.get("ETag", "")).startswith('"'):
+            headers["ETag"] = f"W/{etag}"  # a strong one would name the same bytes
+        is_shared = response.stored is not None and body is response.stored.body
+        response.body = await asyncio.shield(
+            self._kept_result(encoding, body) if is_shared else _start(encoding, body)
+        )
 
-        Args:
-            headers: of the request.
-            response: with the playlist. Its body is the same object as long as the playlist is the same.
-        """
-        if response.status not in (200, 304) or "Content-Encoding" in response.headers:
-            return response
-        fields = dict(response.headers)
-        vary = fields.get("Vary", "")
-        if "accept-encoding" not in vary.lower():
-            fields["Vary"] = f"{vary}, Accept-Encoding" if vary else "Accept-Encoding"
-        encoding = choose_encoding(headers.get("Accept-Encoding", ""))
-        body = response.body
-        if not encoding or not isinstance(body, bytes) or len(body) < _SIZE_MIN_BYTES:
-            return replace(response, headers=fields)
-        fields["Content-Encoding"] = encoding
-        if (etag := fields.get("ETag", "")).startswith('"'):
-            fields["ETag"] = f"W/{etag}"  # a strong one would name the same bytes
-        return replace(response, headers=fields, body=await self._compress(encoding, body))
-
-    async def _compress(self, encoding: str, body: bytes) -> bytes:
+    def _kept_result(self, encoding: str, body: bytes) -> asyncio.Future[bytes]:
         key = (id(body), encoding)
         if kept := self._kept.get(key):
             self._kept.move_to_end(key)
-            return await asyncio.shield(kept.result)  # others may wait for it, too
-        compress = _ENCODINGS[encoding]
-        if len(body) <= _IN_LOOP_BYTES:
-            result = asyncio.get_running_loop().create_future()
-            result.set_result(compress(body))
-        else:
-            result = asyncio.ensure_future(asyncio.to_thread(compress, body))
-        self._kept[key] = _Compressed(body, result)
+            return kept.result
+        kept = self._kept[key] = _Compressed(body, _start(encoding, body))
         self._kept_bytes += len(body)
         while self._kept_bytes > _KEPT_MAX_BYTES:
             _, oldest = self._kept.popitem(last=False)
             self._kept_bytes -= len(oldest.original)
-        return await asyncio.shield(result)
+        return kept.result
+
+
+def _start(encoding: str, body: bytes) -> asyncio.Future[bytes]:
+    if len(body) > _IN_LOOP_BYTES:
+        return asyncio.ensure_future(asyncio.to_thread(_ENCODINGS[encoding], body))
+    result = asyncio.Future[bytes]()
+    result.set_result(_ENCODINGS[encoding](body))
+    return result
 
 
 def choose_encoding(accepted: str) -> str:

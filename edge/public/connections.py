@@ -17,7 +17,7 @@ IDLE_S = 65.0  # between requests; longer than players wait between two segments
 KEEP_S = 40.0  # longer than a blocking playlist reload takes
 CONNECTIONS_MAX = 65_536
 
-Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
+Handler = Callable[[web.BaseRequest, str], Awaitable[web.StreamResponse]]  # with the client's address
 
 
 class ViewerConnections:
@@ -25,23 +25,31 @@ class ViewerConnections:
 
     Args:
         tls: the TLS settings for the next connection; None: no TLS.
-        is_proxied: all viewers connect through nginx on this machine, so one client may use all connections.
+        is_proxy: whether an address is that of a proxy, which may use all connections.
     """
 
-    def __init__(self, tls: Callable[[], ssl.SSLContext | None], *, is_proxied: bool) -> None:
+    def __init__(self, tls: Callable[[], ssl.SSLContext | None], is_proxy: Callable[[str], bool]) -> None:
         limit = min(CONNECTIONS_MAX, open_files_max() // 2)
         self.closed = Counter[str]()  # connections that were closed because of a limit, by reason
-        per_client_max = None if is_proxied else limit // 2
         self.connections = ConnectionLimiter(
-            "public", Limits(limit, per_client_max, KEEP_S), tls, self._on_refused
+            "public", Limits(limit, limit // 2, KEEP_S), tls, self._on_refused, is_proxy
         )
 
-    async def open(self, stack: AsyncExitStack, handler: Handler, sock: socket, close_s: float) -> Job:
-        """Prepare to serve requests; the arguments and the result are those of `AdminPort.open`."""
+    async def open(
+        self,
+        stack: AsyncExitStack,
+        handler: Handler,
+        sock: socket,
+        close_s: float,
+        proxied: socket | None = None,
+    ) -> Job:
+        """Prepare to serve requests; the arguments and the result are those of `AdminPort.open`.
+
+        Connections at the socket `proxied` begin with a header of the PROXY protocol.
+        """
 
         def handle(request: web.BaseRequest) -> Awaitable[web.StreamResponse]:
-            self.connections.on_request(request)
-            return handler(request)
+            return handler(request, self.connections.on_request(request))
 
         server = web.Server(
             handle,
@@ -52,7 +60,7 @@ class ViewerConnections:
         runner = web.ServerRunner(server, handle_signals=False, shutdown_timeout=close_s)
         await runner.setup()
         stack.push_async_callback(runner.cleanup)
-        return partial(self.connections.run, sock, server)
+        return partial(self.connections.run, sock, server, proxied)
 
     def _on_refused(self, reason: str, _: str) -> None:
         self.closed[reason] += 1

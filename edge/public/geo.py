@@ -3,22 +3,17 @@
 import pathlib
 import re
 
-from aiohttp import web
-
 from edge.config import RoutingConfig
-from edge.decide.networks import PrefixTable, parse_networks
+from edge.decide.networks import PrefixTable
 from edge.decide.places import FILE_MAX_BYTES, parse_places
 from edge.decide.routing import UNKNOWN_PLACE, Place
+from edge.http.request import Request
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
 from edge.net.text_files import decode_text
 
-PROXIES_MAX = 16  # entries of X-Forwarded-For or Forwarded that are read, from the last
 _FIELD = "routing.places_file"
 _NAME = re.compile(r"[^\x00-\x1f\x7f\ud800-\udfff]{1,63}")  # surrogates stand for bytes that are not UTF-8
-_FORWARDED_FOR = re.compile(r"""\bfor\s*=\s*(?:"([^"]+)"|([^;,\s]+))""", re.IGNORECASE)
-# An address with a port, which may be a word (RFC 7239 §6.3).
-_WITH_PORT = re.compile(r"^(\d+\.\d+\.\d+\.\d+|\[[^\]]+\]):[\w.-]+$", re.ASCII)
 
 
 class PlacesFile:
@@ -60,19 +55,17 @@ class Locator:
     """Finds the place of a viewer.
 
     Args:
-        config: the trusted proxies and their headers, and the table of networks.
+        config: the headers of trusted proxies, and the table of networks.
 
     Raises:
-        ConfigError: the table cannot be used, or a trusted proxy is not a network.
+        ConfigError: the table cannot be used.
     """
 
     def __init__(self, config: RoutingConfig) -> None:
         self.places = PlacesFile(config.places_file)
-        self._trusted_proxies = parse_networks(config.trusted_proxies, "routing.trusted_proxies")
         self._place_headers = (config.zone_header, config.region_header, config.isp_header)
-        self._address_header = config.address_header
 
-    def place(self, request: web.BaseRequest, given: Place = UNKNOWN_PLACE) -> Place:
+    def place(self, request: Request, given: Place = UNKNOWN_PLACE) -> Place:
         """The place of the viewer who sent a request.
 
         Zone and region come from the first source that knows one of them; the ISP from the first that knows it.
@@ -84,40 +77,13 @@ class Locator:
         place = given
         if place.zone and place.isp:
             return place
-        if any(self._place_headers) and self._is_trusted(request.remote or ""):
+        if request.is_proxied and any(self._place_headers):
             place = _merge(place, Place(*(_name(request, header) for header in self._place_headers)))
-        return self.place_of_address(self.address(request), place) if self.places.table else place
+        return self.place_of_address(request.address, place) if self.places.table else place
 
     def place_of_address(self, address: str, given: Place = UNKNOWN_PLACE) -> Place:
         """`given`, completed with the place of an address in the table."""
         return _merge(given, self.places.table.lookup(address) or UNKNOWN_PLACE)
-
-    def address(self, request: web.BaseRequest) -> str:
-        """The viewer's address: the last one on the request's way that is not a trusted proxy."""
-        address = request.remote or ""
-        if not self._is_trusted(address):
-            return address
-        for forwarded in reversed(self._forwarded_for(request)):
-            address = forwarded
-            if not self._is_trusted(address):
-                break
-        return address
-
-    def _forwarded_for(self, request: web.BaseRequest) -> list[str]:
-        """Addresses that proxies added to the request, the viewer's first.
-
-        Only the configured header is read: a proxy that sets X-Forwarded-For forwards a viewer's own Forwarded
-        unchanged.
-        """
-        value = ",".join(request.headers.getall(self._address_header, []))
-        if self._address_header == "Forwarded":
-            addresses = [quoted or plain for quoted, plain in _FORWARDED_FOR.findall(value)]
-        else:
-            addresses = [part.strip() for part in value.split(",") if part.strip()]
-        return [_without_port(address) for address in addresses[-PROXIES_MAX:]]
-
-    def _is_trusted(self, address: str) -> bool:
-        return bool(self._trusted_proxies) and self._trusted_proxies.lookup(address) is not None
 
 
 def _merge(first: Place, second: Place) -> Place:
@@ -125,14 +91,7 @@ def _merge(first: Place, second: Place) -> Place:
     return Place(zone, region, first.isp or second.isp)
 
 
-def _name(request: web.BaseRequest, header: str) -> str:
+def _name(request: Request, header: str) -> str:
     """The value of a header if it is a valid name, else nothing."""
     value = request.headers.get(header, "").strip() if header else ""
     return value if _NAME.fullmatch(value) else ""
-
-
-def _without_port(address: str) -> str:
-    """An address without port and brackets."""
-    if match := _WITH_PORT.match(address):
-        address = match.group(1)
-    return address.strip("[]")

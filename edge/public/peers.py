@@ -3,11 +3,9 @@
 import math
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
 from dataclasses import replace
 
-from edge.cache.keys import BadTargetError, normal_target
-from edge.decide.placement import NO_SOURCE, FillSource, cached_sources, fill_sources, without_failing
+from edge.decide.placement import FillSource, cached_sources, fill_sources, without_failing
 from edge.decide.popularity import Popularity
 from edge.gossip.keys import Keys
 from edge.state.view import ClusterView
@@ -64,22 +62,22 @@ class FillSources:
         self._clock = clock
         self._popularity = popularity
         self._hot_rate = hot_rate
-        self.reserved: dict[str, tuple[str, ...]] = {}  # by path: the only nodes to ask
         self.cross_zone = True  # False: ask nodes of the own zone for copies before any other zone
 
-    def __call__(self, path: str, hops: Sequence[str], failing: Collection[str] = ()) -> Iterator[FillSource]:
+    def __call__(
+        self, path: str, hops: Sequence[str], failing: Collection[str] = (), only_from: Sequence[str] = ()
+    ) -> Iterator[FillSource]:
         """Yield the sources for an object, in order.
 
         Args:
             path: path of the object.
             hops: names of the nodes that have forwarded the request so far.
             failing: names of nodes that are passed over; "" for the origin.
+            only_from: names of the only nodes to ask, and only for their copies; empty: any source.
         """
-        if path in self.reserved:
-            yield from cached_sources(self._view(), path, self.reserved[path])
-            if path in self.reserved:  # `release` may have been called meanwhile
-                yield NO_SOURCE
-                return
+        if only_from:
+            yield from cached_sources(self._view(), path, only_from)
+            return
         copies = 1
         if self._popularity:
             copies += int(self._popularity.stream_rate(path, self._clock()) / self._hot_rate)
@@ -101,21 +99,3 @@ class FillSources:
             view = self._current_view()
             self._cached_view = (now + view.max_age_s, view)
         return self._cached_view[1]
-
-    @contextmanager
-    def only_from(self, path: str, holders: Sequence[str]) -> Iterator[None]:
-        """Inside the context, request `path` only from nodes that store it, until a viewer asks for it.
-
-        Without `holders` nothing changes.
-        """
-        if holders:
-            self.reserved[path] = tuple(holders)
-        try:
-            yield
-        finally:
-            self.reserved.pop(path, None)
-
-    def release(self, path: str, query: str = "") -> None:
-        """End `only_from` for a raw path and query, as somebody waits for it. Called for every request."""
-        with suppress(BadTargetError):
-            self.reserved.pop(normal_target(f"{path}?{query}"), None)

@@ -5,17 +5,17 @@ At most `SAMPLES_PER_S` requests per second are evaluated, so the cost does not 
 
 import asyncio
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from aiohttp import web
-
-from edge.cache.cmcd import FIELDS, RAW_MAX, Cmcd, cmcd_argument, parse, parse_argument
 from edge.config import QualityConfig
 from edge.decide.quality import BitrateCaps, CapPolicy, Place, PlaceStats
+from edge.decide.routing import Place as RoutingPlace
 from edge.gossip import GossipNode
+from edge.http.cmcd import FIELDS, Cmcd, parse
+from edge.http.request import Request
 from edge.model import GossipEvent
-from edge.public.load_shedding import LoadShedder
+from edge.public.geo import Locator
 from edge.state.player_reports import ReportLimiter
 from edge.state.quality import QualityMeter, Sample
 
@@ -30,13 +30,6 @@ class ViewerPlace(NamedTuple):
 
     zone: str = ""
     isp: str = ""
-
-
-class Located(NamedTuple):
-    """Where a report comes from."""
-
-    place: ViewerPlace
-    address: str
 
 
 class Sampler:
@@ -75,12 +68,12 @@ class QualityMonitor:
         config: QualityConfig,
         *,
         node: GossipNode,
-        load_shedder: LoadShedder,
+        locator: Locator,
         own_place: ViewerPlace,
         on_event: Callable[[GossipEvent], None],  # called for each change of a cap
     ) -> None:
         self._node = node
-        self._load_shedder = load_shedder
+        self._locator = locator
         self._own_place = own_place
         self._on_event = on_event
         self._config = config
@@ -94,31 +87,26 @@ class QualityMonitor:
         self.meter = QualityMeter(config.sessions_min)
         self.limiter = ReportLimiter()
         self._sampler = Sampler(SAMPLES_PER_S)
+        self.zone_kbps: int | None = None  # the cap for this node's zone
         self.changes = 0  # of caps
 
-    def on_request(self, request: web.BaseRequest, locate: Callable[[web.BaseRequest], Located]) -> None:
-        """Evaluate the CMCD data in a viewer's request; `locate` is called only if it is sampled."""
-        now = time.monotonic()
-        if not (self._config.enabled and self._sampler.selects_next(now)):
-            return
-        query, headers = cmcd_argument(request.rel_url.raw_query_string), request.headers
-        cmcd = parse_argument(query) if query else parse(_join([headers.get(name, "") for name in FIELDS]))
-        self._add(cmcd, locate(request), now)
+    def place(self, request: Request) -> ViewerPlace:
+        """Zone and ISP of a viewer; those of this node if they are unknown."""
+        return self._with_defaults(self._locator.place(request))
 
-    def on_log(
-        self, query: str, headers: tuple[str, ...], address: str, locate: Callable[[str], Located]
-    ) -> None:
-        """Evaluate the CMCD data in a line of an access log; `locate` is called only if it is sampled.
+    def on_request(self, request: Request) -> None:
+        """Evaluate the CMCD data of a request that this process has answered, if it has any."""
+        headers = request.headers
+        if (request.cmcd or "CMCD-Session" in headers) and self._is_sampled():
+            data = parse(request.cmcd, [headers.get(name, "") for name in FIELDS])
+            self._add(data, self.place(request), request.address)
 
-        `headers` are the values of `FIELDS`, or empty.
-        """
-        now = time.monotonic()
-        if self._config.enabled and (query or any(headers)) and self._sampler.selects_next(now):
-            self._add(parse_argument(query) if query else parse(_join(headers)), locate(address), now)
-
-    def cap_kbps(self, place: ViewerPlace) -> int | None:
-        """The bitrate cap for viewers at a place, kbit/s; None without a cap."""
-        return self.caps.cap(*place)
+    def on_log(self, argument: str, fields: tuple[str, ...], address: str) -> None:
+        """Evaluate the CMCD argument, or the values of `FIELDS`, in a line of an access log."""
+        if self._is_sampled():
+            self._add(
+                parse(argument, fields), self._with_defaults(self._locator.place_of_address(address)), address
+            )
 
     async def run(self) -> None:
         """Update caps every `UPDATE_EVERY_S` until cancelled."""
@@ -138,7 +126,7 @@ class QualityMonitor:
             change = "bitrate cap removed" if kbps is None else f"bitrate capped at {kbps} kbit/s"
             text = f"{where}: {change}: {reason}"
             self._on_event(GossipEvent("quality", self._node.member.name, text, now))
-        self._load_shedder.quality_kbps = caps.cap(self._own_place.zone, "")
+        self.zone_kbps = caps.cap(self._own_place.zone, "")
 
     def status(self) -> dict[str, Any]:
         """Quality and caps of all places."""
@@ -161,13 +149,15 @@ class QualityMonitor:
             "reason": standing.reason if standing else "",
         }
 
-    def _add(self, cmcd: Cmcd, located: Located, now: float) -> None:
+    def _is_sampled(self) -> bool:
+        return self._config.enabled and self._sampler.selects_next(time.monotonic())
+
+    def _with_defaults(self, place: RoutingPlace) -> ViewerPlace:
+        return ViewerPlace(place.zone or self._own_place.zone, place.isp or self._own_place.isp)
+
+    def _add(self, cmcd: Cmcd, place: ViewerPlace, address: str) -> None:
         if cmcd.ot not in _MEDIA or not (cmcd.br or cmcd.mtp or cmcd.bs or cmcd.sid):
             return
-        place, address = located
+        now = time.monotonic()
         if self.limiter.accepts(cmcd.sid or address, address, now, stalled=cmcd.bs):
             self.meter.add(*place, Sample(cmcd.sid, cmcd.br, cmcd.mtp, cmcd.bs, address), now)
-
-
-def _join(headers: Iterable[str]) -> str:
-    return ",".join([value for value in headers if value])[:RAW_MAX]

@@ -13,28 +13,27 @@ import re
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
-from functools import partial
 from typing import Any, NamedTuple
 from urllib.parse import quote, unquote_plus
 
 import orjson
-from aiohttp import web
 
-from edge.cache.http import payload, viewer_of
-from edge.cache.lifetime import Kind, kind_of
-from edge.cache.objects import CacheResponse
 from edge.config import RoutingConfig
 from edge.decide.cdns import Need
 from edge.decide.routing import Place, RouteAnswer, RouteQuery, Router, policy_from_config
 from edge.decide.routing.explain import NO_NODE_AVAILABLE
+from edge.http.keys import Kind, kind_of
+from edge.http.observer import NO_OBSERVER, Observer
+from edge.http.request import ROUTE_PATH, Request
+from edge.http.response import Response, text_response
+from edge.http.services import ServiceIndex
 from edge.net.text import printable
 from edge.public.cdns import CdnAnswer, CdnRedirects
 from edge.public.geo import Locator
-from edge.public.services import ServicePaths
+from edge.public.node_urls import is_host_of
 from edge.state.histogram import Histogram
-from edge.state.view import ClusterView, NodeView
+from edge.state.view import ClusterView
 
-PATH = "/v1/route"
 RETRY_AFTER_S = (1, 5)  # random, so that refused viewers do not all return at once
 MOVED = "edge-moved"  # query field: Unix time at which a draining or full node redirected the viewer
 # For this long, no other node redirects the viewer again: until all know which nodes are draining or full. In a rolling
@@ -51,8 +50,7 @@ _NAME = re.compile(r"[^\x00-\x1f\x7f\ud800-\udfff]{0,63}")
 _MOVED = re.compile(rf"(?:^|&){MOVED}=(\d{{1,12}})(?=&|$)")
 _SECONDS = (1e-05, 2.5e-05, 5e-05, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1)
 _FIELDS = frozenset(("path", "zone", "region", "isp", "node", "format"))
-_BODY_HEADERS = frozenset({"content-type", "content-length"})
-_EXAMPLE = f"{PATH}?path=/live/main.m3u8&zone=mumbai"
+_EXAMPLE = f"{ROUTE_PATH}?path=/live/main.m3u8&zone=mumbai"
 
 
 class RouteRequest(NamedTuple):
@@ -66,17 +64,12 @@ class RouteRequest(NamedTuple):
 
 
 FindCdn = Callable[[Need], CdnAnswer | None]  # the other CDN for a viewer
-Admit = Callable[[RouteQuery, RouteAnswer, FindCdn], RouteAnswer | CdnAnswer | CacheResponse]
+Admit = Callable[[RouteQuery, RouteAnswer, FindCdn], RouteAnswer | CdnAnswer | Response]
 OnRedirect = Callable[[str, str, float], None]  # node, viewer, monotonic time
 
 
 class BadRouteRequestError(ValueError):
     """A query that cannot be answered; the message says what is expected."""
-
-
-def admit_all(_query: RouteQuery, chosen: RouteAnswer, _find_cdn: FindCdn) -> RouteAnswer:
-    """Send every viewer to the chosen node."""
-    return chosen
 
 
 class Routes:
@@ -85,7 +78,10 @@ class Routes:
     Args:
         view: the current state of the cluster.
         config: how to distribute viewers, and how to find their places.
+        services: the current ones.
         rng: spreads the retries of refused viewers over time.
+        cdns: other CDNs, for viewers that no node takes.
+        observer: of the choices.
 
     Raises:
         ConfigError: a file that the settings name cannot be used.
@@ -94,87 +90,67 @@ class Routes:
     def __init__(
         self,
         view: Callable[[], ClusterView],
-        config: RoutingConfig | None = None,
-        rng: random.Random | None = None,
+        config: RoutingConfig,
+        services: ServiceIndex,
+        rng: random.Random,
+        *,
+        cdns: CdnRedirects | None = None,
+        observer: Observer = NO_OBSERVER,
     ) -> None:
-        config = config or RoutingConfig()
         self.router = Router(view, policy_from_config(config))
         self.locator = Locator(config)
-        self.services = ServicePaths()
-        self.cdns: CdnRedirects | None = None
+        self._services = services
+        self._cdns = cdns
+        self._observer = observer
         self.redirects: dict[str, int] = {}  # viewers, by the node they were sent to
         self.last_paths: dict[str, str] = {}  # for which a viewer was last sent to a node, by node
         self.unroutable = 0
         self.answer_seconds = Histogram(_SECONDS)
         self._view = view
         self._ttl_s = config.answer_ttl_s
-        self._rng = rng or random.Random()
+        self._rng = rng
         self._subscribers: list[OnRedirect] = []
 
     def subscribe(self, on_redirect: OnRedirect) -> None:
         """Call `on_redirect` for each viewer who is sent to a node."""
         self._subscribers.append(on_redirect)
 
-    def answer(self, request: web.BaseRequest, admit: Admit = admit_all) -> web.Response:
-        """The response to a request for `PATH`.
-
-        Args:
-            request: a viewer's.
-            admit: returns the chosen node, another one, another CDN, or the refusal of a new session.
-        """
+    def answer(self, request: Request, admit: Admit | None = None) -> Response:
+        """The response to a request for `ROUTE_PATH`. `admit` may send a new session elsewhere, or refuse it."""
         started_at = time.perf_counter()
-        response = self._answer(request, admit)
+        try:
+            fields = parse_route_request(request.query)
+        except BadRouteRequestError as error:
+            response = text_response(400, f"{error}\n", _CORS)
+        else:
+            path, mark, query = fields.path.partition("?")
+            path = self._services.inside(request.host, path) + mark + query
+            route = _route_query(path, self.locator.place(request, fields.place), fields.node, request.viewer)
+            json = fields.format == "json" or "application/json" in request.headers.get("Accept", "")
+            found = self._find(request, route, _with_query(path, fields.rest), admit)
+            response = self._json(found) if json else self._redirect(found)
         self.answer_seconds.observe(time.perf_counter() - started_at)
         return response
 
-    def _answer(self, request: web.BaseRequest, admit: Admit) -> web.Response:
-        try:
-            fields = parse_route_request(request.rel_url.raw_query_string)
-        except BadRouteRequestError as error:
-            return web.Response(status=400, text=f"{error}\n", headers=_CORS)
-        path, mark, path_query = fields.path.partition("?")
-        path = self.services.inside(request, path) + mark + path_query
-        query = self._query(request, path, self.locator.place(request, fields.place), fields.node)
-        json = fields.format == "json" or "application/json" in request.headers.get("Accept", "")
-        target = _with_query(path, fields.rest)
-        find_cdn = partial(self._find_cdn, request, query, target)
-        chosen = self._choose(request, query)
-        admitted = admit(query, chosen, find_cdn) if chosen else find_cdn(Need.FAILOVER)
-        if isinstance(admitted, CacheResponse):
-            return _refusal(admitted, json=json)
-        if isinstance(admitted, CdnAnswer):
-            admitted, target = _complete_answer(admitted), ""
-        else:
-            self._count(request, admitted, query)
-        return self._json(admitted, target) if json else self._redirect(admitted, target)
+    def redirect_object(self, request: Request) -> Response:
+        """A redirect to the node chosen for the object of a request, with the viewer's query."""
+        route = _route_query(request.path, self.locator.place(request), "", request.viewer)
+        return self._redirect(self._find(request, route, _with_query(request.path, request.query)))
 
-    def redirect_object(self, request: web.BaseRequest, path: str) -> web.Response:
-        """A redirect to the node chosen for a raw path inside the cluster, with the viewer's query."""
-        query = self._query(request, path, self.locator.place(request))
-        target = _with_query(path, request.rel_url.raw_query_string)
-        chosen = self._choose(request, query)
-        if chosen is None and (found := self._find_cdn(request, query, target, Need.FAILOVER)):
-            return self._redirect(_complete_answer(found), "")
-        self._count(request, chosen, query)
-        return self._redirect(chosen, target)
+    def redirect_when_draining(self, request: Request) -> Response | None:
+        """A redirect away from this draining node; None if there is no other one, or the viewer was just moved.
 
-    def redirect_when_draining(
-        self, request: web.BaseRequest, path: str, place: Place
-    ) -> web.Response | None:
-        """A redirect away from this draining node; None if there is no other one, or the viewer was just moved."""
-        if (raw_query := mark_as_moved(request.rel_url.raw_query_string)) is None:
+        A viewer that uses the name of a Service is served as well: it may be unable to reach single nodes, and the
+        Service will send its next connection elsewhere.
+        """
+        view, query = self._view(), mark_as_moved(request.query)
+        node = view.node(view.self_name)
+        if node is None or query is None or not is_host_of(node.member.public, request.host):
             return None
-        query, target = self._query(request, path, place), _with_query(path, raw_query)
-        if (chosen := self._choose(request, query)) is None:
-            found = self._find_cdn(request, query, target, Need.FAILOVER)
-            return self._redirect(_complete_answer(found), "") if found else None
-        self._count(request, chosen, query)
-        return self._redirect(chosen, target)
-
-    def this_node(self) -> NodeView | None:
-        """This node, as the cluster sees it."""
-        view = self._view()
-        return view.node(view.self_name)
+        place = Place(node.member.zone, node.member.region, node.member.isp)
+        route = _route_query(request.path, place, "", request.viewer)
+        found = self._find(request, route, _with_query(request.path, query))
+        return self._redirect(found) if found else None
 
     def explain(self, raw_query: str) -> dict[str, Any]:
         """How a request would be answered, and why; no viewer is sent. `address` may replace the place.
@@ -194,53 +170,60 @@ class Routes:
             "candidates": [one._asdict() for one in explanation.candidates],
         }
 
-    def _query(self, request: web.BaseRequest, path: str, place: Place, node: str = "") -> RouteQuery:
-        return _route_query(path, place, node, viewer_of(request, self.locator.address(request)))
+    def _find(
+        self, request: Request, route: RouteQuery, target: str, admit: Admit | None = None
+    ) -> RouteAnswer | Response | None:
+        """The URL of a target at a node or another CDN, or the refusal of `admit`; None if nobody takes viewers."""
+        now, is_followed = (
+            time.monotonic(),
+            request.method != "HEAD",
+        )  # no viewer is added to a node's load for HEAD
+        with self._observer.route(route.zone) as on_chosen:
+            chosen = self.router.route(route, now) if is_followed else self.router.table(now).route(route)
+            on_chosen(chosen)
 
-    def _choose(self, request: web.BaseRequest, query: RouteQuery) -> RouteAnswer | None:
-        now = time.monotonic()
-        if request.method == "HEAD":  # no viewer follows, so none is added to the node's load
-            return self.router.table(now).route(query)
-        return self.router.route(query, now)
+        def find_cdn(need: Need) -> CdnAnswer | None:
+            return self._cdns.find(need, request, target) if self._cdns else None
 
-    def _find_cdn(
-        self, request: web.BaseRequest, query: RouteQuery, target: str, need: Need
-    ) -> CdnAnswer | None:
-        return self.cdns.find(need, request, target, query.viewer) if self.cdns else None
-
-    def _count(self, request: web.BaseRequest, chosen: RouteAnswer | None, query: RouteQuery) -> None:
-        if chosen and request.method != "HEAD":
-            self.redirects[chosen.node] = self.redirects.get(chosen.node, 0) + 1
-            self.last_paths[chosen.node] = query.path
+        found = (
+            find_cdn(Need.FAILOVER) if chosen is None else admit(route, chosen, find_cdn) if admit else chosen
+        )
+        if not isinstance(found, RouteAnswer):
+            return RouteAnswer(*found) if isinstance(found, CdnAnswer) else found
+        if is_followed:
+            self.redirects[found.node] = self.redirects.get(found.node, 0) + 1
+            self.last_paths[found.node] = route.path
             for on_redirect in self._subscribers:
-                on_redirect(chosen.node, query.viewer, time.monotonic())
+                on_redirect(found.node, route.viewer, now)
+        return RouteAnswer(found.node, found.url + target, found.reason)
 
-    def _redirect(self, chosen: RouteAnswer | None, target: str) -> web.Response:
-        if chosen is None:
-            return web.Response(status=503, text=f"{NO_NODE_AVAILABLE}\n", headers=self._refusal_headers())
+    def _redirect(self, found: RouteAnswer | Response | None) -> Response:
+        if not isinstance(found, RouteAnswer):
+            return found or text_response(503, f"{NO_NODE_AVAILABLE}\n", self._refusal_headers())
         headers = {
-            "Location": chosen.url + target,
-            "Edge-Route": printable(f"{chosen.node}; {chosen.reason}"),
+            "Location": found.url,
+            "Edge-Route": printable(f"{found.node}; {found.reason}"),
             "Cache-Control": "no-store",
             "Access-Control-Allow-Origin": "*",  # scripts cannot read the headers of a redirect, so none is exposed
         }
-        return web.Response(status=302, headers=headers)
+        return Response(302, headers)
 
-    def _json(self, chosen: RouteAnswer | None, target: str) -> web.Response:
-        if chosen is None:
-            headers = self._refusal_headers()
-            return _as_json(
-                503, {"reason": NO_NODE_AVAILABLE, "retry_after_s": int(headers["Retry-After"])}, headers
-            )
-        expires = datetime.now(UTC) + timedelta(seconds=self._ttl_s)
-        answer = {
-            "node": chosen.node,
-            "url": chosen.url + target,
-            "reason": chosen.reason,
-            "ttl_s": self._ttl_s,
-            "expires": expires.isoformat(timespec="seconds").replace("+00:00", "Z"),
-        }
-        return _as_json(200, answer, _NO_STORE)
+    def _json(self, found: RouteAnswer | Response | None) -> Response:
+        answer: dict[str, Any]
+        if isinstance(found, RouteAnswer):
+            expires = datetime.now(UTC) + timedelta(seconds=self._ttl_s)
+            response = Response(200, dict(_NO_STORE))
+            answer = {"node": found.node, "url": found.url, "reason": found.reason, "ttl_s": self._ttl_s}
+            answer["expires"] = expires.isoformat(timespec="seconds").replace("+00:00", "Z")
+        else:
+            response = self._redirect(found)
+            assert isinstance(response.body, bytes)
+            answer = {
+                "reason": response.body.decode().strip(),
+                "retry_after_s": int(response.headers["Retry-After"]),
+            }
+        response.headers["Content-Type"], response.body = "application/json", orjson.dumps(answer)
+        return response
 
     def _refusal_headers(self) -> dict[str, str]:
         self.unroutable += 1
@@ -267,8 +250,8 @@ def _parse(raw_query: str) -> RouteRequest:
     path = fields["path"]
     if not path.startswith("/") or path.startswith("//") or len(path) > _PATH_MAX or _CONTROL.search(path):
         raise BadRouteRequestError(f"path must be an absolute path, e.g. {_EXAMPLE}")
-    if path.startswith(PATH):
-        raise BadRouteRequestError(f"path must name a playlist or segment, not {PATH}, e.g. {_EXAMPLE}")
+    if path.startswith(ROUTE_PATH):
+        raise BadRouteRequestError(f"path must name a playlist or segment, not {ROUTE_PATH}, e.g. {_EXAMPLE}")
     for name in ("zone", "region", "isp", "node"):
         if fields[name] and not _NAME.fullmatch(fields[name]):
             raise BadRouteRequestError(f"{name} must have at most 63 characters, e.g. {_EXAMPLE}")
@@ -302,30 +285,7 @@ def mark_as_moved(raw_query: str) -> str | None:
     return f"{_MOVED.sub('', raw_query)}&{MOVED}={now_s}".lstrip("&")
 
 
-def _complete_answer(found: CdnAnswer) -> RouteAnswer:
-    """The answer for another CDN, whose URL has the path already."""
-    return RouteAnswer(found.cdn, found.url, found.reason)
-
-
-def _refusal(refused: CacheResponse, *, json: bool) -> web.Response:
-    """The refusal of a new session, as text or JSON."""
-    if not (json and isinstance(refused.body, bytes)):
-        return web.Response(status=refused.status, body=payload(refused.body), headers=refused.headers)
-    answer = {
-        "reason": refused.body.decode().strip(),
-        "retry_after_s": int(refused.headers["Retry-After"]),
-    }
-    headers = {name: value for name, value in refused.headers.items() if name.lower() not in _BODY_HEADERS}
-    return _as_json(refused.status, answer, headers)
-
-
 def _with_query(path: str, query: str) -> str:
     if not query:
         return path
     return f"{path}{'&' if '?' in path else '?'}{query}"
-
-
-def _as_json(status: int, answer: dict[str, Any], headers: dict[str, str]) -> web.Response:
-    return web.Response(
-        status=status, body=orjson.dumps(answer), headers=headers, content_type="application/json"
-    )

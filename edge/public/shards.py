@@ -5,19 +5,16 @@ import random
 import re
 import time
 from collections.abc import Callable
-from urllib.parse import unquote
-
-from aiohttp import web
 
 from edge.decide.shards import Shard
 from edge.decide.steering import SteeringAnswer, SteeringPolicy, SteeringTable
+from edge.http.request import Request
 from edge.state.view import ClusterView
 
 QUERY = "edge-shard"  # query field that keeps the viewer of a live MPD in its shard
 WATCHED_S = 5.0  # players and caches keep an order for less than this
 SHARDS_MAX = 16_384
 _NUMBER = re.compile(rf"(?:^|&){QUERY}=(\d{{1,3}})(?=&|$)")
-_SESSION = re.compile(r'(?:^|,)sid="([^"]{1,64})"')
 
 
 class _Order:
@@ -114,23 +111,14 @@ class Shards:
         return True
 
 
-def shard_number(request: web.BaseRequest, shards: int, rng: random.Random) -> int:
-    """The shard of a viewer: from the query, else from the hash of its CMCD session id, else random.
+def shard_number(request: Request, shards: int, rng: random.Random) -> int:
+    """The shard of a viewer, below `shards`: from the query, else from the hash of its CMCD session id, else random.
 
     The viewer's address is not used, because thousands of viewers may share one.
-
-    Args:
-        request: the viewer's.
-        shards: the number of shards.
-        rng: chooses a random shard.
     """
-    query = request.rel_url.raw_query_string
-    if (number := _NUMBER.search(query)) and int(number[1]) < shards:
+    if (number := _NUMBER.search(request.query)) and int(number[1]) < shards:
         return int(number[1])
-    cmcd = request.headers.get("CMCD-Session", "")
-    if "CMCD=" in query:
-        cmcd = unquote(query.partition("CMCD=")[2].partition("&")[0])
-    if session := _SESSION.search(cmcd.replace(", ", ",")):
-        digest = hashlib.blake2b(session[1].encode(errors="surrogateescape"), digest_size=8).digest()
+    if request.session:
+        digest = hashlib.blake2b(request.session.encode(errors="surrogateescape"), digest_size=8).digest()
         return int.from_bytes(digest, "big") % shards
     return rng.randrange(shards)

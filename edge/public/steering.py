@@ -14,42 +14,30 @@ from typing import Any, NamedTuple
 from urllib.parse import quote, unquote, urlsplit
 
 import orjson
-from aiohttp import web
-from msgspec.structs import replace
 
-from edge.cache.backend import Backend
-from edge.cache.keys import object_target
-from edge.cache.objects import CacheResponse
-from edge.cache.playlists.steered_hls import (
-    DEFAULT_PATHWAY,
-    STEERED_MAX_BYTES,
-    STEERING_HEADER,
-    Pathway,
-    SteeringInfo,
-    add_hls_steering,
-    clone_base_id,
-)
-from edge.cache.playlists.steered_mpd import add_mpd_steering
-from edge.cache.respond import CORS
-from edge.config import PACKAGE, Config
+from edge.config import TOKEN_FIELD, Config
 from edge.decide.shards import Shard
 from edge.decide.steering import SteeringAnswer, SteeringPolicy
-from edge.nginx.steering import STEERING_PREFIX
-from edge.public.bodies import read_body
+from edge.http.cors import CORS, EXPOSE_HEADERS
+from edge.http.keys import object_target
+from edge.http.request import STEERING_PREFIX, Request
+from edge.http.response import NO_STORE, Response, text_response
+from edge.playlists.parse import Format
+from edge.playlists.steered_hls import DEFAULT_PATHWAY, Pathway, SteeringInfo, add_hls_steering, clone_base_id
+from edge.playlists.steered_mpd import add_mpd_steering
 from edge.public.cdns import CdnRedirects
+from edge.public.front import FrontCache
 from edge.public.geo import Locator
-from edge.public.redirects import PATH
 from edge.public.shards import QUERY, Shards, shard_number
+from edge.state.bounded import BoundedDict
 from edge.state.view import ClusterView, NodeView
 
+STEERING_HEADER = "Edge-Steering"  # explains the order of the nodes
 UPDATE_EVERY_S = 0.1
 CACHED_MAX = 1024  # manifests
 FORMATS = ("hls", "dash")
-PLAYLISTS = (".m3u8", ".mpd")
 _NO_ZONE = "-"
-# Headers that do not fit a changed playlist.
-_REPLACED = frozenset({"Cache-Control", "ETag", "Last-Modified", "Accept-Ranges"})
-_CORS = {**CORS, "Access-Control-Expose-Headers": f"{STEERING_HEADER}, Retry-After"}
+_HEADERS = CORS | NO_STORE | {EXPOSE_HEADERS: f"{STEERING_HEADER}, Retry-After"}
 _RETRY_AFTER_S = 1
 _REFUSALS = {
     "ended": (410, "content steering is off\n"),
@@ -79,7 +67,7 @@ class SteeringApi:
         view: the current state of the cluster.
         config: all settings of the node.
         locator: finds the zones of viewers.
-        backend: may cache manifests.
+        front: a cache in front, which may store manifests.
         rng: assigns shards to viewers without a session id.
         cdns: other CDNs, which players use when the nodes fail.
     """
@@ -89,7 +77,7 @@ class SteeringApi:
         view: Callable[[], ClusterView],
         config: Config,
         locator: Locator,
-        backend: Backend,
+        front: FrontCache | None,
         rng: random.Random,
         *,
         cdns: CdnRedirects,
@@ -113,11 +101,9 @@ class SteeringApi:
         self._view = view
         self._server = steering.server
         self._locator = locator
-        self._backend = backend
+        self._front = front
         self._rng = rng
-        self._cache: dict[
-            ManifestId, tuple[SteeringAnswer, tuple[str, ...], tuple[bytes, dict[str, str]]]
-        ] = {}
+        self._cache = BoundedDict[ManifestId, tuple[SteeringAnswer, tuple[str, ...], bytes, str]](CACHED_MAX)
 
     async def run(self) -> None:
         """Call `update` regularly until cancelled, for changes of load, which are not events."""
@@ -126,69 +112,51 @@ class SteeringApi:
             self.update()
 
     def update(self) -> None:
-        """Remove manifests from the backend's cache if the order of nodes has changed."""
-        if self.enabled:
-            self._backend.drop_manifests(self.shards.update)
+        """Remove manifests from the cache in front if the order of nodes has changed."""
+        if self.enabled and self._front and self.shards.update():
+            self._front.drop_manifests()
 
-    async def handle(self, request: web.BaseRequest, path: str) -> web.StreamResponse | None:
-        """The response to a request for a raw path below `PREFIX`; None if the method is not GET or HEAD."""
-        if request.method not in ("GET", "HEAD"):
-            return None
+    def answer(self, request: Request) -> Response:
+        """The response to a request for a path below `STEERING_PREFIX`."""
         if not self.enabled:
             return self._refuse("ended")
-        if (manifest_id := _parse(path)) is None:
+        if (manifest_id := _parse(request.raw_path)) is None:
             return self._refuse("malformed")
         if not self._is_known(manifest_id.shard):
             return self._refuse("unknown")
-        self._cdns.on_steering_request(request, self._locator.address(request))
+        self._cdns.on_steering_request(request)
         if (steering := self.shards.order(manifest_id.shard)) is None:
             return self._refuse("nobody")
         self.manifests[manifest_id.format] += 1
-        body, headers = self._manifest(manifest_id, steering, self._reload_uri(manifest_id, steering))
-        if path == manifest_id.path:
-            return await self._backend.answer_manifest(request, path, body, headers)
-        return web.Response(body=body, headers=headers)
+        body, reason = self._manifest(manifest_id, steering)
+        headers = _HEADERS | {"Content-Type": "application/json", STEERING_HEADER: reason}
+        return Response(
+            200, headers, body, is_personal=request.raw_path != manifest_id.path
+        )  # one copy for all
 
-    async def personalize(self, request: web.BaseRequest, path: str, found: CacheResponse) -> CacheResponse:
-        """Add steering to a multivariant playlist or an MPD; other responses stay as they are.
-
-        Args:
-            request: a viewer's.
-            path: raw path of the playlist inside the cluster.
-            found: the response of the cache.
-        """
-        if (
-            not self.enabled
-            or found.status != 200
-            or not path.endswith(PLAYLISTS)
-            or request.rel_url.raw_path.startswith(f"{PATH}/")  # its URIs lead to the router
-        ):
-            return found
+    def add(self, request: Request, form: Format, body: bytes, headers: dict[str, str]) -> bytes:
+        """A multivariant playlist or MPD with steering, which adds to `headers`; `body` itself if it gets none."""
+        if not (self.enabled and request.key.service.steering and form in (Format.MULTIVARIANT, Format.MPD)):
+            return body
+        if request.is_routed:  # its URIs lead to the router
+            return body
         zone = self._locator.place(request).zone
         shard = Shard(
             zone if self.shards.table.has_zone(zone) and zone else self._own_zone(),
             shard_number(request, self.shards.policy.shards, self._rng),
         )
-        manifest_id = ManifestId("dash" if path.endswith(".mpd") else "hls", shard)
-        body = await read_body(found, STEERED_MAX_BYTES)
-        steering = self.shards.order(shard) if body else None
-        if body is None or steering is None:
-            return found
-        target = object_target(path, request.rel_url.raw_query_string)
+        manifest_id = ManifestId("dash" if form is Format.MPD else "hls", shard)
+        if (steering := self.shards.order(shard)) is None:
+            return body
         # All pathways of an MPD share its segment templates, so another CDN would get the token in them.
-        shares_token = manifest_id.format == "dash" and PACKAGE in request.rel_url.raw_query_string
-        fallbacks = () if shares_token else self._fallbacks(shard, path)
-        steered = self._add_steering(manifest_id, target, body, steering, fallbacks)
-        if steered is None:
-            return found
+        shares_token = form is Format.MPD and TOKEN_FIELD in request.query
+        fallbacks = () if shares_token else self._fallbacks(shard, request.path)
+        target = object_target(request.path, request.query)
+        if (steered := self._add_steering(manifest_id, target, body, steering, fallbacks)) is None:
+            return body
         self.playlists[manifest_id.format] += 1
-        kept = {name: value for name, value in found.headers.items() if name not in _REPLACED}
-        headers = {
-            **kept,
-            "Cache-Control": "no-store",
-            STEERING_HEADER: _reason_header(manifest_id, steering),
-        }
-        return replace(found, headers=headers, body=steered)
+        headers[STEERING_HEADER] = _reason_header(manifest_id, steering)
+        return steered
 
     def _add_steering(
         self,
@@ -201,9 +169,7 @@ class SteeringApi:
         path, _, query = target.partition("?")
         pathways = tuple(Pathway(one.node, one.url) for one in steering.pathways)
         server = self._server
-        if (
-            manifest_id.format == "dash" and pathways
-        ):  # dash.js resolves a relative URL by the URL of its page
+        if manifest_id.format == "dash" and pathways:  # dash.js resolves a relative URL by that of its page
             server = server or pathways[0].url
         steered = SteeringInfo(server + manifest_id.path, pathways + fallbacks, self._clone_bases(pathways))
         if manifest_id.format == "hls":
@@ -212,25 +178,16 @@ class SteeringApi:
         reload_uris = (self._server + target, *(one.url + target for one in pathways))
         return add_mpd_steering(body, path, steered, reload_uris)
 
-    def _manifest(
-        self, manifest_id: ManifestId, steering: SteeringAnswer, reload_uri: str
-    ) -> tuple[bytes, dict[str, str]]:
-        """Body and headers, cached while the order of nodes stays the same."""
+    def _manifest(self, manifest_id: ManifestId, steering: SteeringAnswer) -> tuple[bytes, str]:
+        """The body and the value of `STEERING_HEADER`, cached while the order of nodes stays the same."""
+        reload_uri = self._reload_uri(manifest_id, steering)
         cdns = tuple(one.ident for one in self._fallbacks(manifest_id.shard))
         cached = self._cache.get(manifest_id)
-        if cached and cached[0] is steering and cached[1] == (reload_uri, *cdns):
-            return cached[2]
-        body = orjson.dumps(manifest(steering, reload_uri, cdns, with_ports=manifest_id.format == "dash"))
-        headers = {
-            **_CORS,
-            "Content-Type": "application/json",
-            "Cache-Control": "no-store",
-            STEERING_HEADER: _reason_header(manifest_id, steering),
-        }
-        if len(self._cache) >= CACHED_MAX:
-            self._cache.clear()
-        self._cache[manifest_id] = (steering, (reload_uri, *cdns), (body, headers))
-        return body, headers
+        if not (cached and cached[0] is steering and cached[1] == (reload_uri, *cdns)):
+            body = orjson.dumps(manifest(steering, reload_uri, cdns, with_ports=manifest_id.format == "dash"))
+            cached = (steering, (reload_uri, *cdns), body, _reason_header(manifest_id, steering))
+            self._cache.put(manifest_id, cached)
+        return cached[2:]
 
     def _fallbacks(self, shard: Shard, path: str = "") -> tuple[Pathway, ...]:
         """The other CDNs for players whose nodes fail."""
@@ -263,11 +220,9 @@ class SteeringApi:
         node = self._this_node()
         return node.member.zone if node else ""
 
-    def _refuse(self, reason: str) -> web.Response:
+    def _refuse(self, reason: str) -> Response:
         self.refused[reason] += 1
-        status, text = _REFUSALS[reason]
-        headers = {**_CORS, "Cache-Control": "no-store", "Retry-After": str(_RETRY_AFTER_S)}
-        return web.Response(status=status, text=text, headers=headers)
+        return text_response(*_REFUSALS[reason], _HEADERS | {"Retry-After": str(_RETRY_AFTER_S)})
 
 
 def manifest(

@@ -6,11 +6,10 @@ buffer was empty.
 """
 
 from typing import NamedTuple
+from urllib.parse import parse_qsl
 
-from aiohttp import web
-
-from edge.cache.cmcd import cmcd_argument, parse, parse_argument
-from edge.cache.http import viewer_of
+from edge.http.cmcd import parse
+from edge.http.request import Request
 
 _FORMATS = ("_HLS", "_DASH")
 _DIGITS_MAX = 12
@@ -24,24 +23,17 @@ class SteeringReport(NamedTuple):
     kbps: int  # 0 if its buffer was empty
 
 
-def parse_report(request: web.BaseRequest) -> SteeringReport | None:
+def parse_report(request: Request) -> SteeringReport | None:
     """The report in a request for a steering manifest; None if there is none."""
-    query = request.rel_url.query
+    query = dict(parse_qsl(request.query))
     for name in _FORMATS:
         pathway = _last(query.get(f"{name}_pathway", ""))
         throughput = _last(query.get(f"{name}_throughput", ""))
         if throughput.isascii() and throughput.isdigit() and len(throughput) <= _DIGITS_MAX:
-            return SteeringReport(
-                viewer_of(request), pathway, 0 if _is_starved(request) else int(throughput) // 1000
-            )
+            is_starved = parse(request.cmcd, (request.headers.get("CMCD-Status", ""),)).bs
+            return SteeringReport(request.viewer, pathway, 0 if is_starved else int(throughput) // 1000)
     return None
 
 
 def _last(values: str) -> str:
     return values.strip('"').rpartition(",")[2].strip()
-
-
-def _is_starved(request: web.BaseRequest) -> bool:
-    """Whether the CMCD data says that the player's buffer was empty."""
-    argument = cmcd_argument(request.rel_url.raw_query_string)
-    return (parse_argument(argument) if argument else parse(request.headers.get("CMCD-Status", ""))).bs

@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from aiohttp import web
 from opentelemetry.context import Context
 from opentelemetry.semconv.attributes.error_attributes import ERROR_TYPE
 from opentelemetry.semconv.attributes.http_attributes import (
@@ -15,9 +14,10 @@ from opentelemetry.semconv.attributes.network_attributes import NETWORK_PROTOCOL
 from opentelemetry.semconv.attributes.url_attributes import URL_PATH, URL_SCHEME
 from opentelemetry.trace import Span, SpanKind, Status, StatusCode, Tracer
 
-from edge.cache.fills.upstream_response import UpstreamError
-from edge.nginx.steering import STEERING_PREFIX
-from edge.public.redirects import PATH as ROUTE
+from edge.decide.routing import RouteAnswer
+from edge.http.request import ROUTE_PATH as ROUTE
+from edge.http.request import STEERING_PREFIX, Client, Request
+from edge.http.response import Response
 from edge.public.server import PURGE
 
 FILL_SOURCE = "edge.fill.source"  # origin or peer
@@ -51,12 +51,12 @@ def start_span(
 def mark_failed(span: Span, error: BaseException | str) -> None:
     """Set the status of a span to an error. A string is used as the error type."""
     if isinstance(error, BaseException):
-        error = error.reason if isinstance(error, UpstreamError) else type(error).__name__
+        error = type(error).__name__
     span.set_attribute(ERROR_TYPE, error)
     span.set_status(Status(StatusCode.ERROR))
 
 
-def method_name(request: web.BaseRequest) -> str:
+def method_name(request: Request) -> str:
     """The method; `_OTHER` if it is not a known one."""
     return request.method if request.method in _METHODS else "_OTHER"
 
@@ -70,17 +70,17 @@ def route_template(path: str) -> str:
     return f"{STEERING_PREFIX}{{path}}" if path.startswith(STEERING_PREFIX) else "/{path}"
 
 
-def describe_request(span: Span, request: web.BaseRequest, *, by_peer: bool) -> None:
+def describe_request(span: Span, request: Request) -> None:
     """Describe a request, but not its sender."""
-    path = request.rel_url.raw_path
+    path = request.raw_path
     span.set_attributes(
         {
             HTTP_REQUEST_METHOD: method_name(request),
             HTTP_ROUTE: route_template(path),
             URL_PATH: path,
             URL_SCHEME: request.scheme,
-            NETWORK_PROTOCOL_VERSION: f"{request.version.major}.{request.version.minor}",
-            BY_PEER: by_peer,
+            NETWORK_PROTOCOL_VERSION: "1.1" if request.accepts_chunks else "1.0",
+            BY_PEER: request.client is Client.PEER,
         }
     )
 
@@ -92,9 +92,16 @@ def describe_status(span: Span, status: int, error_from: int) -> None:
         mark_failed(span, str(status))
 
 
-def describe_cache(span: Span, node: str, header: str) -> None:
+def describe_cache(span: Span, node: str, response: Response) -> None:
     """Describe how the cache of `node` answered, according to the Cache-Status header."""
+    header = response.headers.get("Cache-Status", "")
     entry = header[max(0, header.rfind(f'"{node}"')) :]
     stale = "; hit" in entry and "ttl=-" in entry
     span.set_attribute(CACHE_STATUS, "stale" if stale else "hit" if "; hit" in entry else "miss")
     span.set_attribute(CACHE_DETAIL, header)
+
+
+def describe_route(span: Span, zone: str, chosen: RouteAnswer | None) -> None:
+    """Describe the choice of a node for a viewer in a zone."""
+    node, reason = (chosen.node, chosen.reason) if chosen else ("", "no node accepts viewers")
+    span.set_attributes({ROUTE_ZONE: zone, ROUTE_NODE: node, ROUTE_REASON: reason})

@@ -150,12 +150,14 @@ def _count_viewers(node: Node, others: list[Member], rng: random.Random) -> None
     """Redirected viewers, watching viewers, and their players' reports."""
     now = time.monotonic()
     for one in others:
-        node._serving.routes.redirects[one.name] = rng.randrange(1, 10**7)
+        node.serving.routes.redirects[one.name] = rng.randrange(1, 10**7)
     for number in range(_VIEWERS):
         node.traffic.record(f"viewer-{number}", f"/live/v240/{number % 200}.m4s", 100_000, now)
         sample = Sample(f"s{number}", 3000, 9000, stalled=False)
-        node.audience.quality.meter.add(f"zone-{number % _ZONES}", _ISPS[number % len(_ISPS)], sample, now)
-    node.audience.quality.update(now)
+        node.serving.audience.quality.meter.add(
+            f"zone-{number % _ZONES}", _ISPS[number % len(_ISPS)], sample, now
+        )
+    node.serving.audience.quality.update(now)
 
 
 def _fill_counters(node: Node, rng: random.Random) -> None:

@@ -4,30 +4,42 @@ import random
 import tempfile
 import time
 
+from cache.fake_origin import create_cache
 from edge.admin.app import AdminSources
 from edge.admin.auth import Authorizer
 from edge.admin.schedule import ScheduleApi
-from edge.cache.cache import EdgeCache
-from edge.cache.fills.service_upstreams import ServiceUpstreams
-from edge.cache.fills.upstream import Upstream
 from edge.cache.settings import CacheSettings
-from edge.config import AdminConfig, Config, MonsoonConfig, NodeConfig, OriginConfig, ScheduleConfig
+from edge.config import (
+    AdminConfig,
+    Config,
+    MonsoonConfig,
+    NodeConfig,
+    OriginConfig,
+    RoutingConfig,
+    ScheduleConfig,
+)
 from edge.decide.degradation import DegradationPolicy
 from edge.decide.popularity import Popularity
+from edge.http.services import ServiceIndex
 from edge.net.bulk import BulkHandler
+from edge.node.cdn_registry import CdnRegistry
 from edge.node.cdns import Cdns
 from edge.node.events import DurableEvents
 from edge.node.keyring import KeyringManager
 from edge.node.lag import LagMeter
 from edge.node.monsoon import MonsoonRunner
+from edge.node.origin_registry import OriginRegistry
 from edge.node.origins import OriginMonitor
 from edge.node.prewarm import Prewarmer
-from edge.node.registry import Registry
 from edge.node.schedule import Schedule
 from edge.node.services import Services
+from edge.public.audience import Audience
+from edge.public.geo import Locator
 from edge.public.load_shedding import LoadShedder
 from edge.public.peers import FillSources
+from edge.public.quality import QualityMonitor, ViewerPlace
 from edge.public.redirects import Routes
+from edge.public.sessions import Sessions
 from edge.state.traffic import Traffic
 from gossip.test_node import Bench
 
@@ -57,7 +69,7 @@ def monsoon_runner(bench, events, emitted=None, kubernetes=None):
         MonsoonConfig(),
         node=bench.node,
         cache=cache,
-        load_shedder=LoadShedder("pune", 100, cache, Traffic()),
+        load_shedder=_load_shedder(bench, cache),
         fill_sources=FillSources(bench.node.view),
         lag=LagMeter(),
         events=events,
@@ -73,8 +85,7 @@ def prewarmer(bench, events):
         view=bench.node.view,
         popularity=Popularity(bench.node.view),
         cache=cache,
-        backend=cache,
-        fill_sources=FillSources(bench.node.view),
+        front=None,
         traffic=Traffic(),
         policy=DegradationPolicy,
         events=events,
@@ -100,6 +111,8 @@ def keyring_manager(bench, events):
 
 def admin_sources(bench, events, **parts):
     """For an `AdminApi`; `parts` replace the defaults."""
+    origins = _cache().origins
+    monitor = OriginMonitor(origins, OriginConfig(), lambda _: None)
     defaults = {
         "view": dict,
         "metrics": lambda: b"",
@@ -108,20 +121,24 @@ def admin_sources(bench, events, **parts):
         "sync": BulkHandler(bench.node, time.monotonic).handle,
         "monsoon": monsoon_runner(bench, events),
         "prewarm": prewarmer(bench, events),
-        "routes": Routes(bench.node.view),
+        "routes": Routes(bench.node.view, RoutingConfig(), ServiceIndex(), random.Random(1)),
         "schedule": schedule_api(bench, events),
         "keys": keyring_manager(bench, events),
-        "registry": _registry(bench, events),
+        "origins": OriginRegistry(bench.node, events, Services(), origins.configured, monitor.status),
+        "cdns": CdnRegistry(bench.node, events, Cdns(lambda _: None)),
     }
     return AdminSources(**defaults | parts)
 
 
-def _registry(bench, events):
-    upstreams = ServiceUpstreams("pune", CacheSettings(origin="http://127.0.0.1:1"), random.Random(1))
-    monitor = OriginMonitor(upstreams, OriginConfig(), lambda _: None)
-    return Registry(bench.node, events, Services(), monitor, Cdns(lambda _: None))
-
-
 def _cache():
-    settings = CacheSettings(origin="http://127.0.0.1:1")
-    return EdgeCache("pune", settings, Upstream("pune", settings, random.Random(1)), time.monotonic)
+    return create_cache(CacheSettings(origin="http://127.0.0.1:1"))
+
+
+def _load_shedder(bench, cache):
+    config, locator = Config(node=NodeConfig(name="pune")), Locator(RoutingConfig())
+    quality = QualityMonitor(
+        config.quality, node=bench.node, locator=locator, own_place=ViewerPlace(), on_event=lambda _: None
+    )
+    parts = {"audience": Audience(config, quality), "live": cache.live, "traffic": Traffic(), "cdns": None}
+    sessions = Sessions(config.admission, random.Random(1), router=None, **parts)
+    return LoadShedder("pune", random.Random(1), sessions=sessions, holds=cache.holds, **parts)

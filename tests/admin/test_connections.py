@@ -150,7 +150,7 @@ async def test_unfinished_tls_handshakes_end_and_do_not_keep_others_out(
 
 
 async def test_port_accepts_connections_again_after_a_bug(running, connect, http, monkeypatch):
-    def fail(accepted, *_):
+    def fail(accepted, *_, **__):
         accepted.close()
         raise ValueError("a bug")
 

@@ -37,7 +37,7 @@ async def test_purge_acts_on_every_node(pair, purge, path):
     status, event = await purge(pune, path)
     assert status == 200
     assert '"body":"hard"' in event
-    await until(lambda: pune.cache.stored_objects == delhi.cache.stored_objects == 0)
+    await until(lambda: len(pune.cache.store.memory) == len(delhi.cache.store.memory) == 0)
     await until(lambda: pune.events.to_json()[0]["missing"] == [])
     [event] = pune.events.to_json()
     assert event["reached"] == sorted(event["acted_ms"]) == ["delhi", "pune"]
@@ -60,13 +60,13 @@ async def test_purge_at_a_services_host_leaves_other_services(running, http, ori
 async def test_soft_purge_keeps_stale_objects(pair, purge):
     assert (await purge(pair[0], **{"Fastly-Soft-Purge": "1"}))[0] == 200
     await until(lambda: all(one.cache.counters.purged_objects == 1 for one in pair))
-    assert [one.cache.stored_objects for one in pair] == [1, 1]
+    assert [len(one.cache.store.memory) for one in pair] == [1, 1]
 
 
 async def test_purge_requires_the_token(pair, purge):
     for header in ("", "Bearer a guess", TOKEN.upper()):
         assert (await purge(pair[0], Authorization=header))[0] == 401
-    assert [one.cache.stored_objects for one in pair] == [1, 1]
+    assert [len(one.cache.store.memory) for one in pair] == [1, 1]
 
 
 async def test_purge_is_off_without_tokens(running, purge):

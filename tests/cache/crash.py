@@ -26,10 +26,10 @@ from functools import partial
 from edge.cache.counters import CacheCounters
 from edge.cache.disk.entry import Entry
 from edge.cache.disk.tier import DiskTier
-from edge.cache.objects import Lifetime, StoredResponse
 from edge.cache.purge import Purge, matches
 from edge.cache.settings import CacheSettings
 from edge.cache.tiers import TieredStore
+from edge.http.response import Lifetime, StoredResponse
 
 KEYS = [f"/live/v{number % 3}/{number}.m4s" for number in range(40)]
 TAGS = {key: (f"event-{number % 4}",) for number, key in enumerate(KEYS)}

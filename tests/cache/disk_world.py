@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import random
 import threading
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -11,10 +10,9 @@ from typing import Any
 
 import pytest
 
-from cache.fake_origin import SEGMENT, Clock, PretendOrigin
+from cache.fake_origin import SEGMENT, Clock, PretendOrigin, create_cache
 from edge.cache.cache import EdgeCache
 from edge.cache.disk.tier import DiskTier
-from edge.cache.fills.upstream import Upstream
 from edge.cache.settings import CacheSettings
 from virtual_time import CLOCK
 from wait import PATIENCE_S, until
@@ -33,8 +31,7 @@ class DiskWorld:
         """A cache named `pune`; `limits` are fields of CacheSettings."""
         given: dict[str, Any] = {"disk_path": str(self.folder), "retry_share": 0.0, **limits}
         settings = CacheSettings(origin=self.origin.url, **given)
-        upstream = Upstream("pune", settings, random.Random(7), self.clock)
-        self._cache = EdgeCache("pune", settings, upstream, self.clock, self.clock.wall)
+        self._cache = create_cache(settings, self.clock, self.clock.wall)
         await self._cache.start()
         return self._cache
 
@@ -56,7 +53,7 @@ class DiskWorld:
             await asyncio.to_thread(workers._pool.shutdown, cancel_futures=True)
         disk._opened.journal.close()
         os.close(disk._opened.lock)
-        self._cache._store.memory.disk = None
+        self._cache.store.memory.disk = None
         await self.stop()
 
     async def restart(self, **limits: float | str) -> EdgeCache:
@@ -79,7 +76,7 @@ async def disk_world(origin: PretendOrigin, clock: Clock, folder: Path) -> Async
 
 
 def tier(cache: EdgeCache) -> DiskTier:
-    disk = cache._store.disk
+    disk = cache.store.disk
     assert disk
     return disk
 
@@ -102,7 +99,7 @@ async def recorded(cache: EdgeCache) -> None:
 
 def forget(cache: EdgeCache, key: str = SEGMENT) -> None:
     """Remove a response from memory, as by eviction."""
-    cache._store.memory.drop(key)
+    cache.store.memory.drop(key)
 
 
 class Gate:

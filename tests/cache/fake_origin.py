@@ -6,15 +6,27 @@ import time
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
+from types import SimpleNamespace
 
-from aiohttp import web
+from aiohttp import HttpVersion11, web
 from multidict import CIMultiDict
 
 from edge.cache.cache import EdgeCache
-from edge.cache.fills.service_upstreams import ServiceUpstreams
-from edge.cache.objects import CacheRequest, CacheResponse
 from edge.cache.settings import CacheSettings
+from edge.cache.upstream.client import UpstreamClient
+from edge.cache.upstream.origin import Origins
+from edge.cache.upstream.sources import Cluster
+from edge.config import RoutingConfig
 from edge.demo.reserved_ports import reserve_port
+from edge.http.body import Body
+from edge.http.request import Request
+from edge.http.response import Response
+from edge.http.services import ServiceIndex
+from edge.http_client import ClientTls
+from edge.public.parser import RequestParser
+from edge.public.proxies import Proxies
+from edge.public.server import PublicFeatures, PublicServer
+from edge.state.traffic import Traffic
 from wait import PATIENCE_S
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
@@ -119,12 +131,23 @@ async def _unknown(_: web.Request) -> web.Response:
     return web.Response(status=404, text="no such thing\n")
 
 
+def create_cache(settings, clock=None, wall=None, *, name="pune", cluster=None, **more) -> EdgeCache:
+    """A cache that is not started; `more` are arguments of `Origins`."""
+    origins = Origins(
+        UpstreamClient(name, settings, clock or time.monotonic), ServiceIndex(), random.Random(7), **more
+    )
+    return EdgeCache(origins, cluster, wall or time.time)
+
+
+def cluster_of(*sources) -> Cluster:
+    """Makes a cache ask these sources for every object, one after the other."""
+    return Cluster(lambda *_: sources, lambda _: "", ClientTls())
+
+
 @asynccontextmanager
-async def edge_cache(origin: PretendOrigin, clock: Clock, **limits: float | str) -> AsyncIterator[EdgeCache]:
+async def edge_cache(origin: PretendOrigin, clock: Clock, cluster=None, **limits) -> AsyncIterator[EdgeCache]:
     """A started cache named `pune` with `origin`; `limits` are fields of CacheSettings."""
-    settings = CacheSettings(origin=origin.url, **limits)  # type: ignore[arg-type]
-    upstream = ServiceUpstreams("pune", settings, random.Random(7), clock)
-    cache = EdgeCache("pune", settings, upstream, clock, clock.wall)
+    cache = create_cache(CacheSettings(origin=origin.url, **limits), clock, clock.wall, cluster=cluster)
     await cache.start()
     try:
         yield cache
@@ -132,19 +155,39 @@ async def edge_cache(origin: PretendOrigin, clock: Clock, **limits: float | str)
         await cache.close()
 
 
-def request(path: str = SEGMENT, query: str = "", method: str = "GET", **fields: str) -> CacheRequest:
-    """A viewer's request; `If_None_Match="x"` gives that field."""
-    return CacheRequest(
-        method, path, query, CIMultiDict({name.replace("_", "-"): value for name, value in fields.items()})
+def public_server(cache, routes=None, routing=None, traffic=None) -> PublicServer:
+    """A public port for a cache, without optional features. Every request with the field of nodes is one's."""
+    parser = RequestParser(cache.services, Proxies(routing or RoutingConfig()), is_peer=lambda _: True)
+    return PublicServer(parser, cache, traffic or Traffic(), routes, PublicFeatures())
+
+
+def received(path=SEGMENT, query="", method="GET", remote="", **fields):
+    """What the parser reads of aiohttp's request; `If_None_Match="x"` gives that field."""
+    headers = CIMultiDict({name.replace("_", "-"): value for name, value in fields.items()})
+    url = SimpleNamespace(raw_path=path, raw_query_string=query)
+    return SimpleNamespace(method=method, headers=headers, rel_url=url, version=HttpVersion11, remote=remote)
+
+
+def request(path=SEGMENT, query="", method="GET", *, services=None, routing=None, **fields) -> Request:
+    """A parsed request; for the arguments see `received`."""
+    parser = RequestParser(
+        services or ServiceIndex(), Proxies(routing or RoutingConfig()), is_peer=lambda _: True
     )
+    asked = received(path, query, method, **fields)
+    return parser.parse(asked, asked.remote)
 
 
-async def ask(cache: EdgeCache, path: str = SEGMENT, query: str = "", **fields: str) -> CacheResponse:
-    """GET."""
-    return await cache.handle(request(path, query, **fields))
+async def ask(cache: EdgeCache, path: str = SEGMENT, query: str = "", **fields: str) -> Response:
+    """The response of a public port, before it is sent."""
+    return await public_server(cache).answer(request(path, query, services=cache.services, **fields))
 
 
-def body_of(answer: CacheResponse) -> bytes:
+async def read(body) -> bytes:
+    """All bytes of a body of any kind."""
+    return b"".join([piece async for piece in body.pieces()]) if isinstance(body, Body) else bytes(body)
+
+
+def body_of(answer: Response) -> bytes:
     """The body of a response, which has to be in memory."""
     assert isinstance(answer.body, bytes | memoryview)
     return bytes(answer.body)

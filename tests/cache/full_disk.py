@@ -46,8 +46,8 @@ async def no_request_fails(world: DiskWorld) -> None:
     await fetch(world, cache, range(60))
     await written(cache)
     assert cache.counters.disk_errors["full"] >= 1, cache.counters
-    assert cache.tiers[1].bytes_max < 2 << 20
-    files, objects = len(world.files()), cache.tiers[1].objects
+    assert cache.store.tiers[1].bytes_max < 2 << 20
+    files, objects = len(world.files()), cache.store.tiers[1].objects
     assert 15 < files == objects < 20, (files, objects, cache.counters)
     before = cache.counters.disk_written
     for first in range(60, 100, 2):
@@ -57,7 +57,7 @@ async def no_request_fails(world: DiskWorld) -> None:
     assert cache.counters.disk_written > before + 20, cache.counters
     assert not list((world.folder / "tmp").iterdir())
     cache = await world.restart(disk_max_bytes=10 << 20)
-    assert cache.tiers[1].objects > 5
+    assert cache.store.tiers[1].objects > 5
     await fetch(world, cache, range(100))
     assert cache.counters.disk_hits > 5
     assert "damaged" not in cache.counters.disk_errors
@@ -91,7 +91,7 @@ async def it_starts_without_room(world: DiskWorld) -> None:
     (world.folder / "journal").write_bytes(b"")
     fill_up(world.folder)
     cache = await world.start()
-    assert [one.name for one in cache.tiers] == ["memory"]
+    assert [one.name for one in cache.store.tiers] == ["memory"]
     assert cache.counters.disk_errors == {"full": 1}
     await fetch(world, cache, range(5))
     await fetch(world, cache, range(5))

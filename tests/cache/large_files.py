@@ -4,7 +4,7 @@ import random
 
 from aiohttp import web
 
-from edge.cache.respond import parse_range
+from edge.http.ranges import parse_range
 
 FILM = "/vod/film.mp4"
 MIB = 1 << 20

@@ -7,9 +7,8 @@ from typing import Self
 
 from aiohttp import web
 
-from cache.fake_origin import SEGMENT
+from cache.fake_origin import SEGMENT, public_server
 from edge.cache.cache import EdgeCache
-from edge.cache.http import serve
 from wait import PATIENCE_S
 
 
@@ -92,14 +91,7 @@ class Client:
 @asynccontextmanager
 async def served(cache: EdgeCache) -> AsyncIterator[int]:
     """Serve a cache on a free port, which is returned."""
-
-    async def handler(request: web.Request) -> web.Response:
-        response, _ = await serve(cache, request, request.rel_url.raw_path, lambda _: None)
-        return response
-
-    app = web.Application()
-    app.router.add_route("*", "/{path:.*}", handler)
-    runner = web.AppRunner(app, shutdown_timeout=0.1)
+    runner = web.ServerRunner(web.Server(public_server(cache).handle), shutdown_timeout=0.1)
     await runner.setup()
     try:
         await web.TCPSite(runner, "127.0.0.1", 0).start()

@@ -54,12 +54,12 @@ async def test_evicted_responses_are_read_from_disk(world):
     for number in range(10):
         world.origin.serve(segment(number), bytes([number]) * 5_000, HOUR)
         await ask(cache, segment(number))
-    assert cache.stored_objects < 10
+    assert len(cache.store.memory) < 10
     await written(cache)
     for number in range(10):
         assert body_of(await ask(cache, segment(number))) == bytes([number]) * 5_000
     assert world.origin.counts.total() == 10
-    memory, disk = cache.tiers
+    memory, disk = cache.store.tiers
     assert (memory.name, memory.objects < 10, memory.size_bytes <= 20_000) == ("memory", True, True)
     assert (disk.name, disk.objects, disk.size_bytes, disk.evictions) == ("disk", 10, 10 * 8192, 0)
 
@@ -72,7 +72,7 @@ async def test_a_response_evicted_before_it_is_written_is_served(world, monkeypa
     await gate.reached()
     forget(cache)
     assert (await ask(cache)).headers["Cache-Status"].startswith('"pune"; hit')
-    assert cache.stored_objects == 1
+    assert len(cache.store.memory) == 1
     gate.open()
     await written(cache)
     assert cache.counters.disk_written == 1
@@ -165,12 +165,12 @@ async def test_the_disk_stays_within_its_limits(world, bytes_max, objects_max):
             assert taken <= bytes_max
             assert len(world.files()) <= objects_max
     await written(cache)
-    disk = cache.tiers[1]
+    disk = cache.store.tiers[1]
     assert (disk.objects, disk.evictions) == (len(world.files()), 100 - disk.objects)
     cache = await world.restart(disk_max_bytes=50_000, disk_objects_max=10)
     await written(cache)
     assert sum(512 * path.stat().st_blocks for path in world.files()) <= 50_000
-    assert len(world.files()) == cache.tiers[1].objects <= 10
+    assert len(world.files()) == cache.store.tiers[1].objects <= 10
     assert (
         (await ask(cache, segment(99))).headers["Cache-Status"].startswith('"pune"; hit')
     )  # the newest stay
@@ -212,7 +212,7 @@ async def test_the_cache_starts_before_a_long_scan_ends(world, monkeypatch):
     await world.stop()
     gate = Gate(monkeypatch, scan, "_read_headers")
     cache = await world.start(disk_start_s=0.01)
-    assert cache.tiers[1].objects == 0
+    assert cache.store.tiers[1].objects == 0
     world.origin.serve(SEGMENT, b"new", HOUR)
     assert (await ask(cache)).body == b"new"
     gate.open()
@@ -220,7 +220,7 @@ async def test_the_cache_starts_before_a_long_scan_ends(world, monkeypatch):
     await written(cache)
     forget(cache)
     assert (await ask(cache)).body == b"new"
-    assert (cache.tiers[1].objects, len(world.files())) == (1, 1)
+    assert (cache.store.tiers[1].objects, len(world.files())) == (1, 1)
 
 
 async def test_an_older_file_that_is_not_scanned_yet_is_dropped_too(world, monkeypatch):
@@ -284,7 +284,7 @@ async def test_other_files_are_counted_and_not_touched(world):
     junk.write_text("not yours")
     (world.folder / "notes").mkdir()
     cache = await world.start()
-    assert (cache.counters.disk_junk, cache.tiers[1].objects) == (1, 0)
+    assert (cache.counters.disk_junk, cache.store.tiers[1].objects) == (1, 0)
     assert junk.read_text() == "not yours"
 
 
@@ -316,7 +316,7 @@ async def test_files_are_dropped_if_purges_may_be_missing(world, clock, how):
     else:
         os.utime(journal, (clock.wall() - 82_900,) * 2)
     cache = await world.start()
-    assert cache.tiers[1].objects == 0
+    assert cache.store.tiers[1].objects == 0
     assert (await ask(cache)).headers["Cache-Status"].startswith('"pune"; fwd=uri-miss')
     cache = await world.restart()  # newer files stay
     assert (await ask(cache)).headers["Cache-Status"].startswith('"pune"; hit')

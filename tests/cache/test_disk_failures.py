@@ -9,7 +9,7 @@ from cache.disk_world import Gate, forget, tier, written
 from cache.fake_origin import SEGMENT, ask
 from edge.cache.disk import reader
 from edge.cache.disk import tier as module
-from edge.cache.objects import Lifetime, StoredResponse
+from edge.http.response import Lifetime, StoredResponse
 
 HOUR = {"Cache-Control": "max-age=3600"}
 OTHER = "/live/v240/8.m4s"
@@ -47,13 +47,13 @@ async def test_writing_is_paused_after_an_error(world, clock, monkeypatch, caplo
     assert (await ask(cache, OTHER)).body == b"media"
     assert (cache.counters.disk_errors, cache.counters.disk_skipped) == ({"io": 1}, {"paused": 1})
     assert [(await ask(cache, path)).body for path in (SEGMENT, OTHER)] == [b"media"] * 2
-    assert cache.tiers[1].objects == 0
+    assert cache.store.tiers[1].objects == 0
     assert caplog.text.count("the cache cannot write to disk (of a test)") == 1
     clock.now += PAUSE_S
     world.origin.serve("/live/v240/9.m4s", b"media", HOUR)
     await ask(cache, "/live/v240/9.m4s")
     await written(cache)
-    assert (cache.tiers[1].objects, len(world.files())) == (1, 1)
+    assert (cache.store.tiers[1].objects, len(world.files())) == (1, 1)
 
 
 async def test_responses_stay_in_memory_only_while_the_backlog_is_full(world, monkeypatch):
@@ -65,7 +65,7 @@ async def test_responses_stay_in_memory_only_while_the_backlog_is_full(world, mo
     assert cache.counters.disk_skipped == {"backlog": 7}
     gate.open()
     await written(cache)
-    assert len(world.files()) == cache.tiers[1].objects == 3
+    assert len(world.files()) == cache.store.tiers[1].objects == 3
     assert tier(cache)._writer.waiting_bytes == tier(cache)._writer.waiting_objects == 0
 
 
@@ -114,9 +114,9 @@ async def test_responses_that_do_not_fit_on_disk_stay_in_memory(world):
     world.origin.serve(SEGMENT, bytes(10_000), HOUR)
     await ask(cache)
     odd = StoredResponse(OTHER, 200, {"X": "\udcff"}, b"", "", "", 0.0, 0.0, Lifetime(3600.0))
-    assert cache._store.put(odd)
+    assert cache.store.put(odd)
     assert cache.counters.disk_skipped == {"too_large": 1, "unwritable": 1}
-    assert cache.stored_objects == 2
+    assert len(cache.store.memory) == 2
     await written(cache)
     assert not world.files()
 

@@ -7,11 +7,13 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from edge.cache.disk.body import BrokenBodyError, FileBody, FileSpan
+from cache.fake_origin import read
+from edge.cache.disk.body import FileBody
 from edge.cache.disk.files import Files
 from edge.cache.disk.layout import META_MAX_BYTES, DamagedError, Meta, encode_meta
 from edge.cache.disk.workers import Workers
-from edge.cache.objects import Lifetime
+from edge.http.body import BodyRange, BrokenBodyError
+from edge.http.response import Lifetime
 
 META = Meta(
     key="/live/v240/7.m4s",
@@ -91,8 +93,8 @@ async def test_an_open_body_is_readable_after_its_file_is_removed(files):
     _, body = files.load(1, stream_from=10, verify=True)
     assert isinstance(body, FileBody)
     files.remove(1)
-    assert await FileSpan(body, 0, len(body)).read() == BODY
-    assert await FileSpan(body, 100, 1000).read() == BODY[100:1100]
+    assert await read(BodyRange(body, 0, len(body))) == BODY
+    assert await read(BodyRange(body, 100, 1000)) == BODY[100:1100]
     files.write(2, encode_meta(META), body)  # a revalidated object is copied
     assert loaded(files, 2) == (META, NEVER, BODY)
 
@@ -103,7 +105,7 @@ async def test_reading_a_truncated_body_fails(files):
     assert isinstance(body, FileBody)
     os.truncate(files.path(1), 5000)
     with pytest.raises(BrokenBodyError):
-        await FileSpan(body, 0, len(body)).read()
+        await read(BodyRange(body, 0, len(body)))
 
 
 @given(cut=st.integers(0, 10_000))

@@ -11,12 +11,13 @@ from pathlib import Path
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from multidict import CIMultiDict
 
 from cache.disk_world import DiskWorld, recorded, written
-from cache.fake_origin import Clock, PretendOrigin, body_of, request
+from cache.fake_origin import Clock, PretendOrigin, ask, body_of
 from cache.test_purge_law import KEYS, PURGES, is_stale, tags_at
-from edge.cache.fills.upstream_response import UpstreamError, UpstreamResponse
 from edge.cache.purge import Purge, matches
+from edge.cache.upstream.fetch import Failure, UpstreamError, UpstreamResponse
 
 LIMITS = {"objects_max": 1, "purge_slice": 1, "fill_timeout_s": 5.0, "failure_memory_s": 0.0}
 STEPS = st.lists(
@@ -41,18 +42,18 @@ class Play:
         self.first = 0  # of the purges of this process
         self.up = True
 
-    async def fetch(self, target, conditions, loop=""):
+    async def fetch(self, fetch):
         """The body is the number of purges before the request."""
         if not self.up:
-            raise UpstreamError("broken")
+            raise UpstreamError(Failure.BROKEN)
         number = len(self.purges)
-        tags = " ".join(tags_at(target, number))
+        tags = " ".join(tags_at(fetch.key.target, number))
         control = {"Cache-Control": "max-age=60, stale-if-error=600", "ETag": f'"{number}"'}
-        return UpstreamResponse(200, {**control, "Surrogate-Key": tags}, f"{number}".encode())
+        return UpstreamResponse(200, CIMultiDict({**control, "Surrogate-Key": tags}), f"{number}".encode())
 
     async def start(self):
         cache = await self.world.start(**LIMITS)
-        cache._upstream.fetch = self.fetch
+        cache._sources.fetch = self.fetch
         return cache
 
     async def run(self, steps):
@@ -88,7 +89,7 @@ class Play:
 
     async def ask(self, cache, key):
         path, _, query = key.partition("?")
-        answer = await cache.handle(request(path, query))
+        answer = await ask(cache, path, query)
         if answer.status != 200:
             return
         number = int(body_of(answer))

@@ -54,7 +54,7 @@ async def test_a_purge_is_confirmed_once_it_is_recorded(running, http, tmp_path,
     assert (await fetch(http, node.member.public + SEGMENT)).body == b"media"
     told = node.events.create_purge({"url": SEGMENT})
     await gate.reached()
-    assert (told["reached"], node.cache.stored_objects) == ([], 0)  # it is applied already
+    assert (told["reached"], len(node.cache.store.memory)) == ([], 0)  # it is applied already
     gate.open()
     await until(lambda: node.events.to_json()[0]["reached"] == ["pune"])
     contents = read_journal(tmp_path / "journal")

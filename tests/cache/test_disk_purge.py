@@ -6,12 +6,12 @@ from dataclasses import replace
 import pytest
 
 from cache.disk_world import Gate, forget, recorded, tier, written
-from cache.fake_origin import SEGMENT, ask, body_of
+from cache.fake_origin import SEGMENT, ask, body_of, read
 from edge.cache.disk import purge_recorder as recorder
 from edge.cache.disk import scan
-from edge.cache.disk.body import FileSpan
 from edge.cache.disk.journal import Journal, read_journal
 from edge.cache.purge import Purge
+from edge.http.body import Body
 
 TAGGED = {"Cache-Control": "max-age=3600, stale-if-error=600", "ETag": '"a"', "Surrogate-Key": "event-7"}
 KINDS = [Purge("url", SEGMENT), Purge("prefix", "/live/"), Purge("tag", "event-7")]
@@ -133,11 +133,11 @@ async def test_a_purge_of_a_response_whose_file_is_open(world, purge):
     cache = await cached(world, b"old" * 1000, disk_stream_bytes=1000)
     forget(cache)
     before = await ask(cache)
-    assert isinstance(before.body, FileSpan)
+    assert isinstance(before.body, Body)
     assert cache.purge(purge) == 1
     assert body_of(await ask(cache)) == b"new"
     await written(cache)
-    assert await before.body.read() == b"old" * 1000  # requested before the purge
+    assert await read(before.body) == b"old" * 1000  # requested before the purge
 
 
 @pytest.mark.parametrize("purge", KINDS + SOFT)
@@ -265,13 +265,13 @@ async def test_a_large_purge_does_not_block_the_event_loop(world):
     neighbour = asyncio.create_task(others())
     assert cache.purge(Purge("tag", "event-7")) == 120
     world.origin.serve("/119.m4s", b"new", TAGGED)
-    assert cache._store.memory.pending_purges > 100
+    assert cache.store.memory.pending_purges > 100
     assert (await ask(cache, "/119.m4s")).body == b"new"
-    assert cache._store._sweeping
-    await cache._store._sweeping
+    assert cache.store._sweeping
+    await cache.store._sweeping
     neighbour.cancel()
     assert turns > 30
-    assert cache.stored_objects == 1
+    assert len(cache.store.memory) == 1
     await written(cache)
     assert len(world.files()) == 1
     assert cache.counters.purged_objects == 120
@@ -285,4 +285,4 @@ async def test_without_a_disk_purges_are_recorded_immediately(world):
     told = []
     cache.when_recorded(lambda: told.append(1))
     assert (cache.recorded, told) == (True, [1])
-    assert [one.name for one in cache.tiers] == ["memory"]
+    assert [one.name for one in cache.store.tiers] == ["memory"]

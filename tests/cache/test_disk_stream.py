@@ -9,7 +9,7 @@ from aiohttp import ClientPayloadError, ClientSession
 
 from cache.fake_origin import SEGMENT, ask, body_of
 from cache.tap import served
-from edge.cache.disk.body import FileSpan
+from edge.http.body import Body
 from wait import until
 
 HOUR = {"Cache-Control": "max-age=3600", "ETag": '"a"', "Content-Type": "video/mp4"}
@@ -28,7 +28,7 @@ async def write_large(world):
     world.origin.serve(SEGMENT, LARGE, HOUR)
     cache = await world.start()
     await ask(cache)
-    await until(lambda: not cache.fills_in_flight)  # the body may still be arriving
+    await until(lambda: not len(cache.fills))  # the body may still be arriving
     await world.stop()
 
 
@@ -57,9 +57,9 @@ async def test_a_large_body_is_sent_from_disk_completely_and_by_range(world):
 async def test_a_large_body_is_not_read_into_memory(world):
     cache = await large_on_disk(world)
     answer = await ask(cache)
-    assert isinstance(answer.body, FileSpan)
+    assert isinstance(answer.body, Body)
     assert len(answer.body) == len(LARGE)
-    assert (cache.stored_bytes, cache.counters.disk_hits) == (0, 1)
+    assert (cache.store.memory.size_bytes, cache.counters.disk_hits) == (0, 1)
 
 
 async def test_a_large_body_is_revalidated_without_reading_it_into_memory(world, clock):
@@ -68,7 +68,7 @@ async def test_a_large_body_is_revalidated_without_reading_it_into_memory(world,
     renewed = await ask(cache)
     assert renewed.headers["Cache-Status"] == '"pune"; fwd=stale; fwd-status=304; stored'
     assert (await ask(cache)).headers["Cache-Status"] == '"pune"; hit; ttl=3600'
-    assert cache.stored_bytes == 0
+    assert cache.store.memory.size_bytes == 0
     cache = await world.restart(disk_stream_bytes=100_000)
     async with client_of(cache) as (client, url), client.get(url) as again:
         assert await again.read() == LARGE

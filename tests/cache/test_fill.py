@@ -4,11 +4,20 @@ import asyncio
 
 import pytest
 from aiohttp import web
-from msgspec.structs import replace
 from multidict import CIMultiDict
 
-from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT, ask, body_of, edge_cache, request
-from edge.cache.fills.upstream_response import CIRCULAR, UpstreamError
+from cache.fake_origin import (
+    MEDIA_PLAYLIST,
+    PLAYLIST,
+    SEGMENT,
+    ask,
+    body_of,
+    edge_cache,
+    public_server,
+    request,
+)
+from edge.cache.upstream.fetch import Failure, UpstreamError
+from edge.wire.peer_auth import HEADER
 
 
 async def test_300_concurrent_misses_are_one_request_to_the_origin(origin, clock):
@@ -61,15 +70,15 @@ async def test_a_fill_that_waited_for_a_waiting_node_is_repeated_for_viewers(
 ):
     origin.serve(SEGMENT, b"media")
     async with edge_cache(origin, clock) as cache:
-        fetch, failures = cache._upstream.fetch, [UpstreamError(CIRCULAR)]
+        fetch, failures = cache._sources.fetch, [UpstreamError(Failure.CIRCULAR)]
 
         async def fail_once(*args):
             if failures:
                 raise failures.pop()
             return await fetch(*args)
 
-        monkeypatch.setattr(cache._upstream, "fetch", fail_once)
-        answer = await cache.handle(replace(request(CDN_Loop=loop), from_peer=bool(loop)))
+        monkeypatch.setattr(cache._sources, "fetch", fail_once)
+        answer = await ask(cache, CDN_Loop=loop, **({HEADER: ""} if loop else {}))
         assert answer.status == status
 
 
@@ -206,9 +215,9 @@ async def test_personal_responses_are_only_for_the_request_that_caused_them(orig
     async with edge_cache(origin, clock) as cache:
         answers = await asyncio.gather(*(ask(cache) for _ in range(10)))
         assert {body_of(one) for one in answers} == {str(one).encode() for one in range(10)}
-        cookies = [value for name, value in answers[9].headers.items() if name.lower() == "set-cookie"]
+        cookies = list(answers[9].cookies)
         assert cookies == [value for name, value in headers if name == "Set-Cookie"]
-        assert (cache.stored_objects, cache.counters.fills_overtaken) == (0, 0)
+        assert (len(cache.store.memory), cache.counters.fills_overtaken) == (0, 0)
 
 
 async def test_all_end_to_end_headers_are_kept(origin, clock):
@@ -234,19 +243,19 @@ async def test_memory_stays_within_its_limit(origin, clock):
             path = f"/live/v240/{number}.m4s"
             origin.serve(path, bytes(5_000))
             assert (await ask(cache, path)).status == 200
-            assert cache.stored_bytes <= 50_000
-        assert cache.evictions >= 20
+            assert cache.store.memory.size_bytes <= 50_000
+        assert cache.store.memory.evictions >= 20
         assert cache.counters.served_bytes == 150_000 == cache.counters.filled_bytes
 
 
 async def test_a_request_loop_is_refused(origin, clock):
     async with edge_cache(origin, clock) as cache:
-        assert (await cache.handle(request(CDN_Loop="mumbai, pune; hops=1"))).status == 508
-        assert (await cache.handle(request(CDN_Loop="mumbai, " * 200))).status == 508
-        assert (await cache.handle(request(CDN_Loop="\udcff"))).status == 400
+        assert (await ask(cache, CDN_Loop="mumbai, pune; hops=1")).status == 508
+        assert (await ask(cache, CDN_Loop="mumbai, " * 200)).status == 508
+        assert (await ask(cache, CDN_Loop="\udcff")).status == 400
         assert origin.counts.total() == 0
         origin.serve(SEGMENT, b"m")
-        assert (await cache.handle(request(CDN_Loop="mumbai"))).status == 200
+        assert (await ask(cache, CDN_Loop="mumbai")).status == 200
         assert origin.seen[-1].headers["CDN-Loop"] == "mumbai, pune"
 
 
@@ -260,6 +269,6 @@ async def test_refusal_because_of_a_request_loop_is_only_for_requests_with_that_
     async with edge_cache(origin, clock, retry_share=0.0) as cache:
         loops = ["fastly", "fastly", None, None]
         requests = [request(**{"CDN_Loop": loop} if loop else {}) for loop in loops]
-        answers = await asyncio.gather(*(cache.handle(one) for one in requests))
+        answers = await asyncio.gather(*(public_server(cache).answer(one) for one in requests))
         assert [one.status for one in answers[2:]] == [200, 200]
         assert {one.status for one in answers[:2]} == {403 if status == 403 else 502}

@@ -41,7 +41,7 @@ async def test_a_body_waits_until_others_have_arrived(origin, clock):
             tap.let(bytes(400_000))
             tap.end()
         assert {answer.status for answer in await asyncio.gather(*fills)} == {200}
-        await until(lambda: cache.stored_objects == 4)
+        await until(lambda: len(cache.store.memory) == 4)
         assert cache.bodies.size_bytes == 0
 
 
@@ -90,13 +90,13 @@ async def test_an_evicted_body_counts_while_viewers_read_it(origin, clock, is_hi
             origin.on(path, LargeFile(size))
         if is_hit:
             assert await get(port, FILMS[0], size) == (200, True)
-            await until(lambda: cache.stored_objects == 1)
+            await until(lambda: len(cache.store.memory) == 1)
         slow = await Client.ask(port, f"GET {FILMS[0]} HTTP/1.1")
         await slow.head()
-        await until(lambda: cache.stored_objects == 1 and not cache.fills_in_flight)
+        await until(lambda: len(cache.store.memory) == 1 and not len(cache.fills))
         assert cache.bodies.size_bytes == 0  # it is stored
         assert await get(port, FILMS[1], size) == (200, True)
-        await until(lambda: cache.evictions == 1)
+        await until(lambda: cache.store.memory.evictions == 1)
         assert cache.bodies.size_bytes == size
         await slow.leave()
         await until(lambda: cache.bodies.size_bytes == 0)
@@ -110,7 +110,7 @@ async def test_bodies_of_unknown_size_stop_at_the_limit(origin, clock):
             tap.let(bytes(3 * MIB))
             tap.end()
         peak = 0
-        while cache.stored_objects < len(FILMS):
+        while len(cache.store.memory) < len(FILMS):
             peak = max(peak, cache.bodies.size_bytes)
             await asyncio.sleep(0)
         assert {answer.status for answer in await asyncio.gather(*answers)} == {200}

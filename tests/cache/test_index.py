@@ -6,8 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edge.cache.index import IndexedStore
-from edge.cache.objects import Lifetime, StoredResponse
 from edge.cache.purge import Purge, matches
+from edge.http.response import Lifetime, StoredResponse
 
 KEYS = ["/", "/a", "/a?_HLS_msn=1", "/a?_HLS_msn=1#hi", "/a/", "/a/b", "/a/b?n=/x/1", "/a/bc", "/ab/c", "/b"]
 PURGES = st.one_of(

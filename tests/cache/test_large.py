@@ -9,8 +9,8 @@ import pytest
 from cache.fake_origin import edge_cache
 from cache.large_files import FILM, MIB, LargeFile
 from cache.tap import served
-from edge.cache.fills.slice_keys import SLICE_BYTES
 from edge.cache.purge import Purge
+from edge.http.keys import SLICE_BYTES
 from wait import until
 
 
@@ -77,7 +77,7 @@ async def test_a_purge_takes_the_object_with_its_slices(origin, clock, purge):
         await get(0, 99)
         await get(8 * MIB, 8 * MIB)
         assert cache.purge(purge) == 1
-        assert cache.stored_objects == 0
+        assert len(cache.store.memory) == 0
         new = origin_body = LargeFile(9 * MIB + 1).body
         film.body = new  # with the same ETag
         assert await get(0, 99) == (206, origin_body[:100])
@@ -89,8 +89,8 @@ async def test_a_new_version_replaces_the_slices(origin, clock, film):
         film.body, film.fields["ETag"] = LargeFile(50 * MIB).body, '"2"'
         assert await get(20 * MIB, 20 * MIB + 9) == (206, film.body[20 * MIB : 20 * MIB + 10])
         assert await get(0, 99) == (206, film.body[:100])
-        await until(lambda: not cache.fills_in_flight)
-        assert cache.stored_objects == 3  # nothing of the old version
+        await until(lambda: not len(cache.fills))
+        assert len(cache.store.memory) == 3  # nothing of the old version
 
 
 @pytest.mark.parametrize("tells", [True, False])
@@ -100,11 +100,11 @@ async def test_an_origin_without_ranges(origin, clock, tells):
     async with edge_cache(origin, clock) as cache, viewer(cache) as get:
         assert await get() == (200, film.body)
         assert await get(30 * MIB, 30 * MIB + 9) == (206, film.body[30 * MIB : 30 * MIB + 10])
-        assert cache.stored_bytes < MIB
+        assert cache.store.memory.size_bytes < MIB
         film.body = film.body[: 20 * MIB]
         cache.purge(Purge("url", FILM))
         assert await get(10 * MIB, 10 * MIB + 9) == (206, film.body[10 * MIB : 10 * MIB + 10])
-        await until(lambda: cache.stored_bytes > 20 * MIB)  # it fits
+        await until(lambda: cache.store.memory.size_bytes > 20 * MIB)  # it fits
 
 
 async def test_slices_survive_a_restart(origin, clock, film, tmp_path):

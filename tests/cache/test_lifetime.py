@@ -6,17 +6,11 @@ from hypothesis import strategies as st
 from multidict import CIMultiDict
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
-from edge.cache.lifetime import (
-    Kind,
-    kind_of,
-    lifetime,
-    parse_age,
-    playlist_lifetime_max_s,
-    viewer_cache_control,
-)
-from edge.cache.objects import Lifetime
-from edge.cache.playlists.parse import parse_playlist
+from edge.cache.lifetime import lifetime, parse_age, playlist_lifetimes_s, viewer_cache_control
 from edge.cache.settings import CacheSettings
+from edge.http.keys import Kind, kind_of
+from edge.http.response import Lifetime
+from edge.playlists.parse import parse_playlist
 
 SETTINGS = CacheSettings(origin="http://127.0.0.1:1")
 MULTIVARIANT = b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\nv/playlist.m3u8\n"
@@ -72,7 +66,8 @@ def test_freshness_lifetimes_by_precedence(fields, expected):
 
 
 @pytest.mark.parametrize(
-    ("status", "expected"), [(404, 1), (410, 1), (500, None), (503, None), (302, None), (403, None)]
+    ("status", "expected"),
+    [(404, 1), (410, 1), (500, None), (503, None), (302, None), (401, None), (403, 1.0)],
 )
 def test_lifetimes_of_errors(status, expected):
     assert fresh_s(SEGMENT, status) == expected
@@ -110,7 +105,7 @@ def test_a_live_playlist_is_fresh_for_at_most_half_its_target_duration(body, con
 def test_every_body_has_a_valid_lifetime(tail):
     raw = tail if isinstance(tail, bytes) else tail.encode()
     for prefix in (b"", b"#EXTM3U\n#EXT-X-TARGETDURATION:", b"#EXTM3U\n#EXTINF:", b"#EXTM3U\n#EXT-X-KEY:"):
-        assert 0.5 <= playlist_lifetime_max_s(parse_playlist(prefix + raw)) <= 3600
+        assert 0.5 <= playlist_lifetimes_s("/a", parse_playlist(prefix + raw))[1] <= 3600
 
 
 def test_stale_lifetimes():

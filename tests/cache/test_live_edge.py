@@ -5,7 +5,7 @@ import time
 import pytest
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT, Clock, ask, body_of, edge_cache
-from edge.cache.playlists.watched_folders import WatchedFolders
+from edge.cache.live import LiveStreams
 
 NEXT = "/live/v240/8.m4s"
 
@@ -71,8 +71,8 @@ async def test_a_missing_or_ended_newest_segment_is_ignored(origin, name, end):
 
 
 def test_the_number_of_watched_folders_is_limited(monkeypatch):
-    monkeypatch.setattr("edge.cache.playlists.watched_folders._FOLDERS_MAX", 2)
-    edge = WatchedFolders()
+    monkeypatch.setattr("edge.cache.live.PATTERNS_MAX", 2)
+    live = LiveStreams(Clock())
     for folder in "abc":
-        edge.on_viewer_request(f"/{folder}/1.ts", 0.0)
-    assert [edge.is_watched(f"/{folder}/2.ts", 1.0) for folder in "abc"] == [False, True, True]
+        live.on_viewer_request(f"/{folder}/1.ts")
+    assert [live.is_watched(f"/{folder}/2.ts") for folder in "abc"] == [False, True, True]

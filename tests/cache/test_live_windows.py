@@ -1,12 +1,14 @@
 """Which objects are live, DVR or VOD."""
 
+import time
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.cache.playlists import live_windows as window
-from edge.cache.playlists.live_windows import Content, LiveWindows
-from edge.cache.playlists.parse import parse_playlist
+from edge.cache import live
+from edge.cache.live import Content, LiveStreams
+from edge.playlists.parse import parse_playlist
 
 PLAYLIST = "/live/v240/playlist.m3u8"
 
@@ -19,7 +21,7 @@ def media_playlist(first, count, name="{}.m4s", tail="", segment_s=4):
 
 
 def learned(*given):
-    made = LiveWindows()
+    made = LiveStreams(time.monotonic)
     for key, body in given:
         made.learn(key, parse_playlist(body))
     return made
@@ -88,7 +90,7 @@ def test_unlisted_objects_are_live(body):
 
 
 def test_the_number_of_patterns_is_limited(monkeypatch):
-    monkeypatch.setattr(window, "PATTERNS_MAX", 3)
+    monkeypatch.setattr(live, "PATTERNS_MAX", 3)
     known = learned(*((f"/live/{name}/p.m3u8", media_playlist(50, 9)) for name in "abcde"))
     assert len(known) == 3
     assert known.content("/live/a/7.m4s") is Content.LIVE

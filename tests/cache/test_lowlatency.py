@@ -7,7 +7,7 @@ from aiohttp import ClientSession, web
 
 from cache.fake_origin import ask, body_of, edge_cache
 from cache.tap import Tap, served
-from edge.cache.playlists.live_windows import Content
+from edge.cache.live import Content
 from wait import until
 
 PLAYLIST = "/live/v240/ll.m3u8"
@@ -125,6 +125,6 @@ async def test_parts_are_live(origin, clock):
     async with edge_cache(origin, clock) as cache:
         await ask(cache, PLAYLIST)
         for path in ("/live/v240/8.0.m4s", "/live/v240/8.m4s", PLAYLIST):
-            assert cache.content(path) is Content.LIVE
+            assert cache.live.content(path) is Content.LIVE
         part = await ask(cache, "/live/v240/8.m4s", Range="bytes=4-6")
         assert (part.status, body_of(part)) == (206, b"456")

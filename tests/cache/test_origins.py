@@ -1,7 +1,6 @@
 """Several origins that die, hang and return, and what viewers get meanwhile."""
 
 import asyncio
-import random
 import socket
 import time
 from contextlib import asynccontextmanager
@@ -9,9 +8,7 @@ from contextlib import asynccontextmanager
 import pytest
 from aiohttp import web
 
-from cache.fake_origin import PretendOrigin, ask
-from edge.cache.cache import EdgeCache
-from edge.cache.fills.upstream import Upstream
+from cache.fake_origin import PretendOrigin, ask, create_cache
 from edge.cache.settings import CacheSettings
 from edge.config import OriginConfig
 from edge.config.origins import OriginServer
@@ -39,15 +36,15 @@ class Fed:
     def __init__(self, pair, rules, **limits):
         servers = tuple(OriginServer(one.url) for one in pair)
         settings = CacheSettings(origin="", origins=servers, origin_rules=rules, **limits)
-        self.upstream = Upstream("pune", settings, random.Random(7))
-        self.cache = EdgeCache("pune", settings, self.upstream, time.monotonic)
+        self.cache = create_cache(settings)
+        self.pool = self.cache.origins.pools[""]
 
     @property
     def states(self):
-        return self.upstream.origins.states
+        return self.pool.states
 
     def up(self):
-        return [self.upstream.origins.is_up(one) for one in self.states]
+        return [self.pool.is_up(one) for one in self.states]
 
     async def ask(self, *paths):
         """The statuses of consecutive requests."""

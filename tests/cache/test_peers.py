@@ -1,18 +1,17 @@
 """Requests to several sources of an object, some of which are slow or fail."""
 
 import asyncio
-import random
 import time
+from contextlib import AsyncExitStack
 from dataclasses import replace
 
 import pytest
 
-from cache.fake_origin import SEGMENT
-from edge.cache.fills.peers import PeerFetcher
-from edge.cache.fills.upstream import Upstream
-from edge.cache.fills.upstream_response import UpstreamError
+from cache.fake_origin import SEGMENT, cluster_of, create_cache
 from edge.cache.settings import CacheSettings
+from edge.cache.upstream.fetch import CdnLoop, Fetch, UpstreamError
 from edge.decide.placement import ORIGIN, FillSource
+from edge.http.services import ServiceIndex
 from edge.wire.peer_auth import HEADER
 
 DEAD = FillSource("dead", "http://127.0.0.1:1")
@@ -32,25 +31,27 @@ async def slow():
 @pytest.fixture
 async def fetcher_for(origin):
     """Starts a fetcher that asks these sources, one after the other."""
-    started = []
+    async with AsyncExitStack() as stack:
 
-    async def start(*sources, origin_url=origin.url):
-        settings = CacheSettings(origin=origin_url)
-        upstream = Upstream("pune", settings, random.Random(7))
-        started.append(PeerFetcher(upstream, settings, lambda *_: sources, lambda _: "", random.Random(7)))
-        await started[-1].start()
-        return started[-1]
+        async def start(*sources, origin_url=origin.url, clock=None):
+            settings, cluster = CacheSettings(origin=origin_url), cluster_of(*sources)
+            cache = create_cache(settings, clock, cluster=cluster)
+            await cache.start()
+            stack.push_async_callback(cache.close)
+            return cache._sources
 
-    yield start
-    for fetcher in started:
-        await fetcher.close()
+        yield start
+
+
+def fetch_of(path=SEGMENT, cdn_loop=""):
+    return Fetch(ServiceIndex().key_of(path), cdn_loop=CdnLoop.of(cdn_loop, from_peer=True)).within(8)
 
 
 async def test_the_next_source_is_asked_if_one_is_slow_and_another_fails(fetcher_for, slow, origin):
     origin.serve(SEGMENT, b"media")
     fetcher = await fetcher_for(slow, DEAD, ORIGIN)
     started_at = time.monotonic()
-    response = await fetcher.fetch(SEGMENT, {})
+    response = await fetcher.fetch(fetch_of())
     assert response.body == b"media"
     assert time.monotonic() - started_at < 3  # the timeout of requests to nodes is four seconds
 
@@ -59,7 +60,7 @@ async def test_the_third_source_is_asked_if_two_are_slow(fetcher_for, slow, orig
     origin.serve(SEGMENT, b"media")
     fetcher = await fetcher_for(slow, replace(slow, node="slow too"), ORIGIN)
     started_at = time.monotonic()
-    response = await fetcher.fetch(SEGMENT, {})
+    response = await fetcher.fetch(fetch_of())
     assert response.body == b"media"
     assert time.monotonic() - started_at < 3.8  # the timeout of requests to nodes is four seconds
 
@@ -71,7 +72,7 @@ async def test_a_slow_source_is_given_up_for_all_requests(fetcher_for, slow, ori
     for path in paths:
         origin.serve(path, b"video")
     started_at = time.monotonic()
-    await asyncio.gather(*(fetcher.fetch(path, {}) for path in paths))
+    await asyncio.gather(*(fetcher.fetch(fetch_of(path)) for path in paths))
     assert time.monotonic() - started_at < 3
 
 
@@ -79,9 +80,9 @@ async def test_a_node_that_asks_back_may_still_answer(fetcher_for, slow, origin)
     """It hedges its own slow request, and this node cannot help it, because the origin hangs here."""
     answer = origin.hold(SEGMENT, b"media", {HEADER: "0"})
     fetcher = await fetcher_for(FillSource("asked", origin.url), ORIGIN, origin_url=slow.url)
-    fetching = asyncio.create_task(fetcher.fetch(SEGMENT, {}))
+    fetching = asyncio.create_task(fetcher.fetch(fetch_of()))
     await origin.arrivals(SEGMENT)
-    assert fetcher.refuse_peer(SEGMENT, "asked, other, asked") == ""
+    assert fetcher.may_fetch_for_peer(fetch_of(cdn_loop="asked, other, asked"))
     await asyncio.sleep(0.1)  # the origin is asked
     answer.set()
     assert (await asyncio.wait_for(fetching, 2)).body == b"media"
@@ -89,9 +90,9 @@ async def test_a_node_that_asks_back_may_still_answer(fetcher_for, slow, origin)
 
 async def test_two_nodes_do_not_wait_for_each_other_if_the_origin_fails(fetcher_for, slow):
     fetcher = await fetcher_for(slow, ORIGIN, origin_url=DEAD.url)
-    fetching = asyncio.create_task(fetcher.fetch(SEGMENT, {}))
+    fetching = asyncio.create_task(fetcher.fetch(fetch_of()))
     await asyncio.sleep(0.1)  # the other node is asked
-    fetcher.refuse_peer(SEGMENT, "slow, other, slow")
+    fetcher.may_fetch_for_peer(fetch_of(cdn_loop="slow, other, slow"))
     with pytest.raises(UpstreamError, match="circular"):
         await asyncio.wait_for(fetching, 1)
 
@@ -106,17 +107,16 @@ async def test_nodes_are_asked_at_their_own_url_and_then_at_the_public_one(fetch
     )
     fetcher = await fetcher_for(FillSource("edge-1", **urls))
     for _ in range(2):
-        assert (await fetcher.fetch(SEGMENT, {})).body == b"media"
+        assert (await fetcher.fetch(fetch_of())).body == b"media"
     assert origin.counts[SEGMENT] == 2
 
 
 async def test_a_node_without_a_connection_for_long_is_reported(fetcher_for, origin, caplog):
     origin.serve(SEGMENT, b"media")
-    times = iter(range(0, 10_000, 20))  # seconds, at each look at the clock
-    fetcher = await fetcher_for(DEAD, ORIGIN)
-    fetcher._clock = lambda: next(times)
+    times = iter(range(0, 10_000, 5))  # seconds, at each look at the clock
+    fetcher = await fetcher_for(DEAD, ORIGIN, clock=lambda: next(times))
     for _ in range(20):
-        assert (await fetcher.fetch(SEGMENT, {})).body == b"media"
+        assert (await fetcher.fetch(fetch_of())).body == b"media"
     warnings = [
         text for text in caplog.messages if text.startswith("no connection to dead at http://127.0.0.1:1 ")
     ]

@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 from multidict import CIMultiDict
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT, ask, edge_cache
-from edge.cache.keys import TARGET_MAX_BYTES
 from edge.cache.purge import TAG_MAX_BYTES, TAGS_MAX, Purge, is_tag, matches, matching_keys, parse_tags
+from edge.http.keys import TARGET_MAX_BYTES
 from edge.model import ConfigError
 
 TAGGED = {"Surrogate-Key": "event-7 all", "Cache-Tag": "rung-240, all"}
@@ -113,7 +113,7 @@ async def test_a_hard_purge_by_url_removes_all_delivery_variants(origin, clock):
             await ask(cache, PLAYLIST, query)
         await ask(cache)
         assert cache.purge(Purge("url", PLAYLIST)) == 4
-        assert cache.stored_objects == 1
+        assert len(cache.store.memory) == 1
         assert cache.purge(Purge("url", PLAYLIST)) == 0
         assert (await ask(cache)).headers["Cache-Status"].startswith('"pune"; hit')
         assert (await ask(cache, PLAYLIST)).headers["Cache-Status"].startswith('"pune"; fwd=uri-miss')
@@ -129,9 +129,9 @@ async def test_purges_by_prefix_and_by_tag(origin, clock):
             await ask(cache, f"/live/v{number}/7.m4s")
         assert cache.purge(Purge("tag", "odd-1")) == 2
         assert cache.purge(Purge("prefix", "/live/v2")) == 1
-        assert cache.stored_objects == 1
+        assert len(cache.store.memory) == 1
         assert cache.purge(Purge("prefix", "/")) == 1
-        assert (cache.stored_objects, cache.stored_bytes) == (0, 0)
+        assert (len(cache.store.memory), cache.store.memory.size_bytes) == (0, 0)
 
 
 async def test_viewers_do_not_see_tags(origin, clock):
@@ -152,9 +152,9 @@ async def test_tags_count_as_stored_bytes(origin, clock):
     )
     async with edge_cache(origin, clock) as cache:
         await ask(cache)
-        bare = cache.stored_bytes
+        bare = cache.store.memory.size_bytes
         await ask(cache, "/tagged.m4s")
-        assert cache.stored_bytes - bare > TAGS_MAX * 120
+        assert cache.store.memory.size_bytes - bare > TAGS_MAX * 120
 
 
 async def test_a_304_keeps_or_replaces_the_tags(origin, clock):
@@ -189,7 +189,7 @@ async def test_a_soft_purge_makes_the_next_request_revalidate(origin, clock, wha
         await ask(cache)
         clock.now += 20
         assert cache.purge(what) == 1
-        assert cache.stored_objects == 1
+        assert len(cache.store.memory) == 1
         renewed = await ask(cache)
         assert renewed.body == b"m"
         assert renewed.headers["Cache-Status"] == '"pune"; fwd=stale; fwd-status=304; stored'

@@ -5,21 +5,18 @@ gets such a response only as a stale one.
 """
 
 import asyncio
-import random
 from dataclasses import dataclass, field, replace
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from multidict import CIMultiDict
 
-from cache.fake_origin import Clock, body_of, request
-from edge.cache.cache import EdgeCache
-from edge.cache.disk.body import BrokenBodyError
-from edge.cache.fills.streaming_body import StreamingBody, StreamingSpan
-from edge.cache.fills.upstream import Upstream
-from edge.cache.fills.upstream_response import UpstreamError, UpstreamResponse
+from cache.fake_origin import Clock, ask, create_cache, read
 from edge.cache.purge import Purge, matches
 from edge.cache.settings import CacheSettings
+from edge.cache.upstream.fetch import Failure, UpstreamError, UpstreamResponse
+from edge.http.body import ArrivingBody, BrokenBodyError
 
 KEYS = ["/a/1.m4s", "/a/1.m4s?n=1", "/b/2.m4s"]
 TAGS = [(), ("x",), ("y",), ("x", "y")]
@@ -40,27 +37,27 @@ STEPS = st.lists(st.tuples(STEP, TURNS), min_size=20, max_size=60)  # short sequ
 Steps = list[tuple[tuple[object, ...], int]]
 
 
-class SlowOrigin(Upstream):
-    """An origin whose bodies are the number of purges before the request. Responses wait for the test."""
+class SlowOrigin:
+    """A mock of the sources. Bodies are the number of purges before the request; responses wait for the test."""
 
     def __init__(self, world):
-        super().__init__("pune", world.settings, random.Random(7))
         self.world = world
         self.pending = []
 
-    async def fetch(self, target, conditions, loop=""):
+    async def fetch(self, fetch):
+        target, conditions = fetch.key.target, fetch.fields
         number = len(self.world.purges)
         body = f"{number}".encode()
         answered = asyncio.get_running_loop().create_future()
         self.pending.append(answered)
         status = await answered
         if status == 502:
-            raise UpstreamError("broken")
+            raise UpstreamError(Failure.BROKEN)
         if status == 304 and conditions:
-            return UpstreamResponse(304, {}, b"")
+            return UpstreamResponse(304, CIMultiDict(), b"")
         control = {"Cache-Control": "max-age=60, stale-while-revalidate=30", "ETag": f'"{number}"'}
         headers = {**control, "Surrogate-Key": " ".join(tags_at(target, number))}
-        return UpstreamResponse(200, headers, self.slowly(body) if status == 100 else body)
+        return UpstreamResponse(200, CIMultiDict(headers), self.slowly(body) if status == 100 else body)
 
     def slowly(self, body):
         """A body that arrives with a later answer, or is interrupted."""
@@ -69,10 +66,10 @@ class SlowOrigin(Upstream):
 
         async def read(growing):
             if await answered == 502:
-                raise UpstreamError("broken")
+                raise UpstreamError(Failure.BROKEN)
             growing.add(body)
 
-        return StreamingBody(None, len(body), read)
+        return ArrivingBody(None, len(body), read)
 
     def answer(self, status, which):
         if self.pending:
@@ -98,7 +95,8 @@ class World:
 
     def __post_init__(self):
         self.origin = SlowOrigin(self)
-        self.cache = EdgeCache("pune", self.settings, self.origin, self.clock)
+        self.cache = create_cache(self.settings, self.clock)
+        self.cache._sources.fetch = self.origin.fetch
 
     async def play(self, steps):
         for step, turns in steps:
@@ -120,19 +118,19 @@ class World:
         await self.cache.close()
 
     def purge(self, purge):
-        stored = self.cache.stored_objects
+        stored = len(self.cache.store.memory)
         hit = self.cache.purge(purge)
-        assert stored - self.cache.stored_objects == (0 if self.soft else hit)
+        assert stored - len(self.cache.store.memory) == (0 if self.soft else hit)
         self.purges.append(purge)
 
     async def view(self, key):
         path, _, query = key.partition("?")
         asked = len(self.purges)
-        answer = await self.cache.handle(request(path, query))
+        answer = await ask(self.cache, path, query)
         if answer.status != 200:
             return
         try:
-            body = await answer.body.read() if isinstance(answer.body, StreamingSpan) else body_of(answer)
+            body = await read(answer.body)
         except BrokenBodyError:
             return
         number = int(body)

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from cache.fake_origin import SEGMENT, ask, body_of, edge_cache
-from edge.cache.fills.single_flight import TAG_PURGES_MAX
+from edge.cache.collapse import TAG_PURGES_MAX
 from edge.cache.purge import Purge
 
 TAG = {"Surrogate-Key": "event-7"}

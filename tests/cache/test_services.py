@@ -1,9 +1,7 @@
 """The rules of services: where requests go, what they contain, and how their responses are used."""
 
 import asyncio
-import random
 import ssl
-import time
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 
@@ -11,13 +9,11 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
-from cache.fake_origin import PretendOrigin, ask, body_of
+from cache.fake_origin import PretendOrigin, ask, body_of, create_cache
 from cache.tap import Tap
-from edge.cache.cache import EdgeCache
-from edge.cache.fills.service_upstreams import ServiceUpstreams
 from edge.cache.purge import Purge
-from edge.cache.services import OriginHeaders
 from edge.cache.settings import CacheSettings
+from edge.cache.upstream.origin import OriginHeaders
 from edge.config.services import parse_services
 from wait import until
 
@@ -37,8 +33,7 @@ async def origin():
 async def cache_with(origin, services, origin_headers=None, **limits):
     """A cache whose services all have `origin`, which section cache does not name."""
     settings = CacheSettings(origin="http://127.0.0.1:1", **limits)
-    cache = EdgeCache("pune", settings, ServiceUpstreams("pune", settings, random.Random(7)), time.monotonic)
-    cache.services.origin_headers = lambda _: OriginHeaders(origin_headers or {})
+    cache = create_cache(settings, headers_of=lambda _: OriginHeaders(origin_headers or {}))
     await cache.start()
     change(cache, origin, services)
     try:
@@ -243,7 +238,7 @@ async def test_a_change_lets_a_body_arrive_to_its_end(origin):
         await asyncio.sleep(1)
         tap.let(b"second")
         tap.end()
-        await until(lambda: not cache.fills_in_flight)
+        await until(lambda: not len(cache.fills))
         assert body_of(await ask(cache, "/@live/a.mp4")) == b"first, second"
 
 

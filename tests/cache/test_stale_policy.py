@@ -54,7 +54,7 @@ async def test_a_stale_response_that_was_allowed_at_first_is_served_after_the_wa
     async with edge_cache(origin, clock) as cache:
         await ask(cache, PLAYLIST)
         cache.stale_policy = StalePolicy(stale_s=100, patience_s=0.3)
-        clock.now += cache._store.peek(PLAYLIST).ttl_s(clock()) + 99.9
+        clock.now += cache.store.peek(PLAYLIST).ttl_s(clock()) + 99.9
         release = origin.hold(PLAYLIST, MEDIA_PLAYLIST)
         waiting = asyncio.create_task(ask(cache, PLAYLIST))
         await until(lambda: origin.counts[PLAYLIST] == 2)
@@ -120,9 +120,9 @@ async def test_retained_responses_are_not_evicted(origin, world):
     for number in range(100, 160):
         origin.serve(f"/live/v240/{number}.m4s", b"media", {"Cache-Control": "max-age=60"})
         await ask(cache, f"/live/v240/{number}.m4s")
-    assert cache.evictions > 30
-    assert cache._store.disk
-    assert cache._store.disk.holds(SEGMENT)
+    assert cache.store.memory.evictions > 30
+    assert cache.store.disk
+    assert cache.store.disk.holds(SEGMENT)
     assert (await ask(cache)).headers["Cache-Status"].startswith('"pune"; hit')
     assert origin.counts[SEGMENT] == 1
 

@@ -55,7 +55,7 @@ class Site:
         return tap, viewer
 
     async def given_up(self):
-        await until(lambda: not self.cache.fills_in_flight)
+        await until(lambda: not len(self.cache.fills))
 
 
 @asynccontextmanager
@@ -153,7 +153,7 @@ async def test_an_interrupted_body_closes_connections_and_is_not_stored(site, cl
     assert len(raw) < len(BODY)
     assert not raw.endswith(b"0\r\n\r\n")  # no last chunk
     await site.given_up()
-    assert (site.cache.stored_objects, site.cache.counters.fill_errors) == (0, {"broken": 1})
+    assert (len(site.cache.store.memory), site.cache.counters.fill_errors) == (0, {"broken": 1})
     assert (await ask(site.cache)).status == 502
     clock.now += 1
     site.origin.serve(SEGMENT, BODY, HOUR)
@@ -164,15 +164,29 @@ async def test_a_stalled_body_closes_connections(origin, clock):
     async with site_with(origin, clock, read_timeout_s=0.2) as site:
         _, viewer = await site.first_half(len(BODY))
         assert len(await viewer.rest()) == HALF
-        assert (site.cache.stored_objects, site.cache.counters.fill_errors) == (0, {"timeout": 1})
+        assert (len(site.cache.store.memory), site.cache.counters.fill_errors) == (0, {"timeout": 1})
 
 
-async def test_an_oversized_body_closes_connections(origin, clock):
+async def test_an_oversized_body_is_passed_on(origin, clock):
     async with site_with(origin, clock, object_max_bytes=200_000) as site:
         tap, viewer = await site.first_half(None)
         tap.let(BODY[HALF:])
-        assert not (await viewer.rest()).endswith(b"0\r\n\r\n")
-        assert (site.cache.stored_objects, site.cache.counters.fill_errors) == (0, {"too_large": 1})
+        tap.end()
+        received = b""
+        while not received.endswith(BODY[-100:] + b"\r\n0\r\n\r\n"):
+            received += await viewer._reader.read(len(BODY))
+        await until(lambda: not len(site.cache.fills))
+        assert (len(site.cache.store.memory), site.cache.counters.fill_errors) == (0, {})
+
+
+async def test_an_oversized_body_that_nobody_reads_is_not_received(origin, clock):
+    async with site_with(origin, clock, object_max_bytes=200_000) as site:
+        tap = Tap(None)
+        origin.on(SEGMENT, tap)
+        await ask(site.cache, method="HEAD")
+        tap.let(BODY)
+        await until(lambda: site.cache.counters.fill_errors == {"too_large": 1})
+        assert site.cache.bodies.size_bytes == 0
 
 
 async def test_closing_the_cache_closes_connections(site):

@@ -7,12 +7,8 @@ from dataclasses import dataclass, field
 import pytest
 from aiohttp import ClientPayloadError, ClientSession, web
 
-from cache.fake_origin import SEGMENT, ask, edge_cache
+from cache.fake_origin import SEGMENT, ask, cluster_of, create_cache, edge_cache, public_server
 from cache.tap import Tap, served
-from edge.cache.cache import EdgeCache
-from edge.cache.fills.peers import PeerFetcher
-from edge.cache.fills.upstream import Upstream
-from edge.cache.http import serve
 from edge.cache.settings import CacheSettings
 from edge.decide.placement import ORIGIN, FillSource
 from wait import until
@@ -70,8 +66,8 @@ async def test_a_changed_body_is_not_used_to_complete_another(origin, clock, par
     async with edge_cache(origin, clock) as cache, served(cache) as port:
         with pytest.raises(ClientPayloadError):
             await whole(port)
-        await until(lambda: not cache.fills_in_flight)
-        assert (cache.stored_objects, cache.counters.fill_errors) == (0, {"broken": 1})
+        await until(lambda: not len(cache.fills))
+        assert (len(cache.store.memory), cache.counters.fill_errors) == (0, {"broken": 1})
         assert cache.counters.resumed == 0
 
 
@@ -82,7 +78,7 @@ async def test_range_requests_after_interruptions_have_a_budget(origin, clock):
         origin.on(path, parts)
     async with edge_cache(origin, clock, retry_share=0.0) as cache:
         await asyncio.gather(*(ask(cache, path) for path in paths))
-        await until(lambda: not cache.fills_in_flight)
+        await until(lambda: not len(cache.fills))
         assert cache.counters.resumed == 10
     assert len(parts.given) == 40
 
@@ -91,16 +87,9 @@ async def test_range_requests_after_interruptions_have_a_budget(origin, clock):
 async def owner(origin, clock):
     """Another node, which owns the segment."""
     settings = CacheSettings(origin=origin.url)
-    cache = EdgeCache("mumbai", settings, Upstream("mumbai", settings, random.Random(8), clock), clock)
+    cache = create_cache(settings, clock, name="mumbai")
     await cache.start()
-    app = web.Application()
-
-    async def peer(asked):
-        response, _ = await serve(cache, asked, asked.rel_url.raw_path, lambda _: None, peer=True)
-        return response
-
-    app.router.add_route("*", "/{path:.*}", peer)
-    runner = web.AppRunner(app, shutdown_timeout=0.01)
+    runner = web.ServerRunner(web.Server(public_server(cache).handle), shutdown_timeout=0.01)
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", 0).start()
     yield cache, runner, runner.addresses[0][1]
@@ -111,15 +100,9 @@ async def owner(origin, clock):
 @pytest.fixture
 async def asking(origin, clock, owner):
     """A node that asks the owner first, then the origin."""
-    settings = CacheSettings(origin=origin.url)
-    upstream = Upstream("pune", settings, random.Random(7), clock)
-    sources = (FillSource("mumbai", f"http://127.0.0.1:{owner[2]}"), ORIGIN)
-    fills = PeerFetcher(upstream, settings, lambda *_: sources, lambda _: "stamp", random.Random(7))
-    cache = EdgeCache("pune", settings, fills, clock)
-    fills.attach(cache, clock)
-    await cache.start()
-    yield cache
-    await cache.close()
+    cluster = cluster_of(FillSource("mumbai", f"http://127.0.0.1:{owner[2]}"), ORIGIN)
+    async with edge_cache(origin, clock, cluster) as cache:
+        yield cache
 
 
 async def test_a_body_is_streamed_through_two_nodes(origin, asking, owner):

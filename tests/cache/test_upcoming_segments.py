@@ -7,9 +7,11 @@ import pytest
 from aiohttp import web
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT, ask, edge_cache
-from edge.cache.playlists.live_windows import PATTERNS_MAX, LiveWindows
-from edge.cache.playlists.parse import parse_playlist
-from edge.cache.playlists.upcoming_segments import UPCOMING_HEADER, upcoming_s_of
+from edge.cache.live import LiveStreams
+from edge.cache.upstream.fetch import Listing
+from edge.cache.upstream.peer import LISTING_HEADER, UPCOMING_HEADER, expected_by
+from edge.http.services import ServiceIndex
+from edge.playlists.parse import parse_playlist
 from wait import until
 
 NEXT = "/live/v240/8.m4s"
@@ -117,13 +119,13 @@ async def test_an_origin_error_ends_the_wait(origin, clock):
     [("seg-099.ts", "seg-100.ts"), ("seg-7-v1-a1.ts", "seg-8-v1-a1.ts"), ("9.m4s", "10.m4s"), ("a.ts", "")],
 )
 def test_the_next_number_is_formatted_like_the_last(newest, following):
-    windows = LiveWindows()
+    live, key_of = LiveStreams(time.monotonic), ServiceIndex().key_of
     body = f"#EXTM3U\n#EXT-X-TARGETDURATION:6\n#EXTINF:6,\n{newest}\n".encode()
-    windows.learn("/live/a.m3u8", parse_playlist(body))
-    assert windows.upcoming_s(f"/live/{following}") == (6.0 if following else 0.0)
-    assert windows.upcoming_s(f"/live/{newest}") == 0.0
-    windows.learn("/live/a.m3u8", parse_playlist(body + b"#EXT-X-ENDLIST\n"))
-    assert windows.upcoming_s(f"/live/{following}") == 0.0
+    live.learn("/live/a.m3u8", parse_playlist(body))
+    assert live.expected(key_of(f"/live/{following}")) == ((Listing.NEXT, 6.0) if following else None)
+    assert live.expected(key_of(f"/live/{newest}")) == (Listing.LISTED, 6.0)
+    live.learn("/live/a.m3u8", parse_playlist(body + b"#EXT-X-ENDLIST\n"))
+    assert live.expected(key_of(f"/live/{following}")) is None
 
 
 @pytest.mark.parametrize(
@@ -131,16 +133,9 @@ def test_the_next_number_is_formatted_like_the_last(newest, following):
     [("2", 2.0), ("0.5", 0.5), ("", 0), ("x", 0), ("-1", 0), ("nan", 0), ("inf", 0), ("61", 0)],
 )
 def test_durations_from_other_nodes_are_validated(field, told):
-    assert upcoming_s_of({UPCOMING_HEADER: field}) == told
-
-
-def test_upcoming_segments_from_other_nodes_are_limited():
-    windows = LiveWindows()
-    for number in range(PATTERNS_MAX + 1):
-        windows.on_peer_upcoming(f"/live/a/{number}.m4s", 2.0)
-    assert [windows.upcoming_s(f"/live/a/{number}.m4s") for number in (0, 1, PATTERNS_MAX)] == [0.0, 2.0, 2.0]
-    windows.learn("/live/a/a.m3u8", parse_playlist(b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\n1.m4s\n"))
-    assert windows.upcoming_s("/live/a/1.m4s") == 0.0
+    assert expected_by({UPCOMING_HEADER: field}) == ((Listing.NEXT, told) if told else None)
+    assert expected_by({LISTING_HEADER: f"hinted {field}"}) == ((Listing.HINTED, told) if told else None)
+    assert expected_by({LISTING_HEADER: f"other {field}"}) is None
 
 
 async def test_without_a_target_duration_no_segment_is_awaited(origin, clock):

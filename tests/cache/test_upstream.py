@@ -1,17 +1,15 @@
 """Requests to the origin, and how its errors are counted."""
 
 import asyncio
-import random
-from contextlib import nullcontext
 
 import pytest
 from aiohttp import web
 from yarl import URL
 
-from cache.fake_origin import SEGMENT, PretendOrigin, ask, edge_cache
-from edge.cache.fills.upstream import Upstream
-from edge.cache.fills.upstream_response import UpstreamError, viewer_location
-from edge.cache.settings import CacheSettings
+from cache.fake_origin import PLAYLIST, SEGMENT, PretendOrigin, ask, cluster_of, edge_cache
+from edge.cache.upstream.origin import viewer_location
+from edge.decide.placement import FillSource
+from edge.wire.peer_auth import HEADER
 
 
 async def test_the_origin_gets_only_necessary_fields(origin, clock):
@@ -66,7 +64,9 @@ async def test_retries_have_a_budget(origin, clock, hangs_up):
         ({}, bytes(3000), "end", 502, "too_large"),
     ],
 )
-async def test_incomplete_and_oversized_bodies_are_errors(origin, clock, headers, body, then, status, reason):
+async def test_incomplete_and_oversized_playlists_are_errors(
+    origin, clock, headers, body, then, status, reason
+):
     async def handler(request):
         response = web.StreamResponse(headers=headers)
         await response.prepare(request)
@@ -77,11 +77,11 @@ async def test_incomplete_and_oversized_bodies_are_errors(origin, clock, headers
             await asyncio.Event().wait()
         return response
 
-    origin.on(SEGMENT, handler)
+    origin.on(PLAYLIST, handler)
     async with edge_cache(origin, clock, read_timeout_s=0.1, object_max_bytes=2000) as cache:
-        assert (await ask(cache)).status == status
+        assert (await ask(cache, PLAYLIST)).status == status
         assert cache.counters.fill_errors == {reason: 1}
-        assert cache.stored_objects == 0
+        assert len(cache.store.memory) == 0
 
 
 async def test_a_response_that_is_not_http(clock):
@@ -154,9 +154,8 @@ async def test_unrequested_206_and_304_are_errors(origin, clock, status):
 )
 async def test_nodes_that_ignore_queries_are_not_asked_for_them(origin, clock, target, is_used):
     """As those of earlier versions do."""
-    origin.serve(target.partition("?")[0], b"without query")
-    upstream = Upstream("pune", CacheSettings(origin=origin.url), random.Random(7), clock)
-    await upstream.start()
-    with nullcontext() if is_used else pytest.raises(UpstreamError, match="old_version"):
-        assert (await upstream.fetch_from(origin.url, target, {}, "")).body == b"without query"
-    await upstream.close()
+    path, _, query = target.partition("?")
+    origin.serve(path, b"without query", {HEADER: "0"})
+    async with edge_cache(origin, clock, cluster_of(FillSource("old", origin.url))) as cache:
+        assert (await ask(cache, path, query)).status == (200 if is_used else 502)
+        assert cache.counters.peer_errors == ({} if is_used else {"old_version": 1})

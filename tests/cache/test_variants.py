@@ -5,7 +5,9 @@ from aiohttp import web
 
 from cache.fake_origin import SEGMENT, ask, body_of, edge_cache
 from edge.cache.purge import Purge
-from edge.cache.variants import language_key, split_variant
+from edge.http.keys import target_of
+from edge.http.services import ServiceIndex
+from edge.http.variants import preferred_languages
 
 
 @pytest.mark.parametrize(
@@ -19,9 +21,12 @@ from edge.cache.variants import language_key, split_variant
     ],
 )
 def test_languages_are_normalised(field, key):
-    assert language_key("/a", {"Accept-Language": field}) == key
-    assert split_variant(key)[0] == "/a"
-    assert language_key("/a?n=1", {"Accept-Language": field}) == key.replace("/a?", "/a?n=1") or key == "/a"
+    languages, key_of = preferred_languages(field), ServiceIndex().key_of
+    assert key_of("/a").of_variant(languages, "").text == key
+    assert target_of(key) == "/a"
+    assert key_of("/a?n=1").of_variant(languages, "").text == "/a?n=1" + key.removeprefix("/a").removeprefix(
+        "?"
+    )
 
 
 async def test_each_language_has_its_own_response(origin, clock):

@@ -30,7 +30,7 @@ async def test_chosen_node_is_printed_with_its_url_and_no_viewer_is_redirected(n
     assert result.exit_code == 0
     [line] = result.output.splitlines()
     assert line.startswith(f"delhi, {nodes[1].member.public}/live/main.m3u8: ")
-    assert nodes[0]._server.routes.redirects == {}
+    assert nodes[0].serving.routes.redirects == {}
 
 
 async def test_viewer_address_is_looked_up_in_the_nodes_table(nodes):

@@ -4,7 +4,7 @@ import orjson
 import pytest
 
 from cache.fake_origin import SEGMENT
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from http_client import fetch
 from programs import run_edge
 
@@ -34,7 +34,7 @@ async def test_signed_url_keeps_the_query(tmp_path):
     (tmp_path / "key").write_text(await edge("keygen", "--jwks", "HS256"))
     url = "http://a/live/7.m4s?a=b"
     data = orjson.loads(await edge("sign-url", url, f"--key-file={tmp_path / 'key'}", "--output=json"))
-    assert data["url"].startswith(f"{url}&{PACKAGE}=")
+    assert data["url"].startswith(f"{url}&{TOKEN_FIELD}=")
     assert data["claims"]["cdniuc"].startswith("hash:sha-256;")
     assert "cdnistt" not in data["claims"]
     key = f"--key-file={tmp_path / 'key'}"

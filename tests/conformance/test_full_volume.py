@@ -100,7 +100,7 @@ async def test_more_objects_than_fit_on_the_volume(subject, origin, speed_limit)
     await until(lambda: subject.disk_full)
     assert subject.not_stored > 0
     assert subject.stored > VOLUME_MIB * (1 << 20) // BODY_BYTES // 2
-    assert not subject.node.backend.trouble  # it still accepts viewers
+    assert not subject.node._not_ready()  # it still accepts viewers
     assert origin.counts.total() == len(paths)
 
     subject.node.events.create_purge({"prefix": "/"})

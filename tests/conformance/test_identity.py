@@ -7,7 +7,7 @@ from aiohttp import web
 
 from cache.fake_origin import ENDED_PLAYLIST
 from edge.cache.purge import Purge
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_uri
 from public.signing.signer import HOST, Signer
 from wait import until
@@ -46,7 +46,7 @@ async def test_objects_that_differ_by_query_are_different(subject, asked):
 
 @pytest.mark.parametrize(
     "field",
-    ["CMCD=sid%3D%22a%22", "_HLS_pathway=p", "_DASH_throughput=5", f"{PACKAGE}=a.b.c", "edge-shard=3"],
+    ["CMCD=sid%3D%22a%22", "_HLS_pathway=p", "_DASH_throughput=5", f"{TOKEN_FIELD}=a.b.c", "edge-shard=3"],
 )
 async def test_fields_of_viewers_and_players_name_no_object(subject, asked, field):
     for target in (f"{SEGMENT}&{field}", f"/live/seg.ts?{field}&n=41", SEGMENT):
@@ -126,7 +126,7 @@ class TestSigned:
         token = signer.token(cdniuc=claim_for_uri(f"{HOST}/keys/get.key?id=1"))
         for _ in range(2):
             answers = await asyncio.gather(
-                *(subject.get(f"/keys/get.key?id={number}&{PACKAGE}={token}") for number in (1, 2))
+                *(subject.get(f"/keys/get.key?id={number}&{TOKEN_FIELD}={token}") for number in (1, 2))
             )
             assert [answer.status for answer in answers] == [200, 403]
             assert answers[0].body == b"/keys/get.key?id=1"

@@ -6,7 +6,7 @@ from aiohttp import web
 from cache.fake_origin import SEGMENT
 from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_prefix
 from public.signing.signer import Signer
 from wait import until
@@ -51,7 +51,7 @@ async def subject(request, origin, running, http, tmp_path, signer, write, monke
 
 
 def query(signer, host):
-    return f"?{PACKAGE}={signer.token(cdniuc=claim_for_prefix(f'http://{host}/'))}"
+    return f"?{TOKEN_FIELD}={signer.token(cdniuc=claim_for_prefix(f'http://{host}/'))}"
 
 
 async def test_only_a_file_that_says_so_opens_a_path(subject, write):

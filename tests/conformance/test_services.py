@@ -9,7 +9,7 @@ from aiohttp import web
 from cache.fake_origin import PretendOrigin
 from conformance.conftest import BACKENDS, started
 from edge.cache.purge import Purge
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_prefix
 from http_client import fetch
 from nginx.site import Site
@@ -260,12 +260,12 @@ class TestSigned:
         token = signer.token(cdniuc=claim_for_prefix(f"http://{LIVE}/"))
         for _ in range(3):
             assert (await subject.get(path, Host=LIVE)).status == 403
-            assert (await subject.get(f"{path}?{PACKAGE}={token}", Host=LIVE)).status == 200
+            assert (await subject.get(f"{path}?{TOKEN_FIELD}={token}", Host=LIVE)).status == 200
             assert (await subject.get("/a.ts", Host=ARCHIVE)).status == 200
 
     async def test_token_of_another_host_is_refused(self, subject, signer):
         tokens = [signer.token(cdniuc=claim_for_prefix(f"http://{host}/")) for host in (LIVE, ARCHIVE)]
-        answers = [await subject.get(f"/a.ts?{PACKAGE}={token}", Host=LIVE) for token in tokens * 2]
+        answers = [await subject.get(f"/a.ts?{TOKEN_FIELD}={token}", Host=LIVE) for token in tokens * 2]
         assert [answer.status for answer in answers] == [200, 403, 200, 403]
 
     async def test_service_can_begin_to_need_tokens(self, subject, origins):

@@ -7,7 +7,7 @@ import pytest
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from conformance.conftest import BACKENDS, started
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_prefix
 from nginx.site import Site
 from public.signing.signer import HOST, Signer
@@ -38,7 +38,7 @@ def cookies(answer):
 
 
 def claims_of(cookie):
-    return jwt.decode(cookie.removeprefix(f"{PACKAGE}="), options={"verify_signature": False})
+    return jwt.decode(cookie.removeprefix(f"{TOKEN_FIELD}="), options={"verify_signature": False})
 
 
 @pytest.mark.parametrize(("depth", "path"), [(0, "/"), (1, "/live"), (2, "/live/v240")])
@@ -46,24 +46,24 @@ async def test_token_is_renewed_by_cookie(subject, signer, depth, path):
     """The viewer goes on when the token in the query has expired."""
     now = int(time.time())
     token = signer.token(exp=now + 20, cdnistt=1, cdniets=60, cdnistd=depth)
-    [(cookie, _, attributes)] = cookies(await subject.get(f"{SEGMENT}?{PACKAGE}={token}"))
+    [(cookie, _, attributes)] = cookies(await subject.get(f"{SEGMENT}?{TOKEN_FIELD}={token}"))
     assert f"Path={path}; " in attributes
     claims = claims_of(cookie)
     assert now + 59 <= claims["exp"] <= now + 70
     assert claims["cdniuc"] == claims_of(token)["cdniuc"]
     expired = signer.token(exp=now - 60, cdnistt=1, cdniets=60)
     for _ in range(2):
-        answer = await subject.get(f"{PLAYLIST}?{PACKAGE}={expired}", Cookie=cookie)
+        answer = await subject.get(f"{PLAYLIST}?{TOKEN_FIELD}={expired}", Cookie=cookie)
         assert answer.status == 200
         assert cookies(answer) == []
-        assert (await subject.get(f"{PLAYLIST}?{PACKAGE}={expired}")).status == 403
+        assert (await subject.get(f"{PLAYLIST}?{TOKEN_FIELD}={expired}")).status == 403
 
 
 async def test_token_is_not_renewed_too_early_or_for_fewer_segments(subject, signer):
     later = signer.token(cdnistt=1, cdniets=60)
-    assert cookies(await subject.get(f"{SEGMENT}?{PACKAGE}={later}")) == []
+    assert cookies(await subject.get(f"{SEGMENT}?{TOKEN_FIELD}={later}")) == []
     deeper = signer.token(exp=int(time.time()) + 20, cdnistt=1, cdniets=60, cdnistd=4)
-    assert cookies(await subject.get(f"{SEGMENT}?{PACKAGE}={deeper}")) == []
+    assert cookies(await subject.get(f"{SEGMENT}?{TOKEN_FIELD}={deeper}")) == []
 
 
 async def test_playlists_have_the_token_of_their_viewer(subject, signer):
@@ -71,26 +71,27 @@ async def test_playlists_have_the_token_of_their_viewer(subject, signer):
     for _ in range(2):
         for token in (first, second):
             for path, uri in (("/live/main.m3u8", "v240/playlist.m3u8"), (PLAYLIST, "7.m4s")):
-                answer = await subject.get(f"{path}?{PACKAGE}={token}", **CROSS_SITE)
-                assert answer.body.decode().splitlines()[-1] == f"{uri}?{PACKAGE}={token}"
-        assert (await subject.get(PLAYLIST, Cookie=f"{PACKAGE}={first}")).body == MEDIA_PLAYLIST
+                answer = await subject.get(f"{path}?{TOKEN_FIELD}={token}", **CROSS_SITE)
+                assert answer.body.decode().splitlines()[-1] == f"{uri}?{TOKEN_FIELD}={token}"
+        assert (await subject.get(PLAYLIST, Cookie=f"{TOKEN_FIELD}={first}")).body == MEDIA_PLAYLIST
 
 
 async def test_mpd_has_the_renewed_token(subject, signer, origin):
     mpd = b'<MPD type="dynamic"><Location>main.mpd</Location><SegmentTemplate media="$Number$.m4s"/></MPD>'
     origin.serve("/live/main.mpd", mpd, {"Cache-Control": "max-age=60"})
     token = signer.token(exp=int(time.time()) + 20, cdnistt=1, cdniets=60)
-    body = (await subject.get(f"/live/main.mpd?{PACKAGE}={token}", **CROSS_SITE)).body.decode()
-    renewed = body.partition(f"{PACKAGE}=")[2].partition("<")[0]
-    assert body == mpd.decode().replace(".mpd", f".mpd?{PACKAGE}={renewed}").replace(
-        ".m4s", f".m4s?{PACKAGE}={renewed}"
+    body = (await subject.get(f"/live/main.mpd?{TOKEN_FIELD}={token}", **CROSS_SITE)).body.decode()
+    renewed = body.partition(f"{TOKEN_FIELD}=")[2].partition("<")[0]
+    assert body == mpd.decode().replace(".mpd", f".mpd?{TOKEN_FIELD}={renewed}").replace(
+        ".m4s", f".m4s?{TOKEN_FIELD}={renewed}"
     )
     assert claims_of(renewed)["exp"] > claims_of(token)["exp"]
 
 
 async def test_players_that_send_cookies_share_media_playlists(subject, signer):
     for _ in range(2):
-        answer = await subject.get(f"{PLAYLIST}?{PACKAGE}={signer.token()}")
+        field = f"{TOKEN_FIELD}={signer.token()}"
+        answer = await subject.get(f"{PLAYLIST}?{field}", Cookie=field)
         assert answer.body == MEDIA_PLAYLIST
         assert len(cookies(answer)) == 1
     assert answer.cache.startswith("hit")
@@ -132,7 +133,7 @@ class TestServicesOfOneOrigin:
     )
     async def test_no_path_leads_to_signed_objects_without_a_token(self, subject, signer, path):
         token = signer.token(cdniuc=claim_for_prefix("http://tv.example.com/paid/"))
-        assert (await subject.get(f"/paid/a.ts?{PACKAGE}={token}", Host="tv.example.com")).status == 200
+        assert (await subject.get(f"/paid/a.ts?{TOKEN_FIELD}={token}", Host="tv.example.com")).status == 200
         for host in ("tv.example.com", "10.0.0.7"):
             if path.startswith("/@") or host == "tv.example.com":
                 assert (await subject.get(path, Host=host)).status in (400, 403)

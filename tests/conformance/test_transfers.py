@@ -100,4 +100,4 @@ async def test_bodies_wait_for_memory(subject, origin):
         tap.let(BODY)
         tap.end()
     assert {(answer.status, answer.body == BODY) for answer in await answers} == {(200, True)}
-    assert subject.node.cache.stored_bytes <= 8 * MIB
+    assert subject.node.cache.store.memory.size_bytes <= 8 * MIB

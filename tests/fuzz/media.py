@@ -1,6 +1,7 @@
 """Targets of the cache: playlists and responses of an origin, requests of viewers, files on disk."""
 
 import contextlib
+import time
 import zlib
 from pathlib import Path
 
@@ -19,23 +20,28 @@ from edge.cache.disk.layout import (
     stale_field,
 )
 from edge.cache.disk.workers import Workers
-from edge.cache.fills.upstream import caches_in_loop
-from edge.cache.keys import BadTargetError, normal_target
-from edge.cache.lifetime import lifetime, parse_age, playlist_lifetime_max_s, viewer_cache_control
-from edge.cache.objects import CacheRequest, Lifetime, StoredResponse
-from edge.cache.playlists.linked_paths import linked_paths
-from edge.cache.playlists.live_windows import LiveWindows
-from edge.cache.playlists.multivariant import VariantIndex, allowed_uris, parse_variants, remove_variants
-from edge.cache.playlists.parse import looks_like_playlist, parse_playlist
-from edge.cache.playlists.service_uris import ServiceUris
-from edge.cache.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
-from edge.cache.playlists.steered_mpd import add_mpd_steering
+from edge.cache.lifetime import lifetime, parse_age, playlist_lifetimes_s, viewer_cache_control
+from edge.cache.live import LiveStreams
 from edge.cache.purge import TAGS_MAX, parse_tags
-from edge.cache.respond import respond
 from edge.cache.settings import CacheSettings
+from edge.cache.upstream.fetch import CdnLoop
 from edge.demo import player
+from edge.http.keys import BadTargetError, normal_target
+from edge.http.ranges import select
+from edge.http.request import Request
+from edge.http.response import Lifetime, Response, StoredResponse
+from edge.http.services import ServiceIndex
 from edge.nginx.cache_file_header import parse_header, parse_response_id
 from edge.nginx.keys import node_key
+from edge.node.linked_paths import linked_paths
+from edge.playlists.multivariant import allowed_uris, parse_variants, remove_variants
+from edge.playlists.origin_uris import OriginUris
+from edge.playlists.parse import HLS, format_of, parse_playlist
+from edge.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
+from edge.playlists.steered_mpd import add_mpd_steering
+from edge.playlists.uris import Hosts, map_uris
+from edge.public.editor import add_token
+from edge.public.ladders import VariantIndex
 from fuzz.target import SCRATCH, Target, check
 
 _SETTINGS = CacheSettings(origin="http://127.0.0.1:1")
@@ -44,7 +50,7 @@ _STEERING = SteeringInfo(
     (Pathway("pune", "http://10.0.0.1:80"),),
     (Pathway("http-80", "http://10.0.0.1:80"),),
 )
-_URIS = ServiceUris("/@live", "/live", ["http://10.0.0.1:80"])
+_URIS = OriginUris("/@live", "/live", ["http://10.0.0.1:80"])
 _DATE = "Sun, 06 Nov 1994 08:49:37 GMT"
 _OBJECT = StoredResponse(
     key="/live/v240/7.m4s",
@@ -57,6 +63,7 @@ _OBJECT = StoredResponse(
     initial_age_s=0.0,
     lifetime=Lifetime(60.0),
 )
+_KEY = ServiceIndex().key_of(_OBJECT.key)
 
 MULTI = b"""#EXTM3U
 #EXT-X-VERSION:7
@@ -95,8 +102,8 @@ MPD = b"""<?xml version="1.0"?>
 def playlist(data):
     """A playlist of an origin."""
     path, parsed = "/live/main.m3u8", parse_playlist(data)
-    check(0 < playlist_lifetime_max_s(parsed) <= 3600, "the lifetime is invalid")
-    windows, variants = LiveWindows(), VariantIndex()
+    check(0 < playlist_lifetimes_s(f"{path}?_HLS_msn=266", parsed)[1] <= 3600, "the lifetime is invalid")
+    windows, variants = LiveStreams(time.monotonic), VariantIndex()
     windows.learn(path, parsed)
     windows.content("/live/266.m4s")
     variants.learn(path, data)
@@ -106,9 +113,12 @@ def playlist(data):
     if steered := add_hls_steering(data, path, _STEERING):
         check(steered.startswith(b"#EXTM3U"), "the steered playlist is not a playlist")
     add_mpd_steering(data, "/live/main.mpd", _STEERING, ("/live/main.mpd?x",))
-    for folder in ("", "/session/8/"):
+    for folder in (b"", b"/session/8/"):
         inside = _URIS.playlist(data, folder)
-        check(looks_like_playlist(inside) == looks_like_playlist(data), "it is not a playlist any more")
+        check((format_of(inside) in HLS) == (format_of(data) in HLS), "it is not a playlist any more")
+    if form := format_of(data):
+        check(map_uris(data, form, Hosts(), bytes) == data, "bytes outside of URIs have changed")
+        add_token(data, form, "a.b.c", Hosts())
     for parse in (player.parse_media, player.parse_variants):
         with contextlib.suppress(player.PlaybackError):
             parse(data)
@@ -145,14 +155,20 @@ def response(data):
             viewer_cache_control(headers.get("Cache-Control", ""), life)
     check(parse_age(headers) >= 0, "the age is negative")
     check(len(parse_tags(headers).valid) <= TAGS_MAX, "there are too many tags")
-    caches_in_loop(headers.get("CDN-Loop", "")[:LOOP_MAX_BYTES])
+    check(
+        len(CdnLoop(headers.get("CDN-Loop", "")[:LOOP_MAX_BYTES]).caches) <= LOOP_MAX_BYTES + 1,
+        "too many caches",
+    )
 
 
 def conditions(data):
     """Range and conditional requests for a cached object."""
     method, *lines = data.split(b"\n")
-    request = CacheRequest("HEAD" if method[:1] == b"H" else "GET", _OBJECT.key, "", parse_headers(lines))
-    answer = respond(request, _OBJECT, '"edge"; hit', 1.0)
+    request = Request(
+        "HEAD" if method[:1] == b"H" else "GET", _KEY, _KEY.path, _KEY.path, "", parse_headers(lines)
+    )
+    answer = Response(200, dict(_OBJECT.headers), _OBJECT.body, _OBJECT)
+    select(request, answer)
     check(answer.status in (200, 206, 304, 416), "unexpected status")
     if answer.status == 206 and isinstance(answer.body, memoryview):
         first, last = answer.headers["Content-Range"].removeprefix("bytes ").partition("/")[0].split("-")
@@ -289,7 +305,7 @@ TARGETS = (
         lambda: [MULTI, MEDIA, MEDIA + b"#EXT-X-ENDLIST\n", MPD],
         16_384,
         share=0.04,
-        prefixes=(b"", b"#EXTM3U\n", b"#EXTM3U\n#EXT-X-STREAM-INF:", b"<MPD "),
+        prefixes=(b"", b"#EXTM3U\n", b"#EXTM3U\n#EXT-X-STREAM-INF:", b"<MPD ", b"<Patch ", b'{"ASSETS":'),
         dictionary=_LISTS,
     ),
     Target(

@@ -3,14 +3,13 @@
 import msgspec
 
 from edge.admin.tokens import TOKEN_MIN, parse_tokens
-from edge.cache.cmcd import cmcd_argument, parse, parse_argument
-from edge.cache.viewer_name import VIEWER_MAX, viewer_name
 from edge.config import Config, SigningConfig, Source, load
 from edge.config.origin_headers import parse_origin_headers
 from edge.config.services import parse_services
 from edge.decide import announced as schedule
 from edge.decide import cdn_changes, origin_changes, override, scheduled
 from edge.decide.places import parse_places
+from edge.http.cmcd import SESSION_MAX, cmcd_argument, parse, session_id
 from edge.model import ConfigError, Durable, EventKind
 from edge.nginx.access_log import AccessLogReader
 from edge.public.redirects import BadRouteRequestError, mark_as_moved, parse_route_request
@@ -145,18 +144,17 @@ def log(data):
 
 
 def _parse_cmcd(argument, headers, _):
-    parse_argument(argument)
-    parse(",".join(headers))
+    parse(argument, headers)
 
 
 def cmcd(data):
     """CMCD in queries and headers, and the viewer's name that contains it."""
     text = data.decode(errors="surrogateescape")
-    for parsed in (parse_argument(cmcd_argument(text)), parse_argument(text), parse(text)):
+    for parsed in (parse(cmcd_argument(text)), parse(text), parse("", [text])):
         again = ",".join(_format(parsed))
         is_ambiguous = parsed.sid.strip() != parsed.sid or not {",", '"'}.isdisjoint(parsed.sid)
-        check(parse(again) == parsed or is_ambiguous, "it changes if it is formatted and parsed again")
-    check(len(viewer_name("10.0.0.1", text, text, text)) <= VIEWER_MAX, "the name is too long")
+        check(parse("", [again]) == parsed or is_ambiguous, "it changes if it is formatted and parsed again")
+    check(len(session_id(text, text)) <= SESSION_MAX, "the session id is too long")
 
 
 def _format(parsed):

@@ -12,14 +12,16 @@ import pytest
 
 from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
-from edge.cache.fills import bodies_in_flight, large_body, slice_keys, slices, upstream_response
+from edge.cache import bodies_in_flight, fill, large_objects, slices
+from edge.cache.upstream import client
+from edge.http import keys
 from leaks.deployment import LAYOUTS, SCALE, Deployment
 
 
 @pytest.fixture(autouse=True)
 def _small_slices(monkeypatch):
     """Films of `FILM_BYTES` are sliced like those of many megabytes."""
-    for module in (bodies_in_flight, large_body, slice_keys, slices, upstream_response):
+    for module in (bodies_in_flight, client, fill, keys, large_objects, slices):
         for name in vars(module).keys() & {"SLICE_BYTES", "LARGE_BYTES"}:
             monkeypatch.setattr(module, name, getattr(module, name) // SCALE)
 

@@ -9,7 +9,7 @@ from urllib.parse import quote, unquote
 from aiohttp import web
 from yarl import URL
 
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_prefix
 from http_client import fetch
 from public.signing.signer import Signer
@@ -106,9 +106,9 @@ class Deployment:
         """Ask any node, and follow redirects to nodes. The node is chosen at once, so that the seed decides."""
         headers = {name.replace("_", "-"): value for name, value in fields.items() if value}
         if token and as_cookie:
-            headers["Cookie"] = f"{PACKAGE}={token}"
+            headers["Cookie"] = f"{TOKEN_FIELD}={token}"
         elif token:
-            target += f"{'&' if '?' in target else '?'}{PACKAGE}={token}"
+            target += f"{'&' if '?' in target else '?'}{TOKEN_FIELD}={token}"
         return self._follow(self._rng.choice(self.nodes).url + target, host, headers)
 
     async def _follow(self, url, host, headers):

@@ -12,7 +12,7 @@ from aiohttp import web
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_uri
 from leaks.deployment import HOST, LAYOUTS, SITE, file_at
 from public.signing.signer import Signer
@@ -67,7 +67,7 @@ def read_token(url):
             [rule["Resource"].removeprefix(CDN)],
             rule["Condition"]["DateLessThan"]["AWS:EpochTime"],
         )
-    claims = claims_of(fields[PACKAGE])
+    claims = claims_of(fields[TOKEN_FIELD])
     prefix = claims["cdniuc"].removesuffix(".*").replace("\\", "").removeprefix(f"regex:{CDN}")
     return "rfc9246", [f"{prefix}*"], claims["exp"]
 
@@ -157,5 +157,5 @@ async def test_token_in_an_mpd_reaches_no_other_host(deploy, origin, rng):
         origin.serve(path, mpd.encode())
         answer = await site.get(site.entry(path), site.token("/paid/"))
         for url in segment_urls(ElementTree.fromstring(answer.body), [SITE + path]):
-            assert url.startswith(own) or PACKAGE not in url, mpd
-            assert "ads.test" in mpd or PACKAGE in url, mpd
+            assert url.startswith(own) or TOKEN_FIELD not in url, mpd
+            assert "ads.test" in mpd or TOKEN_FIELD in url, mpd

@@ -64,5 +64,5 @@ async def test_replayed_datagrams_do_not_affect_a_restarted_node(running, http):
             sock.sendto(frame, restarted.member.address)
     await until(lambda: restarted.gossip.counters.datagrams_received >= received + len(frames))
     assert state([restarted, delhi]) == before
-    assert (restarted.cache.counters.purges, restarted.cache.stored_objects) == (purges, 1)
+    assert (restarted.cache.counters.purges, len(restarted.cache.store.memory)) == (purges, 1)
     assert sum(restarted.gossip.counters.dropped.values()) < len(frames)

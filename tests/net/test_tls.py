@@ -8,15 +8,15 @@ import pytest
 from cryptography import x509
 
 from certificates import Authority
-from edge.cache.fills.upstream import PeerTls
 from edge.config import PublicConfig
+from edge.http_client import ClientTls
 from edge.model import ConfigError
 from edge.net.tls import PublicTls
 
 
 def create_tls(cert, key, ca=None):
     files = PublicConfig(tls_cert_file=str(cert), tls_key_file=str(key), tls_ca_file=str(ca) if ca else "")
-    return PublicTls(files, PeerTls())
+    return PublicTls(files, ClientTls())
 
 
 @asynccontextmanager
@@ -130,14 +130,14 @@ def test_invalid_files_are_reported(authority, tmp_path):
 
 
 def test_without_files_there_is_no_tls(authority):
-    tls = PublicTls(PublicConfig(), PeerTls())
+    tls = PublicTls(PublicConfig(), ClientTls())
     tls.files.reload_changed()
     assert (tls.server, tls.expires_s, tls.files.reloads, tls.files.failures) == (None, None, 0, 0)
 
 
 def test_changed_ca_file_is_used_for_other_nodes(authority, tmp_path):
     cert, key = authority.sign("node", "127.0.0.1")
-    peers = PeerTls()
+    peers = ClientTls()
     files = PublicConfig(
         tls_cert_file=str(cert),
         tls_key_file=str(key),

@@ -1,8 +1,9 @@
 import pytest
 
-from edge.cache.objects import CacheResponse, Lifetime, StoredResponse
+from edge.http.response import Lifetime, Response, StoredResponse
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.headers import Now, last_fresh_second, reason_not_storable, storable_headers
+from edge.playlists.parse import format_of
 
 RESPONSE_ID = ResponseId("abcd", 7, 1_700_000_000)
 FRESH = Lifetime(60.0, 0.0, 300.0)
@@ -10,13 +11,23 @@ FRESH = Lifetime(60.0, 0.0, 300.0)
 
 def stored(key="/7.m4s", life=FRESH, status=200, body=b"x"):
     return StoredResponse(
-        key, status, {"Cache-Control": "max-age=60"}, body, "", "", 0.0, 0.0, life, ("final",)
+        key,
+        status,
+        {"Cache-Control": "max-age=60"},
+        body,
+        "",
+        "",
+        0.0,
+        0.0,
+        life,
+        ("final",),
+        format_of(body),
     )
 
 
 def response(of, status=200):
     assert isinstance(of.body, bytes)
-    return CacheResponse(status, {"Age": "3", "Cache-Control": "max-age=60"}, of.body, of)
+    return Response(status, {"Age": "3", "Cache-Control": "max-age=60"}, of.body, of)
 
 
 @pytest.mark.parametrize(
@@ -42,7 +53,7 @@ def test_storable_headers():
     assert fields["X-Accel-Expires"] == "@1049"
     assert fields["Edge-Control"] == "max-age=60"
     assert (fields["Surrogate-Key"], fields["Edge-Fill"]) == ("final", "abcd-7-1700000000")
-    assert "Age" not in fields
+    assert fields["Age"] == "3"  # nginx sends it on misses only
     assert "Edge-Detail" not in fields
 
 
@@ -54,7 +65,7 @@ def test_stale_object_is_marked_and_expires_within_a_second():
 
 def header_bytes(status, serial=7, body=b"#EXTM3U", now=0.0):
     of = stored("/1.m3u8", Lifetime(1.0, 0.0, 10.0), body=body)
-    found = CacheResponse(200, {"Cache-Status": status}, body, of)
+    found = Response(200, {"Cache-Status": status}, body, of)
     fields = storable_headers(found, of, ResponseId("abcd", serial, 1_700_000_000), Now(now, 1_700_000_000.0))
     return sum(len(f"{name}: {value}\r\n") for name, value in fields.items()) + len(str(len(body)))
 
@@ -85,7 +96,6 @@ def test_how_long_nginx_may_serve_an_object_stale(key, life, control):
     ("found", "key", "reason"),
     [
         (response(stored()), "/7.m4s", ""),
-        (CacheResponse(502, {}), "/7.m4s", "status"),
         (response(stored(), status=206), "/7.m4s", "status"),
         (response(stored(status=404, life=Lifetime(1.0)), status=404), "/7.m4s", ""),
         (response(stored("/a%2Fb.m4s")), "/a%2Fb.m4s", "key"),
@@ -95,7 +105,7 @@ def test_how_long_nginx_may_serve_an_object_stale(key, life, control):
         (response(stored("/@live/7.m4s")), "/7.m4s", "key"),
         (response(stored(life=Lifetime(0.0, 0.0, 300.0))), "/7.m4s", "lifetime"),
         (response(stored(life=Lifetime(60.0))), "/7.m4s", ""),
-        (CacheResponse(200, {"Link": "x" * 33_000}, b"x", stored()), "/7.m4s", "headers"),
+        (Response(200, {"Link": "x" * 33_000}, b"x", stored()), "/7.m4s", "headers"),
         (
             response(stored("/1.m3u8", body=b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\nx")),
             "/1.m3u8",
@@ -104,4 +114,4 @@ def test_how_long_nginx_may_serve_an_object_stale(key, life, control):
     ],
 )
 def test_reasons_not_to_store_a_response(found, key, reason):
-    assert reason_not_storable(found, key, 0.5) == reason
+    assert reason_not_storable(found, found.stored, key, 0.5) == reason

@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.cache.keys import BadTargetError, normal_path, object_target
 from edge.config.services import QueryRule
+from edge.http.keys import BadTargetError, normal_path, object_target
 from edge.nginx.keys import Fill, cache_file_name, is_unambiguous, nginx_key, node_key, query_map
 from edge.nginx.shared_folder import SharedFolder
 

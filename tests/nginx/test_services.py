@@ -5,12 +5,12 @@ import itertools
 
 import pytest
 
-from edge.cache.keys import normal_target
 from edge.cache.purge import Purge
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.config.protection import Protection
 from edge.config.services import QueryRule, ServiceTable, parse_services
 from edge.demo.reserved_ports import reserve_port
+from edge.http.keys import normal_target
 from edge.nginx.config import render
 from edge.nginx.keys import CACHE_KEY, KEY_MAPS, nginx_key
 from edge.nginx.services import ServicesFile, http_directives
@@ -192,7 +192,7 @@ async def test_tokens_are_checked_before_nginx_knows_that_a_service_needs_them(h
             await asyncio.sleep(0.02)
     token = signer.token(cdniuc=claim_for_prefix("http://b.example.com/"))
     for _ in range(2):
-        assert (await hosted.get(f"/1.ts?{PACKAGE}={token}", Host="b.example.com")).body == b"of b"
+        assert (await hosted.get(f"/1.ts?{TOKEN_FIELD}={token}", Host="b.example.com")).body == b"of b"
         assert (await hosted.get("/1.ts", Host="b.example.com")).status == 403
     assert (await hosted.get("/1.ts", Host="a.example.com")).cache == "hit"
 

@@ -233,7 +233,7 @@ async def test_body_is_streamed_and_stored_only_if_complete(site, running, origi
                 tap.cut()
                 with pytest.raises(ClientPayloadError):
                     await found.read()
-        await until(lambda: not node.cache.fills_in_flight)
+        await until(lambda: not len(node.cache.fills))
     again = await site.get(SEGMENT)
     assert (again.body, again.cache) == (LARGE, "hit")
     assert origin.counts[SEGMENT] == 2

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from cache.fake_origin import PLAYLIST, SEGMENT
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_prefix, claim_for_uri
 from http_client import Viewer
 from needs import needs
@@ -59,7 +59,7 @@ def refusal(answer):
 
 
 def signed(path, token):
-    return f"{path}?CMCD=br%3D1&{PACKAGE}={token}"
+    return f"{path}?CMCD=br%3D1&{TOKEN_FIELD}={token}"
 
 
 async def test_requests_without_a_valid_token_are_refused_even_for_hits(viewer, signer, node):
@@ -74,7 +74,7 @@ async def test_requests_without_a_valid_token_are_refused_even_for_hits(viewer, 
 
 
 async def test_node_is_asked_once_for_each_token_and_folder(viewer, signer, node):
-    token, guard = signer.token(), node._server.signing
+    token, guard = signer.token(), node.serving.signing
     assert guard
     asked, authorize = [], guard.authorize
 
@@ -87,7 +87,7 @@ async def test_node_is_asked_once_for_each_token_and_folder(viewer, signer, node
         answer = await viewer.get(signed(SEGMENT, token))
         assert answer.status == 200
     assert (await viewer.get(signed(SEGMENT, token))).cache.startswith("hit")
-    assert (await viewer.get(SAME_FOLDER, Cookie=f"{PACKAGE}={token}")).status == 200
+    assert (await viewer.get(SAME_FOLDER, Cookie=f"{TOKEN_FIELD}={token}")).status == 200
     assert len(asked) == 1
     assert (await viewer.get(signed(OTHER_FOLDER, token))).status == 200
     assert len(asked) == 2
@@ -118,7 +118,7 @@ async def test_playlist_sets_a_cookie_with_the_viewers_own_token(viewer, signer)
         answer = await viewer.get(signed(PLAYLIST, token))
         assert answer.status == 200
         [given] = answer.headers.getall("Set-Cookie")
-        assert given.startswith(f"{PACKAGE}={token}; Path=/live/v240/; Max-Age=")
+        assert given.startswith(f"{TOKEN_FIELD}={token}; Path=/live/v240/; Max-Age=")
         assert given.endswith("HttpOnly; Secure; SameSite=None")
     pair = given.partition(";")[0]
     segment = await viewer.get(SEGMENT, Cookie=pair)
@@ -155,7 +155,7 @@ async def test_tokens_are_not_written_to_disk(viewer, signer, site):
     token = signer.token()
     for path in (SEGMENT, PLAYLIST, SAME_FOLDER):
         assert (await viewer.get(signed(path, token))).status == 200
-        assert (await viewer.get(path, Cookie=f"{PACKAGE}={token}")).status == 200
+        assert (await viewer.get(path, Cookie=f"{TOKEN_FIELD}={token}")).status == 200
     files = [path for path in site.folder.rglob("*") if path.is_file()]
     assert any("agreed" in path.parts for path in files)
     claims = token.split(".")[1].encode()

@@ -25,8 +25,8 @@ def names(answer):
 
 
 async def manifest_count(node):
-    assert node._server.steering
-    return sum(node._server.steering.manifests.values())
+    assert node.serving.steering
+    return sum(node.serving.steering.manifests.values())
 
 
 async def test_manifest_is_stored_for_a_second_for_all_queries(site, running):

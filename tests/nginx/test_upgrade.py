@@ -6,7 +6,7 @@ import pytest
 
 from cache.fake_origin import ENDED_PLAYLIST, MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from edge.cache.purge import Purge
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from needs import needs
 from nginx.site import Site, backend
 from public.signing.signer import HOST, Signer
@@ -74,6 +74,6 @@ async def test_nginx_that_knows_of_no_tokens_serves_nothing_without_one(site, ru
         "signing__authority": HOST,
     }
     node = await site.start_node(running)
-    assert (await site.get(f"{SEGMENT}?{PACKAGE}={signer.token()}")).status == 200
+    assert (await site.get(f"{SEGMENT}?{TOKEN_FIELD}={signer.token()}")).status == 200
     assert (await site.get(SEGMENT)).status == 403
     assert backend(node).fill_responder.not_stored == {"unchecked": 1}

@@ -70,7 +70,7 @@ async def test_fills_that_the_cache_refuses_are_ignored(origin):
 
 async def test_a_service_that_fails_alone_is_not_the_nodes_fault(cache, origin):
     text = '[[services]]\nname = "vod"\npaths = ["/live/vod/"]\norigins = ["http://127.0.0.1:1"]\n'
-    cache.services.update(parse_services(text, "services.toml"))
+    cache.update_services(parse_services(text, "services.toml"))
     health = OriginHealth(cache)
     health.failed_share(0.0)
     await fill(cache, 6, "vod")

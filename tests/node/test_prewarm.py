@@ -121,7 +121,7 @@ async def test_degraded_node_fetches_only_from_nodes_with_a_copy(running, origin
 async def test_degraded_node_does_not_fetch_without_a_copy_on_other_nodes(running, origin, http):
     pune, delhi = await pair(running, prewarm__enabled="true")
     await set_level(pune, 2)
-    held = pune.cache._store
+    held = pune.cache.store
     await watch(http, pune, times=1)
     held.drop(HOT)
     for _ in range(60):  # as if viewers had requested it
@@ -135,22 +135,22 @@ async def test_degraded_node_does_not_fetch_without_a_copy_on_other_nodes(runnin
 async def test_viewer_that_joins_a_prefetch_gets_the_object_from_any_source(running, origin, http):
     _, delhi = await pair(running, prewarm__enabled="false")
     asked, go_on = asyncio.Event(), asyncio.Event()
-    fetch_from = delhi.cache._upstream._upstream.fetch_from
+    peers = delhi.cache._sources._peers
+    fetch = peers.fetch
 
     async def slowly(*given):
         asked.set()
         await go_on.wait()
-        return await fetch_from(*given)
+        return await fetch(*given)
 
-    delhi.cache._upstream._upstream.fetch_from = slowly
-    with delhi.prewarm._fill_sources.only_from(HOT, ("pune",)):
-        warming = asyncio.create_task(delhi.cache.prewarm(HOT))
-        await asked.wait()
-        viewer = asyncio.create_task(watch(http, delhi, times=1))
-        await until(lambda: not delhi.prewarm._fill_sources.reserved)
-        go_on.set()
-        await viewer
-        assert (await warming).response is not None
+    peers.fetch = slowly
+    warming = asyncio.create_task(delhi.cache.prewarm(HOT, ("pune",)))
+    await asked.wait()
+    viewer = asyncio.create_task(watch(http, delhi, times=1))
+    await until(lambda: delhi.cache.counters.collapsed == 1)
+    go_on.set()
+    await viewer
+    assert (await warming).reason == "not_held"
     assert origin.counts[HOT] == 1
 
 

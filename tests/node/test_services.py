@@ -18,7 +18,7 @@ VOD = '[[services]]\nname = "vod"\npaths = ["/vod/"]\n'
 async def running(file):
     """The services of a file, and all names that subscribers have seen."""
     services, seen = Services(str(file)), []
-    services.subscribe(lambda table: seen.append([one.name for one in table.services]))
+    services.subscribe(lambda: seen.append([one.name for one in services.table.services]))
     job = asyncio.create_task(services.run())
     yield services, seen
     job.cancel()

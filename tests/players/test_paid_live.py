@@ -6,7 +6,7 @@ from contextlib import ExitStack
 import pytest
 
 from conformance.zone import force_level, started_zone
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.demo.reserved_ports import reserve_ports
 from edge.public.signing.container import claim_for_prefix
 from http_client import fetch
@@ -76,7 +76,7 @@ async def signed_urls(request, mediamtx, running, http, tmp_path):
     async with started_zone("nginx", running, http, tmp_path, ["localhost"] * 3, **settings) as nodes:
         await force_level(nodes, request.param)
         token = signer.token(cdniuc=claim_for_prefix(f"{nodes[0].url}/live/"))
-        yield [f"{node.url}{PLAYLIST}?{PACKAGE}={token}" for node in nodes]
+        yield [f"{node.url}{PLAYLIST}?{TOKEN_FIELD}={token}" for node in nodes]
         assert [(await node.get(PLAYLIST)).status for node in nodes] == [403] * 3
         assert not any(count for one in nodes for count in one.node.monsoon.load_shedder.refused.values())
 

@@ -5,7 +5,7 @@ import asyncio
 import orjson
 import pytest
 
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.demo.reserved_ports import reserve_ports
 from edge.public.signing.container import claim_for_prefix
 from http_client import fetch
@@ -114,7 +114,7 @@ async def test_player_goes_on_at_another_node(
     sites, balancer, signer, running, origin, stream, page, http, player, name
 ):
     token = signer.token(cdniuc=claim_for_prefix(f"{balancer.url}/live/"))
-    await start_player(page, origin, player, f"{balancer.url}{await stream(name)}?{PACKAGE}={token}")
+    await start_player(page, origin, player, f"{balancer.url}{await stream(name)}?{TOKEN_FIELD}={token}")
     await wait_for(page, f"video.currentTime > 0 && {SEGMENTS}.length > 3")
     steering = next(url for url in await page.evaluate(REQUESTED) if "/v1/steering/" in url)
     used, other = orjson.loads((await fetch(http, steering.replace(HOST, "127.0.0.1"))).body)[

@@ -7,12 +7,19 @@ from aiohttp import ClientSession
 from aiohttp.test_utils import RawTestServer
 from yarl import URL
 
-from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT, Clock, PretendOrigin, edge_cache
+from cache.fake_origin import (
+    MEDIA_PLAYLIST,
+    PLAYLIST,
+    SEGMENT,
+    Clock,
+    PretendOrigin,
+    edge_cache,
+    public_server,
+)
 from decide.views import node, view
 from edge.config import RoutingConfig
 from edge.model import Status
 from edge.public.redirects import Routes
-from edge.public.server import PublicServer
 from edge.state.traffic import Traffic
 
 
@@ -29,8 +36,10 @@ class Site:
         self.cache = cache
         self.traffic = Traffic()
         self.cluster = {name: node_of_zone(name) for name in ("pune", "delhi")}
-        routes = Routes(lambda: view(*self.cluster.values(), me="pune"), config, random.Random(1))
-        self.public = PublicServer(cache, self.traffic, routes)
+        routes = Routes(
+            lambda: view(*self.cluster.values(), me="pune"), config, cache.services, random.Random(1)
+        )
+        self.public = public_server(cache, routes, config, self.traffic)
         self.server = RawTestServer(self.public.handle, host="127.0.0.1")
         self.client = ClientSession()
 

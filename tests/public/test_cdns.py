@@ -90,7 +90,7 @@ async def test_route_sends_viewers_to_the_cdn_while_all_nodes_are_full(running, 
     async with http.get(f"{pune.member.public}/v1/route?path={MAIN}&a=1&format=json") as answer:
         found = await answer.json()
     assert (found["node"], found["url"], found["reason"]) == ("backup", url, "no node has capacity")
-    assert pune.audience.sessions.refused["full"] == 0
+    assert pune.serving.sessions.refused["full"] == 0
 
 
 async def test_failover_gets_viewers_only_if_no_node_takes_them(running, ask, tmp_path):
@@ -103,7 +103,7 @@ async def test_failover_gets_viewers_only_if_no_node_takes_them(running, ask, tm
     assert (await ask(pune, "b", f"/v1/route?path={MAIN}"))[0] == 503
     pune._publisher.draining = True
     await until(lambda: not pune.gossip.view().node("pune").takes_viewers)
-    pune._serving.routes.router.refresh()
+    pune.serving.routes.router.refresh()
     location = f"https://cdn.example.com{MAIN}"
     assert await ask(pune, "b", f"/v1/route?path={MAIN}") == (302, location, "backup; no node takes viewers")
 
@@ -115,7 +115,7 @@ async def test_a_degraded_node_sends_new_sessions_to_the_cdn(running, ask, tmp_p
     )
     for number in range(9):
         assert (await ask(pune, f"viewer-{number}"))[0] == 200
-    pune._serving.load_shedder.policy = policy_for_level(3, MonsoonConfig())
+    pune.serving.load_shedder.audience.policy = policy_for_level(3, MonsoonConfig())
     assert await ask(pune, "new") == (302, f"https://cdn.example.com{MAIN}", "backup; no node has capacity")
     assert (await ask(pune, "viewer-1"))[0] == 200
 

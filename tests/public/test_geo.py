@@ -4,15 +4,17 @@ import asyncio
 import contextlib
 
 import pytest
-from aiohttp.test_utils import make_mocked_request
-from multidict import CIMultiDict
 
+from cache.fake_origin import received
 from edge.config import RoutingConfig
 from edge.decide.routing import Place
+from edge.http.services import ServiceIndex
 from edge.model import ConfigError
 from edge.net import file_watcher
 from edge.public import geo
 from edge.public.geo import Locator, PlacesFile
+from edge.public.parser import RequestParser
+from edge.public.proxies import Proxies
 from wait import until
 
 VIEWER, INGRESS, BEHIND_IT = "203.0.113.7", "10.0.0.9", "10.0.0.8"
@@ -20,21 +22,13 @@ TRUSTED = RoutingConfig(trusted_proxies=("10.0.0.0/8", "fd00::/8"))
 
 
 def address(sender, *fields, config=TRUSTED):
-    return Locator(config).address(request_of(sender, *fields))
+    return request_of(sender, *fields, config=config).address
 
 
-class Transport:
-    """Has the address of a request's sender."""
-
-    def __init__(self, sender):
-        self._sender = sender
-
-    def get_extra_info(self, name, default=None):
-        return (self._sender, 1234) if name == "peername" else default
-
-
-def request_of(sender, *fields):
-    return make_mocked_request("GET", "/x", headers=CIMultiDict(fields), transport=Transport(sender))
+def request_of(sender, *fields, config=TRUSTED):
+    asked = received()
+    asked.headers.extend(fields)
+    return RequestParser(ServiceIndex(), Proxies(config)).parse(asked, sender)
 
 
 @pytest.mark.parametrize(

@@ -52,8 +52,8 @@ async def test_rebuffering_at_one_node_caps_the_bitrate_in_the_zone(running, htt
     assert (await fetch(http, second.member.public + MAIN)).body == MULTIVARIANT
     await watch(http, mumbai, said="%2Cbs")
     begun = time.monotonic()
-    await until(lambda: second.audience.quality.caps.cap("mumbai", "jio") == 1500)
-    await until(lambda: pune.audience.quality.caps.cap("mumbai", "") == 1500)
+    await until(lambda: second.serving.audience.quality.caps.cap("mumbai", "jio") == 1500)
+    await until(lambda: pune.serving.audience.quality.caps.cap("mumbai", "") == 1500)
     assert time.monotonic() - begun < 5
     for node in (mumbai, second):
         answer = await fetch(http, node.member.public + MAIN)
@@ -72,7 +72,7 @@ async def test_rebuffering_at_one_node_caps_the_bitrate_in_the_zone(running, htt
 async def test_quality_command_and_metrics(running, http):
     mumbai = await running.start("mumbai", **PLACE)
     await watch(http, mumbai, said="%2Cbs")
-    await until(lambda: mumbai.audience.quality.caps.cap("mumbai", "jio") == 1500)
+    await until(lambda: mumbai.serving.audience.quality.caps.cap("mumbai", "jio") == 1500)
     command = ["quality", "--admin", mumbai.member.admin]
     shown = await run_edge(*command)
     assert shown.exit_code == 0, shown.output
@@ -98,9 +98,9 @@ async def test_quality_command_and_metrics(running, http):
 async def test_quality_of_few_players_is_not_shared(running, http):
     mumbai = await running.start("mumbai", **PLACE)
     await watch(http, mumbai, count=4, said="%2Cbs")
-    await until(lambda: mumbai.audience.quality.meter.samples == 4)
-    mumbai.audience.quality.update(time.monotonic())
-    assert mumbai.audience.quality.caps.stats == {}
+    await until(lambda: mumbai.serving.audience.quality.meter.samples == 4)
+    mumbai.serving.audience.quality.update(time.monotonic())
+    assert mumbai.serving.audience.quality.caps.stats == {}
     own = mumbai.gossip.view().node("mumbai")
     assert own is not None
     assert own.quality is None

@@ -1,11 +1,9 @@
 """Requests to the public port."""
 
 import pytest
-from aiohttp.test_utils import make_mocked_request
 
-from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
+from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT, request
 from cache.tap import Tap
-from edge.cache.http import viewer_of
 from wait import until
 
 
@@ -44,13 +42,13 @@ async def test_requests_are_counted_by_viewer_and_segment(site):
         ("/x?CMCD=ot%3Dv%2Csid%3D%22abc%22%2Cst%3Dl", {}, "abc"),
         ("/x?a=1&CMCD=sid%3D%22abc%22&b=2", {}, "abc"),
         ("/x", {"CMCD-Session": 'cid="final",sid="abc"'}, "abc"),
-        ("/x?CMCD=sid%3D%22" + 500 * "y" + "%22", {}, 128 * "y"),
-        ("/x?CMCD=br%3D3", {"User-Agent": "VLC"}, "None VLC"),
-        ("/x", {"User-Agent": "VLC"}, "None VLC"),
+        ("/x?CMCD=sid%3D%22" + 500 * "y" + "%22", {}, 64 * "y"),
+        ("/x?CMCD=br%3D3", {"User-Agent": "VLC"}, "10.0.0.1 VLC"),
+        ("/x", {"User-Agent": "VLC"}, "10.0.0.1 VLC"),
     ],
 )
 def test_viewer_is_identified_by_cmcd_session_or_address(path, headers, viewer):
-    assert viewer_of(make_mocked_request("GET", path, headers=headers)) == viewer
+    assert request(*path.split("?"), remote="10.0.0.1", **headers).viewer == viewer
 
 
 async def test_bytes_of_a_streamed_body_are_counted_as_they_are_sent(site):

@@ -27,13 +27,13 @@ paths = ["/vod/"]
     ],
 )
 async def test_redirects_lead_to_the_path_inside_the_cluster(site, host, path, inside):
-    site.public.routes.services.update(parse_services(SERVICES, "services.toml"))
+    site.cache.update_services(parse_services(SERVICES, "services.toml"))
     assert await site.location(f"/v1/route?path={path}&zone=pune", Host=host) == f"http://pune:80{inside}"
     segment = path.replace("m3u8", "m4s")
     assert (await site.location(f"/v1/route{segment}", Host=host)).endswith(inside.replace("m3u8", "m4s"))
 
 
 async def test_escapes_do_not_lead_to_another_service(site):
-    site.public.routes.services.update(parse_services(SERVICES, "services.toml"))
+    site.cache.update_services(parse_services(SERVICES, "services.toml"))
     found = await site.location("/v1/route?path=/%2540%256cive/x.m3u8&zone=pune")
     assert found == "http://pune:80/%40live/x.m3u8"

@@ -6,8 +6,8 @@ import orjson
 import pytest
 
 from cache.fake_origin import SEGMENT
-from edge.cache.objects import CacheResponse
 from edge.decide.routing import RouteAnswer, RouteQuery
+from edge.http.response import Response
 from wait import until
 
 MAIN, LOW, HIGH = "/live/main.m3u8", "/live/v240/playlist.m3u8", "/live/v720/playlist.m3u8"
@@ -67,7 +67,7 @@ async def test_full_node_refuses_only_new_sessions(running, get):
         assert (await get(pune, path, "a"))[0] == 200
     for path in (LOW, SEGMENT):  # another node has admitted this session
         assert (await get(pune, path, "d"))[0] == 200
-    assert pune.audience.sessions.refused == {"full": 4, "capped": 0}
+    assert pune.serving.sessions.refused == {"full": 4, "capped": 0}
 
 
 async def test_simultaneous_sessions_are_admitted_up_to_capacity(running, get):
@@ -109,7 +109,7 @@ async def test_route_refuses_new_sessions_while_all_nodes_are_full(running, get)
         "reason": "no node has capacity for another viewer; please try again later",
         "retry_after_s": int(headers["Retry-After"]),
     }
-    assert pune._server.routes.redirects == {"pune": 3}
+    assert pune.serving.routes.redirects == {"pune": 3}
 
 
 async def test_route_prefers_a_node_with_capacity(running, get):
@@ -117,14 +117,14 @@ async def test_route_prefers_a_node_with_capacity(running, get):
     await running.start("agra", node__capacity="1")
     assert (await get(pune, MAIN, "a"))[0] == 200
     await until(lambda: _viewers(pune) == 1 and _knows_load(pune, "agra"))
-    admit, query = pune.audience.sessions.admit, RouteQuery(MAIN)
+    admit, query = pune.serving.sessions.place, RouteQuery(MAIN)
     by_hash = RouteAnswer("pune", pune.member.public, "choice 1 by hash")
-    other = admit(query, by_hash)
+    other = admit(query, by_hash, lambda _: None)
     assert isinstance(other, RouteAnswer)
     assert other.node == "agra"
     # The viewer sent there counts already.
-    await until(lambda: isinstance(admit(query, by_hash), CacheResponse))
-    assert admit(query._replace(previous="pune"), by_hash) is by_hash
+    await until(lambda: isinstance(admit(query, by_hash, lambda _: None), Response))
+    assert admit(query._replace(previous="pune"), by_hash, lambda _: None) is by_hash
 
 
 async def test_live_sessions_are_admitted_at_higher_load_than_recordings(running, get):
@@ -142,7 +142,7 @@ async def test_bandwidth_limits_the_published_capacity(running, get):
     for sid in "ab":
         for path in (MAIN, *[HIGH] * 20):
             assert (await get(pune, path, sid))[0] == 200
-    await until(lambda: pune.audience.safe_load.limited_by == "bandwidth")
+    await until(lambda: pune.serving.audience.safe_load.limited_by == "bandwidth")
     load = pune.gossip.load_of("pune")
     assert load is not None
     assert load.capacity < 1000

@@ -6,10 +6,9 @@ import random
 import m3u8
 import orjson
 import pytest
-from aiohttp.test_utils import make_mocked_request
 from prometheus_client.parser import text_string_to_metric_families
 
-from cache.fake_origin import PLAYLIST
+from cache.fake_origin import PLAYLIST, request
 from edge.public.shards import shard_number
 from http_client import Viewer
 from wait import until
@@ -40,7 +39,7 @@ async def nodes(running):
 
 
 def steers(node):
-    return all(node._server.steering.shards.table.has_zone(zone) for zone in ZONES.values())
+    return all(node.serving.steering.shards.table.has_zone(zone) for zone in ZONES.values())
 
 
 def available(node):
@@ -216,8 +215,6 @@ async def test_steering_metrics(nodes, http):
 
 def test_viewer_without_session_gets_a_random_shard():
     rng = random.Random(1)
-    request = make_mocked_request("GET", MAIN)
-    assert {shard_number(request, 16, rng) for _ in range(300)} == set(range(16))
-    named = make_mocked_request("GET", f"{MAIN}?edge-shard=7")
-    assert shard_number(named, 16, rng) == 7
-    assert shard_number(make_mocked_request("GET", f"{MAIN}?edge-shard=77"), 16, rng) < 16
+    assert {shard_number(request(MAIN), 16, rng) for _ in range(300)} == set(range(16))
+    assert shard_number(request(MAIN, "edge-shard=7"), 16, rng) == 7
+    assert shard_number(request(MAIN, "edge-shard=77"), 16, rng) < 16

@@ -9,9 +9,11 @@ from edge.cache.disk.body import FileBody
 from edge.cache.disk.files import ObjectHeader
 from edge.cache.disk.layout import Meta
 from edge.cache.index import IndexedStore
-from edge.cache.objects import StoredResponse
 from edge.cache.settings import CacheSettings
-from edge.cache.variants import digest_of, varies_by_language
+from edge.http.keys import digest_of
+from edge.http.response import StoredResponse
+from edge.http.variants import varies_by_language
+from edge.playlists.parse import format_of
 
 _NEVER = float("inf")
 
@@ -108,6 +110,7 @@ def to_stored_response(
         initial_age_s=meta.initial_age_s,
         lifetime=meta.lifetime,
         tags=meta.tags,
+        format=format_of(body) if isinstance(body, bytes) else None,
         varies=varies_by_language(meta.headers),
         digest=digest_of(meta.key),
         stale_from=clocks.to_cache(header.stale_from),

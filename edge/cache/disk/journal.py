@@ -20,7 +20,8 @@ from typing import NamedTuple
 import msgspec
 
 from edge.cache.disk.layout import DamagedError
-from edge.cache.purge import What, path_of, split_prefix
+from edge.cache.purge import What, split_prefix
+from edge.http.keys import path_of
 
 REMOVED = float("-inf")
 UNTOUCHED = float("inf")

@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from edge.cache.objects import Lifetime
+from edge.http.response import Lifetime
 
 META_MAX_BYTES = 1024 * 1024
 META_OFFSET = 68

@@ -7,14 +7,15 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from edge.cache.counters import CacheCounters
-from edge.cache.disk.body import BrokenBodyError, FileBody
+from edge.cache.disk.body import FileBody
 from edge.cache.disk.entry import Clocks, Entry, EntryIndex, to_stored_response
 from edge.cache.disk.files import Files, ObjectHeader
 from edge.cache.disk.health import DiskHealth
 from edge.cache.disk.layout import DamagedError
 from edge.cache.disk.workers import BusyError, Workers
-from edge.cache.objects import StoredResponse
 from edge.cache.settings import CacheSettings
+from edge.http.body import BrokenBodyError
+from edge.http.response import StoredResponse
 
 THREADS = 4
 READS_MAX = 256  # queued and running

@@ -20,6 +20,7 @@ from collections.abc import Callable, Container, Coroutine
 from functools import partial
 from pathlib import Path
 
+from edge.cache.disk.body import FileBody
 from edge.cache.disk.entry import Clocks, Entry, EntryIndex, to_meta
 from edge.cache.disk.files import Files, ObjectHeader
 from edge.cache.disk.journal import REMOVED, PurgeTable, Record
@@ -30,10 +31,9 @@ from edge.cache.disk.reader import DiskContext, Reader
 from edge.cache.disk.scan import scan
 from edge.cache.disk.workers import BusyError, Workers
 from edge.cache.disk.writer import Job, Writer, failure_reason
-from edge.cache.fills.large_body import LargeBody
-from edge.cache.fills.streaming_body import StreamingBody
-from edge.cache.objects import StoredResponse
-from edge.cache.purge import Purge, path_of
+from edge.cache.purge import Purge
+from edge.http.keys import path_of
+from edge.http.response import StoredResponse
 
 log = logging.getLogger(__name__)
 
@@ -158,7 +158,7 @@ class DiskTier:
 
     def put(self, response: StoredResponse) -> bool:
         """Write a response soon. If it should not be on disk, return False and remove the previous one."""
-        assert not isinstance(response.body, LargeBody | StreamingBody), "only complete responses are stored"
+        assert isinstance(response.body, bytes | FileBody), "only complete responses are stored"
         reason = self._reason_to_skip(response)
         try:
             meta = b"" if reason else encode_meta(to_meta(response, self._clocks, self.recorder.last_number))

@@ -3,15 +3,15 @@
 from collections.abc import Callable
 
 from edge.config import SigningConfig
+from edge.config.services import ServiceTable
+from edge.model import ConfigError
+from edge.net.file_watcher import FileWatcher
 from edge.public.signing.keys import Key, read_keys
 from edge.public.signing.token import Grant, TokenError, renew_token, verify_token
 
 VALID_MAX = 65_536  # valid tokens that are remembered
 INVALID_MAX = 4096
 _INVALID_MAX_CHARACTERS = 1024  # longer invalid tokens are not remembered
-
-
-Folder = tuple[str, str, str]  # token, Host field, path
 
 
 class TokenVerifier:
@@ -27,12 +27,11 @@ class TokenVerifier:
     def __init__(self, file: str, field: str, config: SigningConfig, wall: Callable[[], float]) -> None:
         self.file = file
         self.keys: tuple[Key, ...] = ()
-        # Folders for which a token is valid: by token, Host and path, until when. Most requests need no other check.
-        self.folders: dict[Folder, float] = {}
+        self.generation = 0  # counts the readings of the file
         self.verified = 0  # tokens whose signature was verified
         self._field = field
-        self._config = config
-        self._wall = wall
+        self.config = config
+        self.wall = wall
         self._valid: dict[str, Grant] = {}  # by token
         self._invalid: dict[str, str] = {}  # by token: the reason
         self._renewed: dict[str, str] = {}  # by old token
@@ -44,7 +43,8 @@ class TokenVerifier:
             ConfigError: the file cannot be used; the former keys stay.
         """
         self.keys = read_keys(self.file, self._field)
-        self._valid, self._invalid, self._renewed, self.folders = {}, {}, {}, {}
+        self._valid, self._invalid, self._renewed = {}, {}, {}
+        self.generation += 1
 
     def verify(self, token: str) -> Grant:
         """What a token grants at the moment.
@@ -53,24 +53,18 @@ class TokenVerifier:
             TokenError: it is missing, invalid, expired or not valid yet.
         """
         grant = self._valid.get(token) or self._verify(token)
-        now = self._wall()
+        now = self.wall()
         if now >= grant.valid_until:
             raise TokenError("expired")
         if now < grant.valid_from:
             raise TokenError("early")
         return grant
 
-    def add_folder(self, key: Folder, grant: Grant, folders: dict[Folder, float]) -> None:
-        """Remember that a token is valid for a folder; `folders` are those before it was verified."""
-        if len(folders) >= VALID_MAX:
-            folders.clear()
-        folders[key] = self._wall() + self.unchanged_for_s(grant)
-
     def unchanged_for_s(self, grant: Grant) -> float:
         """Seconds until the token expires or is due for renewal."""
         renewal = grant.renewal
         ends = grant.expires - renewal.lifetime_s / 2 if renewal else grant.valid_until
-        return ends - self._wall()
+        return ends - self.wall()
 
     def renew(self, token: str, grant: Grant) -> str:
         """A token that is valid for longer; empty if the old one is not renewed, or not yet.
@@ -86,7 +80,7 @@ class TokenVerifier:
         key = next((key for key in self.keys if key.sign_key is not None), None)
         if key is None:
             return ""
-        renewed, later = renew_token(renewal, grant, key, self._wall())
+        renewed, later = renew_token(renewal, grant, key, self.wall())
         if len(self._renewed) >= INVALID_MAX:
             self._renewed.clear()
         self._renewed[token] = renewed
@@ -106,7 +100,7 @@ class TokenVerifier:
         self.verified += 1
         valid, invalid = self._valid, self._invalid  # if the keys change meanwhile, the result is forgotten
         try:
-            grant = verify_token(token, self.keys, self._config)
+            grant = verify_token(token, self.keys, self.config)
         except TokenError as error:
             if len(invalid) >= INVALID_MAX:
                 invalid.clear()
@@ -119,8 +113,74 @@ class TokenVerifier:
     def _remember(self, token: str, grant: Grant, valid: dict[str, Grant]) -> None:
         """Remember a valid token. If there are too many, forget expired ones, or the oldest eighth if these are few."""
         if len(valid) >= VALID_MAX:
-            now = self._wall()
+            now = self.wall()
             expired = [known for known, one in valid.items() if one.valid_until <= now]
             for known in expired if len(expired) >= VALID_MAX // 8 else list(valid)[: VALID_MAX // 8]:
                 del valid[known]
         valid[token] = grant
+
+
+class Verifiers:
+    """The verifiers of all keys files, which are read again when they change.
+
+    Args:
+        config: may name a keys file, and says which tokens are valid.
+        wall: seconds since 1970.
+
+    Raises:
+        ConfigError: the keys file cannot be used.
+    """
+
+    def __init__(self, config: SigningConfig, wall: Callable[[], float]) -> None:
+        self._config = config
+        self._wall = wall
+        self._by_file: dict[str, TokenVerifier] = {}  # of all services so far
+        self._in_use: set[str] = set()
+        self.files = FileWatcher()
+        if config.keys_file:
+            self._add(config.keys_file, "signing.keys_file")
+
+    @property
+    def keys(self) -> int:
+        """Number of keys."""
+        return sum(len(one.keys) for one in self._by_file.values())
+
+    @property
+    def verified(self) -> int:
+        """Number of tokens whose signature was verified."""
+        return sum(one.verified for one in self._by_file.values())
+
+    @property
+    def rejected_files(self) -> set[str]:
+        """Keys files in use whose present contents were rejected."""
+        return self.files.rejected & self._in_use
+
+    def of(self, file: str) -> TokenVerifier:
+        """The verifier of a keys file; "" stands for `signing.keys_file`."""
+        return self._by_file[file or self._config.keys_file]
+
+    def prepare(self, table: ServiceTable) -> None:
+        """Read the keys files of services that will be used.
+
+        Raises:
+            ConfigError: a service that needs tokens has no keys, or its file cannot be used.
+        """
+        for service in (one for one in table.services if one.signing):
+            field = f"services.{service.name}.signing_keys_file"
+            if not (file := service.signing_keys_file or self._config.keys_file):
+                hint = "name a JWKS file, or set signing.keys_file"
+                raise ConfigError(field, "is needed with signing = true", hint)
+            if file not in self._by_file:
+                self._add(file, field)
+
+    def use(self, table: ServiceTable) -> None:
+        """These services are the current ones."""
+        self._in_use = {
+            self._config.keys_file,
+            *(one.signing_keys_file for one in table.services if one.signing),
+        }
+
+    def _add(self, file: str, field: str) -> None:
+        verifier = TokenVerifier(file, field, self._config, self._wall)
+        self.files.add((file,), verifier.read_keys)
+        self._by_file[file] = verifier

@@ -13,10 +13,15 @@ import uvloop
 from aiohttp import web
 
 from edge.cache.cache import EdgeCache
-from edge.cache.fills.upstream import Upstream
 from edge.cache.settings import CacheSettings
+from edge.cache.upstream.client import UpstreamClient
+from edge.cache.upstream.origin import Origins
+from edge.config import RoutingConfig
+from edge.http.services import ServiceIndex
+from edge.public.parser import RequestParser
+from edge.public.proxies import Proxies
 from edge.public.redirects import Routes
-from edge.public.server import PublicServer
+from edge.public.server import PublicFeatures, PublicServer
 from edge.state.traffic import Traffic
 from loadtest.bench.gossip_feed import GossipFeed
 
@@ -27,9 +32,10 @@ async def serve(members: int, loads_per_s: float) -> None:
     """Serve until the process is killed."""
     feed = GossipFeed(members, loads_per_s, time.monotonic())
     settings = CacheSettings(origin="http://127.0.0.1:1")
-    upstream = Upstream("bench", settings, random.Random(1))
-    cache = EdgeCache("bench", settings, upstream, time.monotonic)
-    server = PublicServer(cache, Traffic(), Routes(feed.node.view))
+    services, rng, routing = ServiceIndex(), random.Random(1), RoutingConfig()
+    cache = EdgeCache(Origins(UpstreamClient("bench", settings, time.monotonic), services, rng))
+    parser, routes = RequestParser(services, Proxies(routing)), Routes(feed.node.view, routing, services, rng)
+    server = PublicServer(parser, cache, Traffic(), routes, PublicFeatures())
     runner = web.ServerRunner(web.Server(server.handle, access_log=None))
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", 0).start()

@@ -2,10 +2,10 @@
 
 import pytest
 
-from edge.cache.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
 from edge.demo.origin.media import load
 from edge.demo.origin.playlist import media, multivariant
 from edge.demo.player import PlaybackError
+from edge.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
 from loadtest.drive.playlists import DEFAULT_PATHWAY, parse_media, parse_multivariant
 from loadtest.drive.steering import Steering
 

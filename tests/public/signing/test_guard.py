@@ -7,7 +7,7 @@ from unittest.mock import patch
 import pytest
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
-from edge.config import PACKAGE
+from edge.config import TOKEN_FIELD
 from edge.model import ConfigError
 from edge.net import file_watcher
 from edge.public.signing.container import claim_for_prefix, claim_for_uri
@@ -58,17 +58,17 @@ async def test_only_configured_prefixes_require_a_token(viewer, origin, node):
     assert (await viewer.get(SEGMENT, "OPTIONS")).status == 204
     assert (await viewer.get(OPEN)).status == 200
     assert not origin.counts[SEGMENT]
-    assert node._server.signing
-    assert node._server.signing.refused["missing"] == 1
+    assert node.serving.signing
+    assert node.serving.signing.refused["missing"] == 1
 
 
 async def test_token_is_accepted_in_query_and_cookie(viewer, signer):
     token = signer.token()
-    assert (await viewer.get(f"{SEGMENT}?{PACKAGE}={token}")).body == b"media"
-    assert (await viewer.get(f"{SEGMENT}?CMCD=br%3D1&{PACKAGE}={token}&a=b")).body == b"media"
-    assert (await viewer.get(SEGMENT, Cookie=f"a=b; {PACKAGE}={token}")).body == b"media"
-    assert refusal_reason(await viewer.get(f"{SEGMENT}?x{PACKAGE}={token}")) == "missing"
-    assert refusal_reason(await viewer.get(SEGMENT, Cookie=f"x{PACKAGE}={token}")) == "missing"
+    assert (await viewer.get(f"{SEGMENT}?{TOKEN_FIELD}={token}")).body == b"media"
+    assert (await viewer.get(f"{SEGMENT}?CMCD=br%3D1&{TOKEN_FIELD}={token}&a=b")).body == b"media"
+    assert (await viewer.get(SEGMENT, Cookie=f"a=b; {TOKEN_FIELD}={token}")).body == b"media"
+    assert refusal_reason(await viewer.get(f"{SEGMENT}?x{TOKEN_FIELD}={token}")) == "missing"
+    assert refusal_reason(await viewer.get(SEGMENT, Cookie=f"x{TOKEN_FIELD}={token}")) == "missing"
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,9 @@ async def test_token_is_accepted_in_query_and_cookie(viewer, signer):
 )
 async def test_refusal_names_the_reason(viewer, signer, claims, expected):
     for _ in range(2):  # the second time the reason is remembered
-        assert refusal_reason(await viewer.get(f"{SEGMENT}?{PACKAGE}={signer.token(**claims)}")) == expected
+        assert (
+            refusal_reason(await viewer.get(f"{SEGMENT}?{TOKEN_FIELD}={signer.token(**claims)}")) == expected
+        )
 
 
 @pytest.mark.parametrize(
@@ -104,18 +106,18 @@ async def test_path_with_dot_segments_does_not_bypass_the_check(viewer, path, or
 
 async def test_query_fields_added_by_players_are_ignored(viewer, signer):
     token = signer.token(cdniuc=claim_for_uri(f"{HOST}{SEGMENT}"))
-    assert (await viewer.get(f"{SEGMENT}?CMCD=br%3D1&{PACKAGE}={token}")).status == 200
+    assert (await viewer.get(f"{SEGMENT}?CMCD=br%3D1&{TOKEN_FIELD}={token}")).status == 200
     token = signer.token(cdniuc=claim_for_uri(f"{HOST}{SEGMENT}?a=b"))
-    assert (await viewer.get(f"{SEGMENT}?a=b&CMCD=br%3D1&{PACKAGE}={token}")).status == 200
-    assert refusal_reason(await viewer.get(f"{SEGMENT}?{PACKAGE}={token}")) == "uri"
+    assert (await viewer.get(f"{SEGMENT}?a=b&CMCD=br%3D1&{TOKEN_FIELD}={token}")).status == 200
+    assert refusal_reason(await viewer.get(f"{SEGMENT}?{TOKEN_FIELD}={token}")) == "uri"
 
 
 async def test_playlist_response_sets_a_cookie_for_its_segments(viewer, signer):
     token = signer.token()
-    answer = await viewer.get(f"{PLAYLIST}?{PACKAGE}={token}")
+    answer = await viewer.get(f"{PLAYLIST}?{TOKEN_FIELD}={token}")
     assert answer.status == 200
     pair, *attributes = answer.headers["Set-Cookie"].split("; ")
-    assert pair == f"{PACKAGE}={token}"
+    assert pair == f"{TOKEN_FIELD}={token}"
     folder = PLAYLIST[: PLAYLIST.rfind("/") + 1]
     assert {f"Path={folder}", "HttpOnly", "Secure", "SameSite=None"} <= set(attributes)
     [age] = [one for one in attributes if one.startswith("Max-Age=")]
@@ -128,17 +130,17 @@ async def test_playlist_response_sets_a_cookie_for_its_segments(viewer, signer):
 async def test_signature_is_verified_once(viewer, signer, node):
     token = signer.token()
     for _ in range(5):
-        assert (await viewer.get(f"{SEGMENT}?{PACKAGE}={token}")).status == 200
-    assert node._server.signing
-    assert node._server.signing.verified == 1
+        assert (await viewer.get(f"{SEGMENT}?{TOKEN_FIELD}={token}")).status == 200
+    assert node.serving.signing
+    assert node.serving.signing.verifiers.verified == 1
 
 
 async def test_logs_and_metrics_contain_no_tokens(viewer, signer, node, http, caplog):
     caplog.set_level("DEBUG", "edge")
     tokens = [signer.token(), signer.token(exp=1), "rubbish.rubbish.rubbish"]
     for token in tokens:
-        await viewer.get(f"{SEGMENT}?{PACKAGE}={token}")
-        await viewer.get("/live/lacking.m4s", Cookie=f"{PACKAGE}={token}")
+        await viewer.get(f"{SEGMENT}?{TOKEN_FIELD}={token}")
+        await viewer.get("/live/lacking.m4s", Cookie=f"{TOKEN_FIELD}={token}")
     metrics = (await fetch(http, f"{node.member.admin}/metrics")).body.decode()
     assert 'edge_signing_refused_total{reason="expired"} 2.0' in metrics
     for token in tokens:
@@ -148,18 +150,18 @@ async def test_logs_and_metrics_contain_no_tokens(viewer, signer, node, http, ca
 
 async def test_changed_keys_file_is_used_and_invalid_one_ignored(viewer, signer, node, tmp_path):
     with patch.object(file_watcher, "CHECK_EVERY_S", 0.05):
-        guard = node._server.signing
+        guard = node.serving.signing
         assert guard
         old, newer = signer.token(), Signer(tmp_path, "EdDSA", "newer.json")
-        assert (await viewer.get(f"{SEGMENT}?{PACKAGE}={old}")).status == 200
+        assert (await viewer.get(f"{SEGMENT}?{TOKEN_FIELD}={old}")).status == 200
         signer.file.write_text("no keys")
-        await asyncio.to_thread(guard.files.reload_changed)
-        assert guard.files.failures == 1
-        assert (await viewer.get(f"{SEGMENT}?{PACKAGE}={old}")).status == 200
+        await asyncio.to_thread(guard.verifiers.files.reload_changed)
+        assert guard.verifiers.files.failures == 1
+        assert (await viewer.get(f"{SEGMENT}?{TOKEN_FIELD}={old}")).status == 200
         newer.file.replace(signer.file)
-        await until(lambda: guard.files.reloads == 1)
-        assert refusal_reason(await viewer.get(f"{SEGMENT}?{PACKAGE}={old}")) == "key"
-        assert (await viewer.get(f"{SEGMENT}?{PACKAGE}={newer.token()}")).status == 200
+        await until(lambda: guard.verifiers.files.reloads == 1)
+        assert refusal_reason(await viewer.get(f"{SEGMENT}?{TOKEN_FIELD}={old}")) == "key"
+        assert (await viewer.get(f"{SEGMENT}?{TOKEN_FIELD}={newer.token()}")).status == 200
 
 
 async def test_services_without_usable_keys_are_refused(running, origin, tmp_path, signer, http, monkeypatch):
@@ -176,7 +178,7 @@ async def test_services_without_usable_keys_are_refused(running, origin, tmp_pat
     file.write_text(text + 'signing_keys_file = "/none"\n')
     await until(lambda: node.services.files.failures == 1)
     token = signer.token(cdniuc=claim_for_prefix(f"{node.member.public}/live/"))
-    assert (await viewer.get(f"{SEGMENT}?{PACKAGE}={token}")).status == 200
+    assert (await viewer.get(f"{SEGMENT}?{TOKEN_FIELD}={token}")).status == 200
     unsigned = tmp_path / "unsigned.toml"
     unsigned.write_text(text.replace("true", "false"))
     unsigned.replace(file)  # the node reads a rejected file often, and should not see half of it
@@ -195,6 +197,6 @@ async def test_other_nodes_need_no_token(running, signer, node, http):
     )
     await until(lambda: all(len(one.gossip.view().alive) == 2 for one in (node, other)))
     for one in (node, other):
-        answer = await Viewer(http, one.member.public).get(f"{SEGMENT}?{PACKAGE}={signer.token()}")
+        answer = await Viewer(http, one.member.public).get(f"{SEGMENT}?{TOKEN_FIELD}={signer.token()}")
         assert answer.status == 200
     assert node.cache.counters.peer_requests + other.cache.counters.peer_requests == 1

@@ -2,19 +2,23 @@
 
 import pytest
 
+from cache.fake_origin import request
 from edge.config import SigningConfig
 from edge.config.services import Service
+from edge.http.services import ServiceIndex
 from edge.public.signing.container import claim_for_prefix, claim_for_uri, parse_container
 from edge.public.signing.uris import SignedUris
 
 LIVE = Service(name="live", hosts=("live.example.com", "*.tv.example.com"))
-NODES = frozenset({"http://pune.example:8080"})
+NODES = {"http://pune.example:8080": {""}}
 
 
 def allows(claim, host, path, service=None, **config):
     container = parse_container(claim)
-    uris = SignedUris(SigningConfig(**config), "http", lambda: NODES)
-    return any(container.allows(uri) for uri in uris.find(container, host, path, service))
+    uris = SignedUris(
+        SigningConfig(**config), "http", "http://pune.example:8080", lambda: NODES, ServiceIndex()
+    )
+    return any(container.allows(uri) for uri in uris.find(container, request(Host=host), path, service))
 
 
 @pytest.mark.parametrize("claim", [claim_for_uri, lambda uri: claim_for_prefix(uri[:-4])])

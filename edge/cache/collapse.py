@@ -1,0 +1,266 @@
+"""Collapses misses: one fill for all requests that wait, and none directly after a failure.
+
+Each fill is a task. If a viewer disconnects, it continues for the others.
+
+A purge by URL or prefix knows which keys it matches, and so does a purge by tag for stored responses. But the tags of a
+new response are known only when its header arrives. Until then a fill can still be joined after a purge by tag;
+otherwise every such purge would make all fills go to the origin twice. If the response then has a purged tag, requests
+that came after that purge join another fill.
+"""
+
+import asyncio
+from collections.abc import Iterable, Mapping
+from enum import Enum
+from typing import NamedTuple
+
+from edge.cache.counters import CacheCounters
+from edge.cache.fill import Fill, Filler, FillResult, Outcome
+from edge.cache.live import LiveStreams
+from edge.cache.purge import Purge, matching_keys
+from edge.cache.tiers import TieredStore
+from edge.cache.upstream.fetch import Failure, Fetch
+from edge.cache.upstream.origin import Origins
+from edge.http.body import ArrivingBody
+from edge.http.keys import without_directives
+from edge.http.observer import Observer
+from edge.http.request import has_credentials
+from edge.http.response import StoredResponse
+from edge.http.variants import fits, variant_key
+from edge.state.bounded import BoundedDict
+
+TAG_PURGES_MAX = 256  # that one fill remembers; after more, it counts as purged
+_JOINS_MAX = 2  # fills that a request joins before it fetches alone
+_REMEMBERED_MAX = 4096
+_ABOUT_OBJECT = frozenset({404, 410})
+
+
+class Step(Enum):
+    """What a request does with the outcome of a fill."""
+
+    USE = "use"
+    JOIN_AGAIN = "join again"
+    FETCH_ALONE = "fetch alone"
+
+
+class _RecentFailure(NamedTuple):
+    until: float  # the fill is not repeated before
+    failure: Failure
+    cause: Fetch
+
+
+class Fills:
+    """All fills in flight. At most one for each key can be joined.
+
+    Args:
+        filler: runs them.
+        origins: their settings, services and clock are those of the cache.
+        store: has the stored responses.
+        counters: of the cache.
+        live: knows the newest segments.
+        observer: of fills.
+    """
+
+    def __init__(
+        self,
+        filler: Filler,
+        origins: Origins,
+        store: TieredStore,
+        counters: CacheCounters,
+        live: LiveStreams,
+        *,
+        observer: Observer,
+    ) -> None:
+        self._settings, self._services, self._clock = origins.settings, origins.services, origins.clock
+        self._filler = filler
+        self._store = store
+        self._counters = counters
+        self._live = live
+        self._observer = observer
+        self._tasks: dict[Fill, asyncio.Task[None]] = {}
+        self._shared: dict[str, Fill] = {}  # the latest one for each key
+        self._reloads = 0  # blocking reloads in flight
+        self._purges = 0  # number of the latest one
+        self._failures = BoundedDict[str, _RecentFailure](_REMEMBERED_MAX)
+        self._personal_until = BoundedDict[tuple[str, bool], float](_REMEMBERED_MAX)  # hit-for-miss
+        self._is_closed = False
+
+    def __len__(self) -> int:
+        return len(self._tasks)
+
+    def joinable(self, fetch: Fetch) -> Fill | None:
+        """The fill in flight that a request can wait for."""
+        fill = self._shared.get(fetch.key.text)
+        return fill if fill and fill.is_joinable and not self._is_personal(fetch) else None
+
+    async def outcome(self, fetch: Fetch, stale: StoredResponse | None) -> Outcome:
+        """Join or start fills until one has an outcome that is right for a request. Its body may still be arriving."""
+        purges, step, joins = self._purges, Step.JOIN_AGAIN, 0
+        while True:
+            is_alone = step is Step.FETCH_ALONE or joins == _JOINS_MAX
+            fill = self.start(fetch, stale, is_alone=is_alone)
+            if isinstance(fill, Failure):
+                return fill
+            await asyncio.wait((fill.ended, fill.streamed), return_when=asyncio.FIRST_COMPLETED)
+            body = None if fill.ended.done() else fill.streamed.result().response.body
+            if isinstance(body, ArrivingBody) and body.size is None:
+                await _wait_for_bytes(body, fetch.needed)
+            is_arriving = isinstance(body, ArrivingBody) and body.is_incomplete
+            outcome = fill.streamed.result() if is_arriving else await asyncio.shield(fill.ended)
+            step = Step.USE if is_alone else next_step(fetch, fill, outcome, purges, is_first=joins == 0)
+            if step is Step.USE:
+                return outcome
+            stale, joins = (
+                self._store.peek(fetch.key.text),
+                joins + 1,
+            )  # it may have been purged in the meantime
+
+    def start(self, fetch: Fetch, stale: StoredResponse | None, *, is_alone: bool = False) -> Fill | Failure:
+        """Join the fill in flight, or start one; a failure if the last one failed a moment ago, or none is allowed."""
+        key = fetch.key
+        if not is_alone and (fill := self.joinable(fetch)):
+            return fill
+        recent = self._failures.get(key.text)
+        if recent and recent.until > self._clock() and _applies_to(recent.failure, recent.cause, fetch):
+            return recent.failure
+        # Blocking reloads take long, and players choose their keys. They must leave room for other fills.
+        used = max(len(self), 2 * self._reloads if key.is_blocking_reload else 0)
+        if self._is_closed or used >= self._settings.fills_max:
+            failure = Failure.CLOSING if self._is_closed else Failure.TOO_MANY_FILLS
+            self._counters.fill_failed(failure.value)
+            return failure
+        stale = (
+            stale if stale and fits(stale, fetch.forwarded) else None
+        )  # a 304 would confirm the wrong variant
+        fill = Fill(fetch, stale, is_shared=not (is_alone or self._is_personal(fetch)))
+        if fill.is_shared:
+            self._shared[key.text] = fill
+        self._counters.fills += 1
+        self._reloads += key.is_blocking_reload
+        self._tasks[fill] = asyncio.create_task(self._run(fill))
+        self._tasks[fill].add_done_callback(lambda _: self._end(fill, Failure.CLOSING))  # if it was cancelled
+        return fill
+
+    async def wait_for_newest(self, target: str) -> None:
+        """Wait a moment for the fill of the newest segment in a live playlist."""
+        if fill := self._shared.get(self._live.newest(target)):
+            await asyncio.wait((fill.ended,), timeout=self._settings.edge_wait_s)
+
+    def purge(self, purge: Purge, matched: Mapping[str, object]) -> None:
+        """Make sure that new requests get neither failures nor responses from before a purge.
+
+        Args:
+            purge: what was purged.
+            matched: keys of the purged stored responses. There may be many, so this only looks keys up.
+        """
+        self._purges += 1
+        for key in _keys_hit(self._failures, purge, matched):
+            del self._failures[key]
+        hit = set(_keys_hit([fill.fetch.key.text for fill in self._tasks], purge, matched))
+        for fill in self._tasks:
+            fill.is_purged |= fill.fetch.key.text in hit or len(fill.purged_tags) >= TAG_PURGES_MAX
+            if purge.what == "tag" and not fill.is_purged:
+                fill.purged_tags.setdefault(purge.value, self._purges)
+
+    async def close(self) -> None:
+        """Cancel all fills. Waiting requests get a 503."""
+        self._is_closed = True
+        tasks = list(self._tasks.values())
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _run(self, fill: Fill) -> None:
+        fetch, key, started_at = fill.fetch, fill.fetch.key, self._clock()
+        with self._observer.fill(key) as on_end:
+            outcome = await self._filler.run(fill)
+            on_end(outcome.value if isinstance(outcome, Failure) else "")
+        now, service = self._clock(), self._services.counters_of(key.service)
+        self._counters.fill_ended("failed" if isinstance(outcome, Failure) else fill.source, now - started_at)
+        service.fills += 1
+        self._end(fill, outcome)
+        if isinstance(outcome, Failure):
+            self._counters.fill_failed(outcome.value)
+            service.fill_errors += 1
+            service.origin_errors += outcome.is_servers_fault
+            if fill.is_shared and fill.is_current and outcome not in (Failure.NOT_CACHED, Failure.CIRCULAR):
+                self._failures.put(
+                    key.text, _RecentFailure(now + self._settings.failure_memory_s, outcome, fetch)
+                )
+        elif outcome.response.personal:
+            if fill.is_current:
+                self._personal_until.put(_personal_key(fetch), now + self._settings.hit_for_miss_s)
+        else:
+            self._personal_until.pop(_personal_key(fetch), None)
+            if outcome.stored and outcome.response.playlist:
+                self._prefetch_newest(fetch)
+
+    def _end(self, fill: Fill, outcome: Outcome) -> None:
+        if self._tasks.pop(fill, None):
+            self._reloads -= fill.fetch.key.is_blocking_reload
+            if self._shared.get(fill.fetch.key.text) is fill:
+                del self._shared[fill.fetch.key.text]
+            fill.ended.set_result(outcome)
+
+    def _is_personal(self, fetch: Fetch) -> bool:
+        """Whether the last response for such a request was personal, so that waiting for another one is in vain."""
+        return (
+            bool(self._personal_until) and self._personal_until.get(_personal_key(fetch), 0) > self._clock()
+        )
+
+    def _prefetch_newest(self, playlist: Fetch) -> None:
+        """Fill the newest segment of a live playlist, if viewers of this node watch the stream.
+
+        So the first of them gets a hit, and the node has all that the playlist lists even if it loses the origin.
+        """
+        newest = self._live.newest(playlist.key.target)
+        if not newest or not self._live.is_watched(newest):
+            return
+        if not (self._store.holds(newest) or newest in self._shared):
+            self._counters.prefetched += 1
+            key = self._services.key_of(newest)
+            forwarded = playlist.forwarded if key.service.name == playlist.key.service.name else {}
+            self.start(Fetch(key, forwarded, expected=self._live.expected(key)), None)
+
+
+def next_step(fetch: Fetch, fill: Fill, outcome: Outcome, purges: int, *, is_first: bool) -> Step:
+    """What a request does with the outcome of a fill. It came after so many `purges`, and may have waited before."""
+    if any(fill.purged_tags.get(tag, purges + 1) <= purges for tag in fill.tags):
+        return Step.JOIN_AGAIN
+    if outcome is Failure.CIRCULAR and is_first and not fetch.cdn_loop.from_peer:
+        return Step.JOIN_AGAIN  # this fill and another node waited for each other; the other one has gone on
+    if fill.fetch is fetch:
+        return Step.USE
+    if not _applies_to(outcome, fill.fetch, fetch):
+        return Step.JOIN_AGAIN
+    if isinstance(outcome, Failure):
+        return Step.USE
+    response = outcome.response
+    # If it says that there are variants, the request goes on to share a fill for its own.
+    is_usable = fits(response, fetch.forwarded) or variant_key(fetch.key, response, fetch.forwarded)
+    return Step.USE if is_usable and not response.personal else Step.FETCH_ALONE
+
+
+def _applies_to(outcome: Outcome, cause: Fetch, other: Fetch) -> bool:
+    """Whether the outcome of a fill is also right for another request.
+
+    The origin may have refused because of the CDN-Loop field of the request that caused the fill. And a request that
+    has passed fewer caches, or that is no prefetch from certain nodes, may ask more sources.
+    """
+    is_shared = cause.cdn_loop.client in ("", other.cdn_loop.client)
+    if isinstance(outcome, FillResult):
+        return is_shared or outcome.origin_status < 400 or outcome.origin_status in _ABOUT_OBJECT
+    return is_shared and not cause.only_from and len(cause.cdn_loop.caches) <= len(other.cdn_loop.caches)
+
+
+async def _wait_for_bytes(body: ArrivingBody, size: float) -> None:
+    await body.wait_until(lambda: body.received_bytes >= size or not body.is_kept)
+
+
+def _personal_key(fetch: Fetch) -> tuple[str, bool]:
+    """Viewers with credentials must not end the collapsing for those without."""
+    return without_directives(fetch.key.text), has_credentials(fetch.forwarded)
+
+
+def _keys_hit(keys: Iterable[str], purge: Purge, matched: Mapping[str, object]) -> list[str]:
+    """The keys that `purge` matches for certain: by themselves, or because a stored response was purged."""
+    return [key for key in keys if key in matched] if purge.what == "tag" else matching_keys(purge, keys)

@@ -1,0 +1,313 @@
+"""One fill: from the first request to a source until the response is stored. `edge.cache.collapse` starts it."""
+
+import asyncio
+import logging
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from enum import Enum
+from typing import NamedTuple
+
+import msgspec
+
+from edge.cache.bodies_in_flight import BodiesInFlight
+from edge.cache.counters import CacheCounters
+from edge.cache.large_objects import LargeObjects, has_ranges
+from edge.cache.live import LiveStreams, Version, compare_versions
+from edge.cache.purge import Purge
+from edge.cache.storing import NewResponse, ResponseBuilder, conditions
+from edge.cache.tiers import TieredStore
+from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, UpstreamResponse
+from edge.cache.upstream.sources import Sources
+from edge.http.body import LARGE_BYTES, ArrivingBody, LargeBody
+from edge.http.fields import joined_field
+from edge.http.ranges import parse_content_range
+from edge.http.response import StoredResponse
+from edge.state.token_bucket import TokenBucket
+
+log = logging.getLogger(__name__)
+
+_HOLD_TRIES = 4  # after the first answer that a segment is missing
+_RESUMES_BURST = 10.0
+_UNREAD_MAX_S = 1.0  # of a body that is passed on
+_CACHE_STATUS_MAX = 512  # characters
+
+
+class State(Enum):
+    """What a fill does at the moment."""
+
+    REQUESTING = "waits for the header of a response"
+    HOLDING = "waits for an expected segment that the origin does not have yet"
+    RESERVING = "waits for memory for the body"
+    RECEIVING = "receives a body that viewers read meanwhile"
+    RESUMING = "requests the rest of an interrupted body"
+    PASSING = "passes on a body that has turned out to be too large to store"
+    DONE = "has ended with a response"
+    FAILED = "has ended without one"
+
+
+class FillResult(NamedTuple):
+    """A response for the requests that wait. The body may still be arriving."""
+
+    response: StoredResponse
+    origin_status: int
+    stored: bool  # or will be, once the body is complete
+    via: str = ""  # Cache-Status of the caches that it came through, to which this cache adds (RFC 9211 §2)
+
+
+Outcome = FillResult | Failure
+
+
+@dataclass(slots=True, eq=False)
+class Fill:
+    """A fill in flight. A purge may mark it in any state; requests that already wait still get its response."""
+
+    fetch: Fetch  # of the request that caused it
+    stale: StoredResponse | None  # its validators make the request conditional
+    is_shared: bool  # False: only one request waits for it
+    state: State = State.REQUESTING
+    source: str = ""  # for metrics: origin or peer; `waited` if the object did not exist at first
+    is_purged: bool = False  # for certain, because of its key or that of a stored response
+    purged_tags: dict[str, int] = field(default_factory=dict)  # since its start, with the number of the purge
+    tags: Collection[str] = ()  # of the response, once its header has arrived
+    listed: asyncio.Event = field(default_factory=asyncio.Event)  # set when a playlist lists the object
+    streamed: asyncio.Future[FillResult] = field(default_factory=asyncio.Future)  # done in `RECEIVING`
+    ended: asyncio.Future[Outcome] = field(default_factory=asyncio.Future)
+
+    @property
+    def is_current(self) -> bool:
+        """Whether no purge since its start matches it, as far as its tags are known."""
+        return not self.is_purged and self.purged_tags.keys().isdisjoint(self.tags)
+
+    @property
+    def is_joinable(self) -> bool:
+        """Whether a new request may wait for it."""
+        return self.is_shared and self.is_current and self.state is not State.PASSING
+
+
+class Filler:
+    """Takes fills through their states.
+
+    Args:
+        sources: send the requests. Their settings and clock are those of the cache.
+        store: where responses are stored.
+        counters: of the cache.
+        live: learns from playlists.
+        on_restart: makes the objects of a restarted stream stale.
+    """
+
+    def __init__(
+        self,
+        sources: Sources,
+        store: TieredStore,
+        counters: CacheCounters,
+        live: LiveStreams,
+        on_restart: Callable[[Purge], None],
+    ) -> None:
+        settings, clock = self._settings, self._clock = sources.origins.settings, sources.origins.clock
+        self._sources = sources
+        self._store = store
+        self._counters = counters
+        self._live = live
+        self._on_restart = on_restart
+        self.bodies = BodiesInFlight(settings.in_flight_bytes or settings.memory_bytes, store, counters)
+        self.large = LargeObjects(store, settings.object_max_bytes)
+        self._responses = ResponseBuilder(settings, live, counters, clock)
+        self._resumes = TokenBucket(
+            0.0, _RESUMES_BURST, now=0.0
+        )  # it grows with each body, and not with time
+        self._holding: set[Fill] = set()
+
+    async def run(self, fill: Fill) -> Outcome:
+        """Run a fill. There is no `await` between the complete response and the end, so no purge comes in between."""
+        settings, is_reload = self._settings, fill.fetch.key.is_blocking_reload
+        timeout_s = max(settings.fill_timeout_s, settings.blocking_timeout_s if is_reload else 0.0)
+        fetch = replace(fill.fetch, fields=conditions(fill.stale)).within(timeout_s)
+        try:
+            response = await self._request(fill, fetch)
+            if response.status in MISSING and fetch.expected:
+                hold_s = min(fetch.expected.segment_s / 2, settings.hold_max_s, timeout_s / 2)
+                # If another node has held the request already, no time is left.
+                response = await self._hold(fill, fetch, response, hold_s - (timeout_s - fetch.left_s))
+            if isinstance(response.body, ArrivingBody):
+                response = await self._reserve(fill, fetch, response, response.body)
+            if isinstance(response.body, ArrivingBody):
+                return await self._receive(fill, fetch, response, response.body)
+            if response.status == 304 and not fetch.fields:
+                raise UpstreamError(Failure.NOT_ASKED_FOR)
+        except UpstreamError as error:
+            log.debug("fill of %s: %s", fetch.key.path, error.failure)
+            fill.state = State.FAILED
+            return error.failure
+        self._counters.revalidated += response.status == 304
+        self._counters.filled_bytes += 0 if isinstance(response.body, LargeBody) else len(response.body)
+        return self._finish(fill, response, self._responses.create(fetch, response, fill.stale))
+
+    async def _request(self, fill: Fill, fetch: Fetch) -> UpstreamResponse:
+        """The response for the object or slice. If slices are to be requested instead, it has a `LargeBody`."""
+        fill.state, large, fetch_from = State.REQUESTING, self.large, self._sources.fetch
+        if fetch.key.slice:
+            first = large.take_first_slice(fetch.key)
+            response = large.check_slice(fetch.key.slice, first or await fetch_from(large.slice_fetch(fetch)))
+        else:
+            probe = large.probe(fetch)
+            found = large.from_probe(fetch, await fetch_from(probe)) if probe else None
+            response = large.without_large_body(fetch, found or await fetch_from(fetch))
+        has_waited = fill.source or fetch.key.is_blocking_reload
+        fill.source = "waited" if has_waited else "origin" if response.age_s is None else "peer"
+        return response
+
+    async def _hold(
+        self, fill: Fill, fetch: Fetch, response: UpstreamResponse, hold_s: float
+    ) -> UpstreamResponse:
+        """After a `response` that a segment is missing, ask a few times within `hold_s`, and once it is listed."""
+        if hold_s <= 0 or len(self._holding) >= self._settings.holds_max:
+            return response
+        self._counters.held += 1
+        self._holding.add(fill)
+        try:
+            for _ in range(_HOLD_TRIES):
+                fill.state = State.HOLDING
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(hold_s / _HOLD_TRIES):
+                        await fill.listed.wait()
+                fill.listed.clear()
+                if (response := await self._request(fill, fetch)).status not in MISSING:
+                    return response
+        finally:
+            self._holding.remove(fill)
+        self._counters.held_in_vain += 1
+        return response
+
+    async def _reserve(
+        self, fill: Fill, fetch: Fetch, response: UpstreamResponse, body: ArrivingBody
+    ) -> UpstreamResponse:
+        """Wait until there is memory for a body.
+
+        A large one is read in slices instead. If the origin has no ranges, it waits, and is then passed on unstored.
+        """
+        fill.state, key, wait_s = State.RESERVING, fetch.key, fetch.left_s
+        is_large = response.status == 200 and not key.slice and len(body) > LARGE_BYTES
+        if self.bodies.has_space(key.text, body) or not (is_large and has_ranges(response.headers)):
+            with suppress(TimeoutError):
+                async with asyncio.timeout(
+                    min(wait_s, self._settings.fill_timeout_s / 2) if is_large else wait_s
+                ):
+                    await self.bodies.add(key.text, body)
+                    return response
+        if not is_large:
+            raise UpstreamError(Failure.NO_MEMORY)
+        self._counters.fills_split += 1
+        return self.large.split(fetch, response)
+
+    async def _receive(
+        self, fill: Fill, fetch: Fetch, response: UpstreamResponse, body: ArrivingBody
+    ) -> FillResult:
+        """Give the response to waiting requests while its body arrives. That may take long, but not pause for long."""
+        self._counters.streamed += 1
+        self._resumes.add(self._settings.retry_share)
+        try:
+            new, storable = self._responses.create(fetch, response, None)
+            fill.state, fill.tags = State.RECEIVING, new.tags
+            fill.streamed.set_result(
+                FillResult(new, response.status, storable and fill.is_current, _via(response))
+            )
+            await body.wait_until(lambda: body.reading.done() or not body.is_kept)
+            while not body.reading.done():
+                fill.state = State.PASSING
+                await asyncio.wait((body.reading,), timeout=_UNREAD_MAX_S)
+                if not (body.is_read or body.reading.done()):
+                    raise UpstreamError(Failure.TOO_LARGE)
+            if isinstance(error := body.reading.exception(), UpstreamError):
+                await self._resume(fill, response.headers.get("ETag", ""), body, error)
+            content = body.finish()
+            complete = msgspec.structs.replace(new, body=content) if body.is_kept else new
+            return self._finish(fill, response, NewResponse(complete, storable and body.is_kept))
+        finally:
+            self._counters.filled_bytes += body.received_bytes
+            body.cancel()
+            self.bodies.end(body)
+
+    async def _resume(self, fill: Fill, etag: str, body: ArrivingBody, error: UpstreamError) -> None:
+        """Complete a body by a range request, so that viewers notice nothing; raise `error` if that is impossible.
+
+        With a strong validator in If-Range, the server sends the rest of the same body or a new one (RFC 9110 §13.1.5).
+        The readers of a slice request its rest themselves.
+        """
+        may_resume = error.failure.is_servers_fault and etag.startswith('"') and body.is_kept
+        if not may_resume or fill.fetch.key.slice or not self._resumes.take(0.0):
+            raise error
+        fill.state, missing = State.RESUMING, body.received_bytes
+        fetch = replace(fill.fetch, fields={"Range": f"bytes={missing}-", "If-Range": etag})
+        try:
+            rest = await self._sources.fetch(fetch.within(self._settings.fill_timeout_s))
+        except UpstreamError:
+            raise error from None
+        first, last, size = parse_content_range(rest.headers) or (-1, -1, -1)
+        is_rest = rest.status == 206 and rest.headers.get("ETag") == etag and body.size in (None, size)
+        try:
+            if not is_rest or (first, last, len(rest.body)) != (missing, size - 1, size - missing):
+                raise error
+            if size > self._settings.object_max_bytes:
+                raise error
+            if isinstance(rest.body, ArrivingBody):
+                await rest.body.reading
+            content = rest.body.finish() if isinstance(rest.body, ArrivingBody) else rest.body
+        finally:
+            rest.discard()
+        assert isinstance(content, bytes)
+        body.add(content)
+        self._counters.resumed += 1
+
+    def _finish(self, fill: Fill, received: UpstreamResponse, new: NewResponse) -> FillResult:
+        """Store a complete response if that is allowed."""
+        key = fill.fetch.key
+        log.debug("fill of %s: %s", key.path, received.status)
+        response, storable = self._newest(new, self._store.peek(key.text) or fill.stale)
+        fill.state, fill.tags = State.DONE, response.tags
+        if received.status == 200:
+            self._live.on_filled(key)
+            self._on_listed(self._live.learn(key.target, response.playlist))
+        if not fill.is_current:  # a newer response may be stored already
+            self._counters.fills_overtaken += 1
+            return FillResult(response, received.status, stored=False, via=_via(received))
+        storable = storable and (fill.is_shared or response.status == 200)
+        stored = storable and not self.large.is_passed_on(response.body) and self._store.put(response)
+        self._counters.not_stored += not stored
+        if not stored and fill.is_shared and response.status != 429:  # a 429 says nothing about the object
+            self._store.drop(key.text)
+        return FillResult(response, received.status, stored, _via(received))
+
+    def _newest(self, new: NewResponse, before: StoredResponse | None) -> NewResponse:
+        """`new`, or the stored playlist if that is newer. After a restart, old objects of the stream become stale."""
+        if before is None or new.response.personal or before.digest != new.response.digest:
+            return new
+        now = self._clock()
+        version = compare_versions(new.response, before, now)
+        if version is Version.OUTDATED and before.stale_from > now:
+            age_s = min(before.age_s(now), new.response.age_s(now))
+            return NewResponse(
+                msgspec.structs.replace(before, stored_at=now, initial_age_s=age_s), storable=True
+            )
+        if version is Version.RESTARTED:
+            folder = before.key.partition("?")[0].rpartition("/")[0] + "/"
+            log.info("the live stream in %s has started again; its cached objects are revalidated", folder)
+            self._live.on_restart()
+            if folder != "/":  # other streams would be revalidated, too
+                asyncio.get_running_loop().call_soon(self._on_restart, Purge("prefix", folder, soft=True))
+        return new
+
+    def _on_listed(self, keys: Collection[str]) -> None:
+        """Forget that segments were missing which a playlist lists now, and end the waits for them."""
+        for key in keys:
+            if (stored := self._store.peek(key)) and stored.status in MISSING:
+                self._store.drop(key)
+        for fill in self._holding if keys else ():
+            if fill.fetch.key.target in keys:
+                fill.listed.set()
+
+
+def _via(response: UpstreamResponse) -> str:
+    """The Cache-Status of the caches that a response came through; "" if it is very long."""
+    status = joined_field(response.headers, "Cache-Status")
+    return status if len(status) <= _CACHE_STATUS_MAX else ""

@@ -1,0 +1,279 @@
+"""What live playlists say: which media is live, DVR or VOD, which segments come next, and when an encoder restarts.
+
+A segment's path is split into a pattern and a number, e.g. /live/v240/#.m4s and 7. In a live playlist, the segments
+within `LIVE_EDGE_S` of its end are live, and earlier numbers of the same pattern are DVR. Once it has ended, all of its
+patterns are VOD. Objects that no playlist lists count as live, so that load shedding errs towards serving. That holds
+for partial segments as well, whose names have no pattern and which leave the playlist within seconds.
+"""
+
+import math
+import re
+from collections.abc import Callable, Container
+from enum import Enum
+from typing import NamedTuple
+
+from edge.cache.upstream.fetch import Expected, Listing
+from edge.http.keys import CacheKey, Kind, kind_of, linked_target, path_of, without_directives
+from edge.http.response import StoredResponse
+from edge.playlists.dash import Mpd
+from edge.playlists.hls import MediaPlaylist
+from edge.playlists.parse import Playlist
+from edge.state.bounded import BoundedDict
+
+LIVE_EDGE_S = 60.0  # players buffer a few target durations; a viewer further behind watches the past
+PATTERNS_MAX = 4096
+_LISTED_MAX = 8  # last segments of a playlist that an origin may lack because it lags, and as many parts
+_LAG_MAX_S = 60.0  # of one origin behind another
+_STALLED_FACTOR = 1.5  # target durations without a new segment, after which an encoder may have restarted
+_WATCHED_S = 15.0  # after the last request for a segment
+_MPD_SEGMENT_S = 2.0  # if an MPD does not say how long its segments are
+_ENDED = math.inf
+_NAME_MAX = 128  # characters; a longer name is not split
+# The last number of a name, or the one before suffixes like those of seg-7-v1-a1.
+_NUMBERED = re.compile(r"(.*?)([0-9]{1,18})([^0-9]*|(?:-[a-z][0-9]{1,2})+)")
+
+
+class Content(Enum):
+    """What a viewer of an object watches."""
+
+    LIVE = "live"
+    DVR = "dvr"  # an earlier part of a live stream
+    VOD = "vod"
+
+
+class Version(Enum):
+    """How a new playlist relates to the stored one."""
+
+    NEWER = "newer"  # or equal, or not comparable
+    OUTDATED = "outdated"
+    RESTARTED = "restarted"
+
+
+class _Edge(NamedTuple):
+    """The end of a live HLS playlist."""
+
+    newest: str  # key of its last segment; empty if players read parts instead
+    expected: tuple[str, ...]  # keys of its last and next segments and parts
+
+
+class LiveStreams:
+    """The live streams that this node has playlists of. Each table has a bound.
+
+    Args:
+        clock: the cache's.
+        text_of: the text of the cache key of a target; empty if it is invalid.
+    """
+
+    def __init__(self, clock: Callable[[], float], text_of: Callable[[str], str] = str) -> None:
+        self._clock = clock
+        self._text_of = text_of
+        self._live_from = BoundedDict[str, float](PATTERNS_MAX)  # by pattern; _ENDED also by playlist
+        self._edges = BoundedDict[str, _Edge](PATTERNS_MAX)  # by playlist
+        self._expected = BoundedDict[str, Expected](2 * _LISTED_MAX * PATTERNS_MAX)
+        self._growing = BoundedDict[str, None](PATTERNS_MAX)  # files whose byte ranges playlists list
+        self._filled_up_to = BoundedDict[str, int](PATTERNS_MAX)  # highest number by pattern, below MPDs
+        # By folder
+        self._target_s = BoundedDict[str, float](PATTERNS_MAX)  # of the HLS playlist whose media it has
+        self._mpd_segment_s = BoundedDict[str, float](PATTERNS_MAX)  # of the live MPD in it
+        self._live_folders = BoundedDict[str, None](PATTERNS_MAX)
+        self._watched_at = BoundedDict[str, float](PATTERNS_MAX)
+
+    def learn(self, target: str, playlist: Playlist | None) -> list[str]:
+        """Take over what a new version of a playlist says; return the keys of its last segments and parts."""
+        path = without_directives(target)
+        if isinstance(playlist, Mpd) and playlist.live:
+            self._live_folders.put(_folder_of(path), None)
+            self._mpd_segment_s.put(_folder_of(path), playlist.segment_s or _MPD_SEGMENT_S)
+        if not isinstance(playlist, MediaPlaylist):
+            return []
+        for key in self._edges.pop(path, _Edge("", ())).expected:
+            self._expected.pop(key, None)
+        self._live_from.pop(path, None)
+        ended = dict.fromkeys((*_patterns(path, playlist), path), _ENDED) if playlist.ended else None
+        for pattern, number in (ended or _live_part(path, playlist)).items():
+            self._live_from.put(pattern, number)
+        if ended:
+            return []
+        for uri in _latest_uris(playlist):
+            self._live_folders.put(_folder_of(linked_target(path, uri)), None)
+        return self._learn_edge(path, playlist) if playlist.segments else []
+
+    def _learn_edge(self, path: str, playlist: MediaPlaylist) -> list[str]:
+        def key_of(uri: str) -> str:
+            return self._text_of(linked_target(path, uri))
+
+        last, segment_s = playlist.segments[-1], playlist.target_duration_s
+        parts = (*last.parts, *playlist.parts)[-_LISTED_MAX:]
+        listed = [key_of(one.uri) for one in parts] + [
+            key_of(one.uri) for one in playlist.segments[-_LISTED_MAX:]
+        ]
+        hinted = [key_of(uri) for hint in playlist.preload_hints[-1:] if (uri := hint.text("URI"))]
+        listings = dict.fromkeys(_following(listed[-1]), Listing.NEXT) | dict.fromkeys(listed, Listing.LISTED)
+        listings |= dict.fromkeys(hinted, Listing.HINTED)
+        for key, listing in listings.items():
+            if segment_s:
+                self._expected.put(key, Expected(listing, segment_s))
+        self._edges.put(path, _Edge("" if parts or hinted else listed[-1], tuple(listings)))
+        for key in (listed[-1], *(key_of(one.uri) for one in playlist.init_sections[-1:])):
+            self._target_s.put(_folder_of(key), segment_s)
+        if last.byte_range:
+            self._growing.put(listed[-1], None)
+        return listed
+
+    def on_filled(self, key: CacheKey) -> None:
+        """An object exists. MPDs have templates in place of lists, so this tells which segments come next."""
+        if key.kind is Kind.SEGMENT and _folder_above(key.path, self._mpd_segment_s) is not None:
+            pattern, number = _split(key.target)
+            self._filled_up_to.put(pattern, max(number, self._filled_up_to.get(pattern, 0)))
+
+    def on_restart(self) -> None:
+        """An encoder has started again with low numbers."""
+        self._filled_up_to.clear()
+
+    def on_viewer_request(self, path: str) -> None:
+        """A viewer requests media. This runs for every hit and has to be fast."""
+        self._watched_at.put(path.rpartition("/")[0], self._clock())
+
+    def is_watched(self, target: str) -> bool:
+        """Whether viewers have requested media from the folder of a target lately."""
+        return self._clock() < self._watched_at.get(_folder_of(target), -math.inf) + _WATCHED_S
+
+    def content(self, target: str) -> Content:
+        """What the object with this target is, as far as playlists have said."""
+        target = without_directives(target)
+        pattern, number = (target, 0) if kind_of(target) is Kind.PLAYLIST else _split(target)
+        live_from = self._live_from.get(pattern) or self._live_from.get(path_of(target), 0)
+        if live_from == _ENDED:
+            return Content.VOD
+        return Content.LIVE if number >= live_from else Content.DVR
+
+    def expected(self, key: CacheKey) -> Expected | None:
+        """What live playlists say of a segment at their end; None for other objects."""
+        if known := self._expected.get(key.target):
+            return known
+        folder = _folder_above(key.path, self._mpd_segment_s) if key.kind is Kind.SEGMENT else None
+        if folder is None:
+            return None
+        pattern, number = _split(key.target)
+        is_next = number > self._filled_up_to.get(pattern, -1)
+        return Expected(Listing.NEXT, self._mpd_segment_s[folder]) if is_next else None
+
+    def has_live_folder(self, path: str) -> bool:
+        """Whether a path is in or below a folder with live media."""
+        return _folder_above(path, self._live_folders) is not None
+
+    def newest(self, target: str) -> str:
+        """The key of the last segment in a live playlist; empty if none is known, or players read its parts."""
+        edge = self._edges.get(without_directives(target))
+        return edge.newest if edge else ""
+
+    def is_growing(self, target: str) -> bool:
+        """Whether an encoder adds segments to this file, or did so."""
+        return target in self._growing
+
+    def target_s(self, path: str) -> float:
+        """The target duration, seconds, of the live playlist whose media are in the folder of a path; 0 if unknown."""
+        return self._target_s.get(_folder_of(path), 0.0)
+
+    def __len__(self) -> int:
+        return len(self._live_from)
+
+
+def compare_versions(new: StoredResponse, stored: StoredResponse, now: float) -> Version:
+    """Compare a new playlist with the stored one; `now` is the cache's clock.
+
+    A playlist must not lose segments at its end because an origin or node answers that lags (RFC 8216 §6.2.2). But an
+    encoder that restarts begins again with low numbers. It has, if the stream has stalled and the playlist is too short
+    or too far behind to be an earlier version. An MPD says when its encoder has started.
+    """
+    match stored.playlist, new.playlist:
+        case Mpd() as before, Mpd(live=True) as after if after.available_from > before.available_from:
+            return Version.RESTARTED
+        case MediaPlaylist() as before, MediaPlaylist(ended=False) as after if after.end < before.end:
+            segment_s = before.target_duration_s
+            # An old copy of another cache says nothing about the encoder.
+            stalled_s = now - new.age_s(now) - stored.changed_at
+            behind_s = (before.end[0] - after.end[0]) * segment_s
+            is_short = (after.end[0] - 2) * segment_s <= stalled_s  # numbers begin at 0 or 1
+            may_lag = not (is_short or before.ended) and max(behind_s, stalled_s) <= _LAG_MAX_S
+            return (
+                Version.OUTDATED if may_lag or stalled_s < _STALLED_FACTOR * segment_s else Version.RESTARTED
+            )
+    return Version.NEWER
+
+
+def _folder_above(path: str, folders: Container[str]) -> str | None:
+    """The one of `folders` that a path is in or below. MPDs often have a subfolder for each bitrate."""
+    while path and folders:
+        if (path := _folder_of(path)) in folders:
+            return path
+    return None
+
+
+def _folder_of(target: str) -> str:
+    return path_of(target).rpartition("/")[0]
+
+
+def _latest_uris(playlist: MediaPlaylist) -> list[str]:
+    """The URIs of what a new viewer begins with: the last segments, part, initialization section and keys."""
+    media = [one.uri for one in playlist.segments[-3:] + playlist.parts[-1:] + playlist.init_sections[-1:]]
+    return media + [one.text("URI") for one in playlist.keys[-3:] + playlist.preload_hints[-1:]]
+
+
+def _live_part(path: str, playlist: MediaPlaylist) -> dict[str, float]:
+    """The first live number of each pattern in the last `LIVE_EDGE_S` of a playlist."""
+    live_from: dict[str, float] = {}
+    left_s = LIVE_EDGE_S
+    for segment in reversed(playlist.segments):
+        if left_s <= 0:
+            break
+        pattern, number = _split(linked_target(path, segment.uri))
+        live_from[pattern] = min(number, live_from.get(pattern, math.inf))
+        left_s -= segment.duration_s
+    return live_from
+
+
+def _patterns(path: str, playlist: MediaPlaylist) -> dict[str, None]:
+    """The patterns of all segments. There may be thousands, most of which have the same pattern as the one before."""
+    patterns: dict[str, None] = {}
+    before = after = "\n"  # the last pattern, without its number; no URI has a line feed
+    for segment in playlist.segments:
+        uri = segment.uri if "?" in before else segment.uri.partition("?")[0]
+        if (
+            uri.startswith(before)
+            and uri.endswith(after)
+            and uri[len(before) : len(uri) - len(after)].isdigit()
+        ):
+            continue
+        pattern, _ = _split(segment.uri)
+        before, _, after = pattern.rpartition("#")
+        name, mark, query = pattern.partition("?")
+        folder, slash, name = name.rpartition("/")
+        patterns[linked_target(path, folder + slash or ".") + name + mark + query] = None
+    return patterns
+
+
+def _following(target: str) -> tuple[str, ...]:
+    """The target with the next number; nothing if it has no number."""
+    before, digits, after = _find_number(target)
+    return (f"{before}{int(digits) + 1:0{len(digits)}}{after}",) if digits else ()
+
+
+def _split(target: str) -> tuple[str, int]:
+    """Pattern and number of a segment, e.g. /live/v240/#.m4s and 7; its path and 0 if it has no number."""
+    before, digits, after = _find_number(target)
+    if not digits:
+        return path_of(target), 0
+    return f"{before}#{after.partition('?')[0]}", int(digits)
+
+
+def _find_number(target: str) -> tuple[str, str, str]:
+    """What is before the number of a segment, the number, and the rest. It is in the name, else in the query."""
+    path, mark, query = target.partition("?")
+    folder, slash, name = path.rpartition("/")
+    stem, dot, suffix = name.rpartition(".") if "." in name else (name, "", "")
+    if len(stem) <= _NAME_MAX and (match := _NUMBERED.fullmatch(stem)):
+        return folder + slash + match[1], match[2], match[3] + dot + suffix + mark + query
+    if len(query) <= _NAME_MAX and (match := _NUMBERED.fullmatch(query)):
+        return path + mark + match[1], match[2], match[3]
+    return target, "", ""

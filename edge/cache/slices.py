@@ -1,0 +1,128 @@
+"""Reads large bodies slice by slice, and only as far as viewers request them."""
+
+import asyncio
+from dataclasses import replace
+
+from edge.cache.collapse import Fills
+from edge.cache.fill import Filler
+from edge.cache.tiers import TieredStore
+from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError
+from edge.cache.upstream.sources import Sources
+from edge.http.body import ArrivingBody, Body, BrokenBodyError, ChangedBodyError, LargeBody, Pieces
+from edge.http.keys import SLICE_BYTES
+
+_TRIES = 3  # for each slice
+
+
+class SliceReader:
+    """Reads stored slices, and fills missing ones."""
+
+    def __init__(self, store: TieredStore, fills: Fills, filler: Filler, sources: Sources) -> None:
+        self._store = store
+        self._fills = fills
+        self._bodies, self._large = filler.bodies, filler.large
+        self._sources = sources
+        self._settings = sources.origins.settings
+
+    async def read(self, body: LargeBody, fetch: Fetch, first: int, end: int) -> Pieces:
+        """The bytes from offset `first` up to `end`; `fetch` is that of the viewer's request.
+
+        Raises:
+            ChangedBodyError: the origin has another version now.
+            BrokenBodyError: the body cannot be read to its end.
+        """
+        fetch, failures = Fetch(fetch.key, fetch.forwarded, fetch.cdn_loop), 0
+        while first < end and body.has_ranges:
+            number, offset = divmod(first, SLICE_BYTES)
+            slice_end = min((number + 1) * SLICE_BYTES, end)
+            has_next = slice_end < end and not body.personal  # a personal one would not be stored
+            try:
+                if (content := await self._slice(body, replace(fetch, key=body.slice_key(number)))) is None:
+                    break
+                async for piece in content.pieces(offset, slice_end - first):
+                    first += len(piece)
+                    if has_next and first % SLICE_BYTES >= SLICE_BYTES // 2:
+                        has_next = False
+                        self._read_ahead(replace(fetch, key=body.slice_key(number + 1)))
+                    yield piece
+                if first < slice_end:
+                    raise BrokenBodyError("the slice is too short")
+                failures = 0
+            except BrokenBodyError as error:
+                failures += 1
+                if failures == _TRIES or isinstance(error, ChangedBodyError):
+                    raise
+                await asyncio.sleep(self._settings.failure_memory_s)
+        if first < end:
+            async for piece in self._read_through(body, replace(fetch, key=body.key), first, end):
+                yield piece
+
+    async def _slice(self, body: LargeBody, fetch: Fetch) -> Body | None:
+        """The content of a slice; None if the origin sends no ranges."""
+        key = fetch.key.text
+        if not (stored := self._store.get(key) or await self._store.load(key)):
+            outcome = await self._fills.outcome(fetch, None)
+            if outcome is Failure.NO_RANGES:
+                body.has_ranges = False
+                return None
+            if isinstance(outcome, Failure):
+                raise self._error(body, outcome)
+            stored = outcome.response
+        assert not isinstance(stored.body, LargeBody)
+        return self._bodies.open(key, stored.body) if isinstance(stored.body, bytes) else stored.body
+
+    def _read_ahead(self, fetch: Fetch) -> None:
+        """Request the next slice while a viewer still receives this one, unless fills are scarce."""
+        if len(self._fills) < self._settings.fills_max // 4 and not self._store.holds(fetch.key.text):
+            self._fills.start(fetch, None)
+
+    async def _read_through(self, body: LargeBody, fetch: Fetch, first: int, end: int) -> Pieces:
+        """A range of an object whose origin sends no ranges: request all of it, and store nothing."""
+        try:
+            response = await self._sources.fetch(fetch.within(self._settings.fill_timeout_s))
+        except UpstreamError as error:
+            raise self._error(body, error.failure) from None
+        content = response.body
+        try:
+            if response.status != 200 or not isinstance(content, ArrivingBody) or content.size != body.size:
+                raise self._error(body, Failure.CHANGED)
+            content.pass_on()
+            content.reading.add_done_callback(
+                lambda reading: (
+                    content.cancel() if reading.cancelled() or reading.exception() else content.finish()
+                )
+            )
+            async for piece in content.pieces(first, end - first):
+                yield piece
+        finally:
+            response.discard()
+
+    def _error(self, body: LargeBody, failure: Failure) -> BrokenBodyError:
+        if failure is not Failure.CHANGED:
+            return BrokenBodyError(f"{body.key.path} cannot be fetched: {failure}")
+        self._large.forget(body)
+        return ChangedBodyError(f"the origin has replaced {body.key.path}")
+
+
+class SlicedBody(Body):
+    """A large body for one request, whose forwarded fields the fills of all its slices get."""
+
+    def __init__(self, reader: SliceReader, body: LargeBody, fetch: Fetch) -> None:
+        self.size = body.size
+        self._reader, self._body, self._fetch = reader, body, fetch
+        self._begun: tuple[bytes | memoryview, Pieces] | None = None
+
+    async def begin(self, first: int, end: int) -> None:
+        """Wait for the first piece of the range that `pieces` will read, while an error can still be a status."""
+        rest = self._reader.read(self._body, self._fetch, first, end)
+        self._begun = await anext(rest, b""), rest
+
+    async def pieces(self, first: int = 0, size: int | None = None) -> Pieces:
+        """See `Body.pieces`."""
+        if self._begun is None:
+            await self.begin(first, len(self) if size is None else first + size)
+        assert self._begun
+        (piece, rest), self._begun = self._begun, None
+        yield piece
+        async for piece in rest:
+            yield piece

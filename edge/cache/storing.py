@@ -1,0 +1,199 @@
+"""Creates stored responses from the origin's responses, and conditional requests from stored responses."""
+
+import math
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from edge.cache.counters import CacheCounters
+from edge.cache.lifetime import (
+    LIVE_NEGATIVE_S,
+    NEGATIVE_S,
+    UNVALIDATED_S,
+    has_lifetime,
+    is_personal,
+    is_playlist,
+    lifetime,
+    parse_age,
+    playlist_lifetimes_s,
+    viewer_cache_control,
+)
+from edge.cache.live import Content, LiveStreams
+from edge.cache.purge import has_tags, parse_tags
+from edge.cache.settings import CacheSettings
+from edge.cache.upstream.fetch import MISSING, Fetch, UpstreamResponse
+from edge.http.cors import CORS, credentials_fields
+from edge.http.fields import field_lines, joined_field, unmodified_s
+from edge.http.request import Forwarded, has_credentials
+from edge.http.response import Lifetime, StoredResponse
+from edge.http.variants import forwarded_digest, varies_by_language
+from edge.playlists.parse import PLAYLISTS, Playlist, format_of, parse_playlist
+
+# Fields that the cache reads, under the names that it uses.
+_FOR_CACHING = ("Date", "ETag", "Expires", "Last-Modified")
+_KNOWN_FIELDS = (*_FOR_CACHING, "Content-Encoding", "Content-Language", "Content-Type", "Location")
+_KNOWN_LISTS = ("Cache-Control", "CMSD-Static", "Vary")
+# Fields that this cache sets itself, and those of one connection (RFC 9110 §7.6.1).
+_OWN_FIELDS = frozenset(
+    {"accept-ranges", "age", "alt-svc", "cache-status", "cache-tag", "cdn-cache-control", "content-length"}
+    | {"content-range", "server", "set-cookie", "surrogate-control", "surrogate-key", "via"}
+    | {"connection", "keep-alive", "proxy-authenticate", "proxy-authentication-info", "proxy-connection"}
+    | {"te", "trailer", "transfer-encoding", "upgrade"}
+    | {name.lower() for name in (*_KNOWN_FIELDS, *_KNOWN_LISTS)}
+)
+_OWN_PREFIXES = ("access-control-", "edge-", "x-accel-")  # CORS; fields between nodes and for nginx
+_USE_ONCE = Lifetime(0.0)
+
+
+class NewResponse(NamedTuple):
+    """A response of the origin, and whether it may be stored."""
+
+    response: StoredResponse
+    storable: bool
+
+
+class ResponseBuilder:
+    """Creates stored responses."""
+
+    def __init__(
+        self, settings: CacheSettings, live: LiveStreams, counters: CacheCounters, clock: Callable[[], float]
+    ) -> None:
+        self._settings = settings
+        self._live = live
+        self._counters = counters
+        self._clock = clock
+
+    def create(self, fetch: Fetch, response: UpstreamResponse, before: StoredResponse | None) -> NewResponse:
+        """Create the response to store in place of `before`. A 304 renews that one (RFC 9111 §4.3.4)."""
+        key, received = fetch.key, response.headers
+        renewed = before if response.status == 304 else None
+        status, body = (renewed.status, renewed.body) if renewed else (response.status, response.body)
+        form = format_of(body) if isinstance(body, bytes) and not key.slice else None
+        playlist = _parse(body, before) if isinstance(body, bytes) and form in PLAYLISTS else None
+        personal = is_personal(status, received, with_credentials=has_credentials(fetch.forwarded))
+        life = None if personal else lifetime(key.target, status, received, playlist, self._settings)
+        fields: Mapping[str, str] = received
+        if renewed and not has_lifetime(received):
+            if personal:  # the 304 confirms the body for all viewers, but its fields may be about one
+                fields, personal = {"Date": received.get("Date", "")}, False
+            life = replace(
+                renewed.lifetime, fresh_s=max(renewed.lifetime.fresh_s, life.fresh_s if life else 0)
+            )
+        elif life:
+            life = self._for_live_stream(fetch, status, life, is_explicit=has_lifetime(received))
+        headers = _viewer_headers(fields, renewed, fetch.forwarded)
+        listed = form in PLAYLISTS or is_playlist(key.path, headers)
+        if life:
+            max_s = playlist_lifetimes_s(key.target, playlist)[1] if listed else math.inf
+            min_s = min(key.service.ttl_min_s, max_s) if status == 200 else 0.0
+            life = replace(life, fresh_s=min(max(life.fresh_s, min_s), key.service.ttl_max_s))
+        if life and listed:
+            headers["Cache-Control"] = viewer_cache_control(headers.get("Cache-Control", ""), life)
+        if listed and not _is_date_reliable(headers):  # viewers and nginx would rely on it, too
+            del headers["Last-Modified"]
+        stored = StoredResponse(
+            key=key.text,
+            status=status,
+            headers=headers,
+            body=body,
+            etag=headers.get("ETag", ""),
+            last_modified=headers.get("Last-Modified", ""),
+            stored_at=self._clock(),
+            initial_age_s=_initial_age_s(fetch, response),
+            lifetime=life or _USE_ONCE,
+            tags=self._tags(received, renewed),
+            format=form,
+            playlist=playlist,
+            changed_at=before.changed_at if before and body == before.body else self._clock(),
+            varies=varies_by_language(headers),
+            digest=forwarded_digest(fetch.forwarded, status, headers.get("Vary", "")),
+            personal=personal,
+            cookies=tuple(field_lines(fields, "Set-Cookie")),
+        )
+        return NewResponse(stored, life is not None)
+
+    def _for_live_stream(
+        self, fetch: Fetch, status: int, life: Lifetime, *, is_explicit: bool
+    ) -> Lifetime | None:
+        """A lifetime that is short enough for objects that may exist soon, or whose name an encoder may use again."""
+        if status == 403 and fetch.is_individual:
+            return None
+        if status in MISSING:
+            max_s = NEGATIVE_S if status == 403 else math.inf
+            if fetch.expected:
+                max_s = min(NEGATIVE_S, fetch.expected.segment_s / 4)
+            elif self._live.content(fetch.key.target) is not Content.VOD:
+                max_s = LIVE_NEGATIVE_S
+            return Lifetime(min(life.fresh_s, max_s))
+        if life.fresh_s <= UNVALIDATED_S and not is_explicit:
+            return replace(
+                life, fresh_s=min(life.fresh_s, 2 * self._live.target_s(fetch.key.path) or math.inf)
+            )
+        return life
+
+    def _tags(self, headers: Mapping[str, str], renewed: StoredResponse | None) -> tuple[str, ...]:
+        if renewed and not has_tags(headers):
+            return renewed.tags
+        tags = parse_tags(headers)
+        self._counters.tags_ignored += tags.ignored
+        return tags.valid
+
+
+def conditions(stale: StoredResponse | None) -> dict[str, str]:
+    """The fields that make a request conditional on the validators of a stored response."""
+    if stale is None or stale.status != 200:
+        return {}
+    if "Content-Encoding" in stale.headers and is_playlist(stale.key, stale.headers):
+        return {}  # from the disk of an earlier version; only a new copy can be edited
+    modified = stale.last_modified if _is_date_reliable(stale.headers) else ""
+    validators = {"If-None-Match": stale.etag, "If-Modified-Since": modified}
+    return {name: value for name, value in validators.items() if value}
+
+
+def _is_date_reliable(headers: Mapping[str, str]) -> bool:
+    """Whether the object cannot have changed again within the second of its Last-Modified (RFC 9110 §8.8.2.2)."""
+    age_s = unmodified_s(headers)
+    return age_s is None or age_s >= 1
+
+
+def _initial_age_s(fetch: Fetch, response: UpstreamResponse) -> float:
+    """The age of a response when its header was received (RFC 9111 §4.2.3).
+
+    The delay of a held request does not count: the origin generates the response at the end of it.
+    """
+    if response.age_s is not None:
+        return response.age_s
+    return parse_age(response.headers) + (0.0 if fetch.origin_hold_s else response.delay_s)
+
+
+def _parse(body: bytes, before: StoredResponse | None) -> Playlist | None:
+    """The parsed playlist. What was parsed for the version before is used again."""
+    if before is None or before.playlist is None or not isinstance(before.body, bytes):
+        return parse_playlist(body)
+    return before.playlist if body == before.body else parse_playlist(body, before.body, before.playlist)
+
+
+def _viewer_headers(
+    received: Mapping[str, str], renewed: StoredResponse | None, forwarded: Forwarded
+) -> dict[str, str]:
+    """The header fields of all responses to viewers: those of the origin, except for what this cache says itself.
+
+    The fields of a response that a 304 renews stay if the 304 does not have them.
+    """
+    headers = {**CORS, **(renewed.headers if renewed else {}), "Accept-Ranges": "bytes"}
+    for name in (*_KNOWN_FIELDS, *_KNOWN_LISTS):
+        value = joined_field(received, name) if name in _KNOWN_LISTS else received.get(name)
+        if value and not (renewed and name == "Content-Encoding"):
+            headers[name] = value
+    for_connection = {name.strip().lower() for name in joined_field(received, "Connection").split(",")}
+    for name in dict.fromkeys(received):
+        lowered = name.lower()
+        if not (lowered in _OWN_FIELDS or lowered in for_connection or lowered.startswith(_OWN_PREFIXES)):
+            headers[name.title()] = joined_field(received, name)
+    allowed = credentials_fields(forwarded)
+    if allowed and all(received.get(name) == value for name, value in allowed.items()):
+        headers |= allowed
+    if allowed and allowed.items() <= headers.items() and "origin" not in headers.get("Vary", "").lower():
+        headers["Vary"] = ", ".join(filter(None, (headers.get("Vary"), "Origin")))
+    return headers

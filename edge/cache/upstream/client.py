@@ -1,0 +1,261 @@
+"""Sends one request to an origin or another node, and receives its response.
+
+A body that is small, or complete within milliseconds, is received before the response is returned. If that fails, the
+request can be repeated. So is a playlist, because its lifetime and its URIs depend on all of it. Other bodies are
+streamed to viewers while they arrive.
+"""
+
+import asyncio
+import math
+import zlib
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
+from weakref import WeakValueDictionary
+
+import aiohttp
+from multidict import CIMultiDict
+from yarl import URL
+
+from edge.cache.lifetime import is_playlist
+from edge.cache.settings import CacheSettings
+from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
+from edge.http.body import LARGE_BYTES, ArrivingBody
+from edge.http.keys import MEDIA, SLICE_BYTES, Kind
+from edge.http.ranges import parse_content_range
+from edge.http_client import ClientTls, create_client
+from edge.playlists.parse import format_of
+from edge.wire.peer_auth import HEADER as PEER_HEADER
+
+SMALL_BYTES = 64 * 1024  # arrives in a few packets, so streaming it gains nothing
+_CHUNK_BYTES = 64 * 1024
+_FIELD_MAX_BYTES = 70 * 1024  # CDNs accept response headers of 69 KB, which may be one field
+_DNS_TTL_S = 60  # so that slow DNS servers do not delay fills
+
+
+class UpstreamClient:
+    """The connections of one cache. Each service has up to `connections_max` to each server.
+
+    Requests that a server holds on purpose do not count, so that they keep no others waiting.
+
+    Args:
+        name: of this cache in CDN-Loop (RFC 8586) and Via.
+        settings: limits and timeouts.
+        clock: the cache's, seconds.
+        traces: callbacks for each request.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        settings: CacheSettings,
+        clock: Callable[[], float],
+        traces: Sequence[aiohttp.TraceConfig] = (),
+    ) -> None:
+        self.name, self.settings, self.clock = name, settings, clock
+        self._traces = list(traces)
+        self._session: aiohttp.ClientSession | None = None
+        self._slots = WeakValueDictionary[tuple[str, str], asyncio.Semaphore]()  # by service and server
+
+    async def start(self) -> None:
+        """Open the connection pool."""
+        self._session = create_client(
+            connector=aiohttp.TCPConnector(limit=0, ttl_dns_cache=_DNS_TTL_S),
+            timeout=aiohttp.ClientTimeout(sock_connect=self.settings.connect_timeout_s),
+            auto_decompress=False,
+            trace_configs=self._traces,
+            middlewares=(_disable_retries,),
+            max_line_size=_FIELD_MAX_BYTES,
+            max_field_size=_FIELD_MAX_BYTES,
+        )
+
+    async def close(self) -> None:
+        """Close all connections."""
+        if self._session:
+            await self._session.close()
+
+    async def get(
+        self, fetch: Fetch, url: URL, fields: Mapping[str, str], tls: ClientTls, slow_at: float = math.inf
+    ) -> UpstreamResponse:
+        """Send a GET request with the conditions of `fetch` and further `fields`.
+
+        Raises:
+            UpstreamError: there is no usable response until the deadline, or no header until the loop's time `slow_at`.
+        """
+        assert self._session, "start() first"
+        started_at = self.clock()
+        headers = {"Accept-Encoding": "identity", "User-Agent": "edge", "Via": f"1.1 {self.name}"}
+        headers |= {**fetch.fields, **fields, "CDN-Loop": fetch.cdn_loop.after(self.name).field}
+        timeout = asyncio.timeout_at(min(slow_at, fetch.deadline))
+        with self._failures(url, timeout, fetch), ExitStack() as release:
+            async with timeout:
+                if not fetch.origin_hold_s:
+                    slots = asyncio.Semaphore(self.settings.connections_max)
+                    slots = self._slots.setdefault((fetch.key.service.name, url.raw_authority), slots)
+                    await slots.acquire()
+                    release.callback(slots.release)
+                response = await self._session.get(
+                    url,
+                    headers=headers,
+                    allow_redirects=False,
+                    ssl=tls.context,
+                    server_hostname=tls.name if url.scheme == "https" else None,
+                )
+                release.callback(response.close)
+                timeout.reschedule(fetch.deadline)
+                delay_s = self.clock() - started_at
+                _check_status(response, fetch, is_node=PEER_HEADER in fields)
+                body = await self._receive(response, fetch, release)
+        received = UpstreamResponse(response.status, CIMultiDict(response.headers), body, delay_s)
+        return _as_whole(received, fetch, self.settings.object_max_bytes)
+
+    async def _receive(
+        self, response: aiohttp.ClientResponse, fetch: Fetch, release: ExitStack
+    ) -> bytes | ArrivingBody:
+        """The body. If it is streamed, `release` is put off until it has ended."""
+        size, size_max = response.content_length, self.settings.object_max_bytes
+        size_max = max(size_max, SLICE_BYTES) if fetch.key.slice else size_max
+        may_stream = _may_stream(response, fetch, size_max)
+        content = bytearray()
+        pause_s = min(
+            self.settings.read_timeout_s, self.settings.fill_timeout_s / 2
+        )  # leaves time for another origin
+        if may_stream and fetch.key.kind is Kind.OTHER and (size or 0) <= LARGE_BYTES:
+            content += await self._read_piece(
+                response, pause_s
+            )  # only its begin tells whether it is a playlist
+            may_stream = format_of(bytes(content)) is None
+        if not may_stream:
+            while max(size or 0, len(content)) <= size_max:
+                if not (piece := await self._read_piece(response, pause_s)):
+                    return bytes(content)
+                content += piece
+            raise UpstreamError(Failure.TOO_LARGE)
+        body = ArrivingBody(size, size_max, partial(self._read, response))
+        body.add(bytes(content))
+        later = release.pop_all()
+        body.reading.add_done_callback(lambda _: later.close())  # it may be cancelled before it begins
+        if (
+            size or 0
+        ) > LARGE_BYTES:  # nothing is read before the caller has decided whether to request slices
+            return body
+        try:
+            await asyncio.wait((body.reading,), timeout=self.settings.stream_after_s)
+        except asyncio.CancelledError:
+            body.cancel()
+            raise
+        if not body.reading.done():
+            return body
+        body.reading.result()
+        return body.finish()
+
+    async def _read(self, response: aiohttp.ClientResponse, body: ArrivingBody) -> None:
+        while piece := await self._read_piece(response, self.settings.read_timeout_s):
+            body.add(piece)
+            await body.wait_until_needed()
+
+    async def _read_piece(self, response: aiohttp.ClientResponse, pause_s: float) -> bytes:
+        """The next bytes of a body; empty at its end. The server may pause for `pause_s`."""
+        try:
+            if (piece := response.content.read_nowait(_CHUNK_BYTES)) or response.content.at_eof():
+                return piece
+            async with asyncio.timeout(pause_s):
+                return await response.content.read(_CHUNK_BYTES)
+        except TimeoutError:
+            raise UpstreamError(Failure.TIMEOUT) from None
+        except aiohttp.ClientError:
+            raise UpstreamError(Failure.BROKEN) from None
+
+    @contextmanager
+    def _failures(self, url: URL, timeout: asyncio.Timeout, fetch: Fetch) -> Iterator[None]:
+        """Convert errors to `UpstreamError`. Without a connection, look up the name again: it may have moved."""
+        try:
+            yield
+        except (aiohttp.ClientError, TimeoutError) as error:
+            failure = next(failure for kind, failure in _FAILURES if isinstance(error, kind))
+            if timeout.expired() and timeout.when() != fetch.deadline:
+                failure = Failure.SLOW
+            connector = self._session and self._session.connector
+            if failure.is_unconnected and isinstance(connector, aiohttp.TCPConnector):
+                connector.clear_dns_cache(url.raw_host, url.port)
+            raise UpstreamError(failure) from None
+
+
+_FAILURES = (  # subclasses first
+    (aiohttp.ConnectionTimeoutError, Failure.CONNECT_TIMEOUT),
+    (TimeoutError, Failure.TIMEOUT),
+    (aiohttp.ClientSSLError, Failure.TLS),
+    (aiohttp.ClientConnectorError, Failure.CONNECT),
+    (aiohttp.ClientError, Failure.BROKEN),
+)
+
+
+def parse_url(text: str) -> URL:
+    """An encoded URL.
+
+    Raises:
+        UpstreamError: it is invalid.
+    """
+    with suppress(ValueError):
+        if (url := URL(text, encoded=True)).port and url.raw_host:  # it is parsed only now
+            return url
+    raise UpstreamError(Failure.BAD_URL)
+
+
+def _check_status(response: aiohttp.ClientResponse, fetch: Fetch, *, is_node: bool) -> None:
+    """Raise an `UpstreamError` if a status is a failure. A 429 may be a limit for a single viewer."""
+    status = response.status
+    is_from_origin = not is_node or response.headers.get("Cache-Status", "").endswith(
+        f"detail={Failure.NOT_YET}"
+    )
+    if status == 503 and fetch.key.is_blocking_reload and is_from_origin:
+        raise UpstreamError(Failure.NOT_YET)
+    if status in (500, 502, 503, 504) or (status == 429 and not (fetch.forwarded or fetch.cdn_loop.client)):
+        raise UpstreamError(Failure(f"status_{status}"))
+    if status >= 500:
+        raise UpstreamError(Failure.STATUS_5XX)
+    if status == 206 and "Range" not in fetch.fields:
+        raise UpstreamError(Failure.NOT_ASKED_FOR)
+
+
+def _may_stream(response: aiohttp.ClientResponse, fetch: Fetch, size_max: int) -> bool:
+    size = response.content_length
+    if response.status not in (200, 206) or is_playlist(fetch.key.path, response.headers):
+        return False
+    if _is_gzip(response.headers) and fetch.key.kind not in MEDIA and (size or 0) <= size_max:
+        return False  # it may be a playlist
+    return size is None or size > min(SMALL_BYTES, size_max)
+
+
+def _is_gzip(headers: Mapping[str, str]) -> bool:
+    return headers.get("Content-Encoding", "").lower() in ("gzip", "x-gzip")
+
+
+def _as_whole(response: UpstreamResponse, fetch: Fetch, size_max: int) -> UpstreamResponse:
+    """A range that has all of a new object as a 200, and a playlist without gzip, in which buckets may store it."""
+    status, headers, body = response.status, response.headers, response.body
+    content_range = parse_content_range(headers) if status == 206 and "If-Range" not in fetch.fields else None
+    if content_range and content_range[:2] == (0, content_range[2] - 1):
+        status = 200
+    if status == 200 and isinstance(body, bytes) and _is_gzip(headers):
+        with suppress(zlib.error):
+            decoder = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
+            if format_of(plain := decoder.decompress(body, size_max)) and decoder.eof:
+                del headers["Content-Encoding"]
+                body = plain
+    return UpstreamResponse(status, headers, body, response.delay_s)
+
+
+async def _disable_retries(
+    request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    """A middleware that turns broken connections into errors for which aiohttp does not repeat the request.
+
+    Its own retries would not count against the retry budget.
+    """
+    try:
+        return await send(request)
+    except aiohttp.ClientConnectorError:  # aiohttp does not repeat these
+        raise
+    except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
+        raise aiohttp.ClientPayloadError(str(error)) from error

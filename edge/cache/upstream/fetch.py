@@ -1,0 +1,200 @@
+"""What a fill asks for, what it gets, and why it may fail."""
+
+import asyncio
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from enum import Enum, StrEnum
+from typing import NamedTuple, Self
+
+from multidict import CIMultiDict
+
+from edge.http.body import ArrivingBody, LargeBody
+from edge.http.keys import CacheKey
+from edge.http.request import Forwarded
+
+# For an object that does not exist. Buckets that may not be listed answer 403.
+MISSING = frozenset({403, 404})
+
+
+class Failure(StrEnum):
+    """Why there is no usable response. The values are labels of metrics."""
+
+    # The fault of a server or of the connection to it
+    CONNECT = "connect"
+    CONNECT_TIMEOUT = "connect_timeout"
+    TLS = "tls"
+    BROKEN = "broken"
+    TIMEOUT = "timeout"
+    SLOW = "slow"  # given up before the deadline, for another origin or a stale response
+    STATUS_429 = "status_429"
+    STATUS_500 = "status_500"
+    STATUS_502 = "status_502"
+    STATUS_503 = "status_503"
+    STATUS_504 = "status_504"
+    STATUS_5XX = "status_5xx"
+    # Responses that cannot be used
+    NOT_YET = "not_yet"  # 503 for a blocking reload: the playlist has not advanced (RFC 8216bis §6.2.5.2)
+    TOO_LARGE = "too_large"
+    NOT_ASKED_FOR = "not_asked_for"  # a 206 or 304
+    BAD_URL = "bad_url"
+    BAD_REDIRECT = "bad_redirect"
+    TOO_MANY_REDIRECTS = "too_many_redirects"
+    CHANGED = "changed"  # a part of another version
+    NO_RANGES = "no_ranges"
+    # Of other nodes
+    STRANGER = "stranger"  # it does not accept this node as a member
+    OLD_VERSION = "old_version"  # it ignores queries
+    OTHER_SERVICE = "other_service"  # it does not know the service; or this node has removed it
+    PURGED = "purged"  # its copy is older than a purge
+    NOT_CACHED = "not_held"  # by the nodes that alone may be asked
+    CIRCULAR = "circular"  # only nodes that wait for this fill might still have the object
+    NOBODY_TO_ASK = "nobody_to_ask"
+    # Of this node
+    NO_MEMORY = "no_memory"
+    TOO_MANY_FILLS = "too_many_fills"
+    CLOSING = "closing"
+
+    @property
+    def status(self) -> int:
+        """The status of the responses to viewers."""
+        return _STATUSES.get(self, 502)
+
+    @property
+    def is_unconnected(self) -> bool:
+        """Whether the server did not receive the request."""
+        return self in (Failure.CONNECT, Failure.CONNECT_TIMEOUT, Failure.TLS)
+
+    @property
+    def is_repeatable(self) -> bool:
+        """Whether the same server may be asked again at once."""
+        return self in _REPEATABLE
+
+    @property
+    def is_servers_fault(self) -> bool:
+        """Whether it counts against the health of the server."""
+        return self.is_unconnected or self.is_repeatable or self in _OTHER_FAULTS
+
+
+_REPEATABLE = {Failure.BROKEN, Failure.CONNECT, *(Failure(f"status_{one}") for one in (500, 502, 503, 504))}
+_OTHER_FAULTS = {Failure.TIMEOUT, Failure.SLOW, Failure.STATUS_429, Failure.STATUS_5XX}
+_STATUSES = {
+    Failure.STATUS_429: 429,
+    **dict.fromkeys((Failure.NOT_YET, Failure.NO_MEMORY, Failure.TOO_MANY_FILLS, Failure.CLOSING), 503),
+    **dict.fromkeys((Failure.CONNECT_TIMEOUT, Failure.TIMEOUT, Failure.SLOW), 504),
+}
+
+
+class UpstreamError(Exception):
+    """There is no usable response."""
+
+    def __init__(self, failure: Failure) -> None:
+        super().__init__(failure.value)
+        self.failure = failure
+
+
+class CdnLoop(NamedTuple):
+    """The CDN-Loop field of a request (RFC 8586), which the origin may refuse."""
+
+    field: str = ""
+    client: str = ""  # the part from a viewer or another CDN; requests with the same one share refusals
+
+    @classmethod
+    def of(cls, value: str, *, from_peer: bool) -> Self:
+        """The field of a request; another node has added its own name at the end."""
+        return cls(value, value.rpartition(",")[0].strip() if from_peer else value)
+
+    @property
+    def from_peer(self) -> bool:
+        """Whether another node has added its name."""
+        return self.field != self.client
+
+    @property
+    def caches(self) -> list[str]:
+        """The names of the caches that the request has passed."""
+        return [entry.partition(";")[0].strip() for entry in self.field.split(",")] if self.field else []
+
+    def after(self, name: str) -> "CdnLoop":
+        """The field with one more cache."""
+        return CdnLoop(f"{self.field}, {name}" if self.field else name, self.client)
+
+
+NO_LOOP = CdnLoop()
+
+
+class Listing(Enum):
+    """What a live playlist says of a segment."""
+
+    LISTED = "listed"  # it exists, but an origin may lag
+    NEXT = "next"  # it will exist soon
+    HINTED = "hinted"  # a preload hint: the origin holds the request until it exists
+
+
+class Expected(NamedTuple):
+    """A segment that exists, or will soon, although an origin may say that it is missing."""
+
+    listing: Listing
+    segment_s: float  # target duration
+
+
+@dataclass(frozen=True, slots=True)
+class Fetch:
+    """All that origins and other nodes are asked, and for whom."""
+
+    key: CacheKey
+    forwarded: Forwarded = field(default_factory=dict)
+    cdn_loop: CdnLoop = NO_LOOP
+    needed: float = 0  # bytes of the body that a range needs, counted from its begin; 0 without a range
+    expected: Expected | None = None
+    only_from: tuple[str, ...] = ()  # names of the only nodes to ask, and only for their copies
+    fields: Mapping[str, str] = field(default_factory=dict)  # conditions and range
+    deadline: float = math.inf  # the event loop's time until which a response has to begin, with all attempts
+
+    @property
+    def viewer_fields(self) -> dict[str, str]:
+        """The fields of the viewer that the origin gets."""
+        language = {"Accept-Language": self.key.languages} if self.key.languages else {}
+        return language | {name: value for name, value in self.forwarded.items() if value is not None}
+
+    @property
+    def is_individual(self) -> bool:
+        """Whether the origin learns anything about the viewer, so that a refusal may be only for this viewer."""
+        return self.cdn_loop.client != "" or any(value is not None for value in self.forwarded.values())
+
+    @property
+    def origin_hold_s(self) -> float:
+        """For how long an origin may delay its response on purpose, seconds."""
+        if self.key.is_blocking_reload:
+            return math.inf
+        return self.expected.segment_s if self.expected and self.expected.listing is Listing.HINTED else 0.0
+
+    @property
+    def node_hold_s(self) -> float:
+        """The same for other nodes, which also wait for the next segment."""
+        is_next = self.expected and self.expected.listing is Listing.NEXT
+        return self.expected.segment_s / 2 if self.expected and is_next else self.origin_hold_s
+
+    @property
+    def left_s(self) -> float:
+        """Seconds until the deadline."""
+        return self.deadline - asyncio.get_running_loop().time()
+
+    def within(self, seconds: float) -> "Fetch":
+        """This fetch with a deadline so long from now."""
+        return replace(self, deadline=asyncio.get_running_loop().time() + seconds)
+
+
+@dataclass(frozen=True, slots=True)
+class UpstreamResponse:
+    """A response of an origin or another node."""
+
+    status: int
+    headers: CIMultiDict[str]
+    body: bytes | ArrivingBody | LargeBody
+    delay_s: float = 0.0  # from the request to the response header
+    age_s: float | None = None  # exact age, which only other nodes give; None: see the Age field
+
+    def discard(self) -> None:
+        """Do not receive the rest of the body."""
+        if isinstance(self.body, ArrivingBody):
+            self.body.cancel()

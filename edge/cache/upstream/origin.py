@@ -1,0 +1,260 @@
+"""Requests to the origins of each service, with few retries. `edge.decide.origins` chooses among them."""
+
+import asyncio
+import math
+import random
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
+from string import punctuation
+from urllib.parse import quote
+
+from yarl import URL
+
+from edge.cache.upstream.client import UpstreamClient, parse_url
+from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, UpstreamResponse
+from edge.config.origins import OriginServer
+from edge.config.services import Service, ServiceTable, service_origins
+from edge.decide.origins import OriginPool, OriginState
+from edge.http.body import ArrivingBody
+from edge.http.services import DEFAULT_SERVICE, ServiceIndex
+from edge.http_client import ClientTls
+from edge.playlists.origin_uris import OriginUris
+from edge.state.token_bucket import TokenBucket
+
+REDIRECTS_MAX = 5  # that are followed for one request
+_REDIRECTS = frozenset({301, 302, 303, 307, 308})
+_TRIES = 3  # requests to origins for one fetch
+_RETRY_PAUSE_S = 0.05
+_RETRY_BURST = 10.0
+_FOR_ANY_HOST = ("Accept-Language", "User-Agent")  # other hosts get no other field of viewer or service
+
+
+@dataclass(slots=True)
+class OriginHeaders:
+    """Header fields of each request to the origins of a service. They are replaced when their file changes."""
+
+    fields: Mapping[str, str] = field(default_factory=dict)
+
+
+class Origin:
+    """The origins of one service, and its rules for requests to them."""
+
+    def __init__(self, service: Service, pool: OriginPool, headers: OriginHeaders, shared: "Origins") -> None:
+        self.service = service
+        self.pool = pool
+        self.tls = ClientTls(name=service.origin_host.partition(":")[0] or None)
+        self._headers = headers
+        self._shared = shared
+        urls = [state.server.url for state in pool.states]
+        urls += [f"{url.partition(':')[0]}://{service.origin_host}" for url in urls if service.origin_host]
+        self._uris = OriginUris(service.scope, service.origin_path, urls) if service.name else None
+        # Both budgets grow with each fetch, and not with time.
+        self._retries = TokenBucket(0.0, _RETRY_BURST, now=0.0)
+        # If an origin dies, all requests that are waiting for it may go to another one.
+        self._failovers = TokenBucket(0.0, shared.settings.connections_max * len(pool.states), now=0.0)
+
+    @property
+    def fields(self) -> dict[str, str]:
+        """The header fields of the service, for fills and health checks."""
+        host = {"Host": self.service.origin_host} if self.service.origin_host else {}
+        return {**self._headers.fields, **host}
+
+    async def fetch(self, fetch: Fetch) -> UpstreamResponse:
+        """Ask an origin. If it fails, ask again or ask another one; also if it lacks an expected segment.
+
+        Raises:
+            UpstreamError: all attempts failed that the budgets and the deadline allow.
+        """
+        path, clock = fetch.key.path, self._shared.clock
+        self._retries.add(self._shared.settings.retry_share)
+        self._failovers.add(self._shared.settings.retry_share)
+        tried: list[OriginState] = []
+        missing: UpstreamResponse | None = None
+        state = self.pool.choose(path, clock())
+        while True:
+            is_last = state in tried or len(tried) == _TRIES - 1
+            tried.append(state)
+            has_other = not is_last and self.pool.has_alternative(tried, clock())
+            try:
+                response = await self._request(fetch, state, has_other=has_other)
+            except UpstreamError as error:
+                if missing:
+                    return missing
+                state = self.pool.choose(path, clock(), tried)
+                if is_last or fetch.left_s <= 0 or not self._may_retry(error.failure, is_same=state in tried):
+                    raise
+                if state in tried:
+                    await asyncio.sleep(_RETRY_PAUSE_S * self._shared.rng.uniform(0.5, 1.5))
+            else:
+                if not (response.status in MISSING and fetch.expected and has_other):
+                    return response
+                missing, state = response, self.pool.choose(path, clock(), tried)
+
+    def _may_retry(self, failure: Failure, *, is_same: bool) -> bool:
+        """Whether a failed request may be repeated, at the same origin or at another one."""
+        if is_same and failure is not Failure.SLOW:
+            return failure.is_repeatable and self._retries.take(0.0)
+        may_help = failure.is_servers_fault or failure is Failure.NOT_YET
+        return failure.is_unconnected or (may_help and self._failovers.take(0.0))
+
+    async def _request(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> UpstreamResponse:
+        """Ask one origin, follow its redirects if the service says so, and record how it went."""
+        service, shared = self.service, self._shared
+        started_at = asyncio.get_running_loop().time()
+        # Give up early only if the failover is possible: reserve its token.
+        is_reserved = has_other and not fetch.key.is_blocking_reload and self._failovers.take(0.0)
+        patience_s = shared.settings.failover_after_s + fetch.origin_hold_s if is_reserved else math.inf
+        self.pool.on_request(state, shared.clock())
+        try:
+            target = service.origin_path + fetch.key.target.removeprefix(service.scope)
+            url = asked = parse_url(state.server.url + target)
+            for _ in range(REDIRECTS_MAX + 1):
+                request = self._build_request(fetch, url, asked)
+                response = await shared.client.get(fetch, *request, started_at + patience_s)
+                location = response.headers.get("Location") if response.status in _REDIRECTS else None
+                if location is None or service.redirects != "follow":
+                    break
+                url = self._redirect_target(location, url, asked)
+                shared.services.counters_of(service).redirects += 1
+            else:
+                raise UpstreamError(Failure.TOO_MANY_REDIRECTS)
+        except (UpstreamError, asyncio.CancelledError) as error:
+            self._record(state, error, fetch.deadline - started_at)
+            raise
+        finally:
+            self._failovers.add(float(is_reserved))
+        if not fetch.origin_hold_s:
+            state.on_response(response.delay_s)
+        if isinstance(response.body, ArrivingBody):  # if nobody needs its rest, the origin is healthy
+            response.body.reading.add_done_callback(
+                lambda reading: self._record(state, None if reading.cancelled() else reading.exception())
+            )
+        else:
+            self._record(state, None)
+        return self._for_viewers(response, url, asked)
+
+    def _build_request(self, fetch: Fetch, url: URL, asked: URL) -> tuple[URL, dict[str, str], ClientTls]:
+        """URL, fields and TLS settings of a request. Redirects may lead to other hosts, which get no credentials."""
+        fields = fetch.viewer_fields | self.fields
+        if url is not asked and url.origin() != asked.origin():
+            return url, {name: fields[name] for name in _FOR_ANY_HOST if name in fields}, ClientTls()
+        if "Authorization" in fields:  # in place of the user in the URL
+            url = url.with_user(None)
+        elif url is not asked:
+            url = url.with_user(asked.user).with_password(asked.password)
+        return url, fields, self.tls
+
+    def _redirect_target(self, location: str, url: URL, asked: URL) -> URL:
+        """The URL that a redirect leads to.
+
+        Raises:
+            UpstreamError: it is not valid.
+        """
+        try:
+            location = quote(location, safe=punctuation, errors="surrogateescape")
+            target = url.with_user(None).join(URL(location, encoded=True)).with_fragment(None)
+            if target.scheme not in ("http", "https") or not target.host or not target.port:
+                raise UpstreamError(Failure.BAD_REDIRECT)
+        except ValueError:
+            raise UpstreamError(Failure.BAD_REDIRECT) from None
+        host = self.service.origin_host
+        if host and target.authority == URL(f"{target.scheme}://{host}").authority:
+            return asked.origin().join(URL(target.raw_path_qs, encoded=True))
+        return target
+
+    def _for_viewers(self, response: UpstreamResponse, url: URL, asked: URL) -> UpstreamResponse:
+        """The response from `url` with URIs that lead to this cluster."""
+        if (location := response.headers.get("Location")) is not None:
+            location = viewer_location(location, url)
+            if self._uris:
+                location = self._uris.uri(location.encode(errors="surrogateescape")).decode(
+                    errors="surrogateescape"
+                )
+            response.headers["Location"] = location
+        if self._uris is None or response.status != 200 or not isinstance(response.body, bytes):
+            return response
+        folder, asked_folder = (one.raw_path.rpartition("/")[0] + "/" for one in (url, asked))
+        has_moved = folder != asked_folder and url.origin() == asked.origin()
+        return replace(
+            response, body=self._uris.playlist(response.body, folder.encode() if has_moved else b"")
+        )
+
+    def _record(self, state: OriginState, error: BaseException | None, allowed_s: float = math.inf) -> None:
+        """Tell the pool how a request went. A timeout says nothing if others had used most of the time."""
+        failure = error.failure if isinstance(error, UpstreamError) else None
+        is_late = failure is Failure.TIMEOUT and allowed_s < self._shared.settings.fill_timeout_s / 2
+        if is_late or failure is Failure.NOT_YET or isinstance(error, asyncio.CancelledError):
+            self.pool.on_abort(state)
+        elif failure and failure.is_servers_fault:
+            self.pool.on_failure(state, failure.value, self._shared.clock())
+        else:
+            self.pool.on_success(state)
+
+
+class Origins:
+    """The `Origin` of each service, while services come, change and go. Requests in flight end as they began.
+
+    Args:
+        client: sends the requests. Its settings have the origins of section `cache`.
+        services: have the counters.
+        rng: jitter of retries.
+        headers_of: the fields for the origins of the service with a name.
+    """
+
+    def __init__(
+        self,
+        client: UpstreamClient,
+        services: ServiceIndex,
+        rng: random.Random,
+        headers_of: Callable[[str], OriginHeaders] = lambda _: OriginHeaders(),
+    ) -> None:
+        self.client, self.services, self.rng = client, services, rng
+        settings, self.clock = client.settings, client.clock
+        self.settings = settings
+        self.configured = settings.origins or (OriginServer(settings.origin.rstrip("/")),)
+        self._headers_of = headers_of
+        pool = OriginPool(self.configured, settings.origin_rules, rng)
+        self.by_service = {"": Origin(DEFAULT_SERVICE, pool, OriginHeaders(), self)}  # by name
+
+    @property
+    def pools(self) -> dict[str, OriginPool]:
+        """The origins by name of the service; "" for those of section `cache`, which services may share."""
+        return {name: origin.pool for name, origin in self.by_service.items()}
+
+    def update(self, table: ServiceTable) -> None:
+        """Use these services. Origins that stay keep their health and their counters."""
+        before, default = self.by_service, self.by_service[""]
+        default.pool.set_servers(table.default_origins or self.configured, default.pool.states)
+        self.by_service = {"": default}
+        for service in table.services:
+            pool, known = default.pool, before.get(service.name)
+            if service.origins:
+                servers = service_origins(service, ())
+                pool = OriginPool(servers, self.settings.origin_rules, self.rng)
+                pool.set_servers(servers, known.pool.states if known else ())
+            self.by_service[service.name] = Origin(service, pool, self._headers_of(service.name), self)
+
+
+def viewer_location(location: str, url: URL) -> str:
+    """The Location of the response from `url` for viewers, who do not know the origin.
+
+    A URL on the origin becomes a path, for which viewers ask this cache again. Other URLs and relative references stay.
+    A path that begins with two slashes would name a host, so it gets a dot segment, which clients remove.
+    """
+    location = location.replace("\\", "%5C")  # browsers take it for a slash
+    if location.startswith("//"):
+        if url.raw_path.startswith("//"):  # the origin has added something to the path of the request
+            return f"/.{location}"
+        location = f"{url.scheme}:{location}"
+    try:
+        target = URL(location, encoded=True)
+        is_own = target.absolute and (target.scheme, target.host, target.port) == (
+            url.scheme,
+            url.host,
+            url.port,
+        )
+    except ValueError:
+        return location
+    if not is_own:
+        return location
+    return f"/.{path}" if (path := target.raw_path_qs).startswith("//") else path

@@ -1,0 +1,208 @@
+"""Requests between nodes, and all their header fields.
+
+A node answers another one as it answers viewers, with additional fields: the exact age, the lifetime
+(CDN-Cache-Control, RFC 9213), the surrogate keys, and the service.
+"""
+
+import asyncio
+import logging
+import math
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from typing import NamedTuple
+
+from edge.cache.counters import CacheCounters
+from edge.cache.purge import parse_tags
+from edge.cache.purge_log import PurgeLog
+from edge.cache.upstream.client import parse_url
+from edge.cache.upstream.fetch import Expected, Failure, Fetch, Listing, UpstreamError, UpstreamResponse
+from edge.cache.upstream.origin import Origins
+from edge.config.services import Service
+from edge.decide.placement import FillSource
+from edge.http.body import ArrivingBody
+from edge.http.keys import without_directives
+from edge.http.response import StoredResponse
+from edge.http_client import ClientTls
+from edge.state.bounded import BoundedDict
+from edge.wire.peer_auth import HEADER
+
+log = logging.getLogger(__name__)
+
+# In requests. The node that is asked may not have the playlist, and only it waits for the segment, on behalf of all.
+LISTING_HEADER = "Edge-Listing"  # listing and target duration of an expected segment
+UPCOMING_HEADER = "Edge-Soon"  # for versions before 0.3.0: the target duration, if it is not listed yet
+# In responses.
+QUERY_HEADER = "Edge-Query"  # the object is the one with the requested query; earlier versions ignore queries
+SERVICE_HEADER = "Edge-Service"  # nodes may not know a new service yet, and would then ask another origin
+
+WARN_AFTER_S = 30.0  # without a connection to a node
+_WARN_AGAIN_S = 600.0
+_PAUSE_MAX_S = 120.0  # without any attempt; then the next failure begins anew
+_SKIP_S = 60.0  # before a URL for other nodes is tried again
+_SEGMENT_MAX_S = 60.0
+_NODES_MAX = 1024
+
+
+class _Outage(NamedTuple):
+    """Attempts to connect to one node since the last one that succeeded."""
+
+    first_at: float
+    last_at: float
+    warn_at: float
+
+
+class Peers:
+    """Requests objects from other nodes.
+
+    Args:
+        origins: share their client, services and clock.
+        counters: of the cache.
+        purges: of the cache; copies that are older are refused.
+        header_for: the value of the field that authenticates this node to the node with a name.
+        tls: how to verify other nodes.
+    """
+
+    def __init__(
+        self,
+        origins: Origins,
+        counters: CacheCounters,
+        purges: PurgeLog,
+        header_for: Callable[[str], str],
+        tls: ClientTls,
+    ) -> None:
+        self._client, self._services, self._clock = origins.client, origins.services, origins.clock
+        self._settings = origins.settings
+        self._counters = counters
+        self._purges = purges
+        self._header_for = header_for
+        self._tls = tls
+        self._skipped_until = BoundedDict[str, float](
+            _NODES_MAX
+        )  # by URL for other nodes without a connection
+        self._outages = BoundedDict[str, _Outage](_NODES_MAX)  # by name of the node
+
+    async def fetch(self, fetch: Fetch, source: FillSource) -> UpstreamResponse:
+        """Ask one node, at its URL for other nodes. Without a connection there, use the public one for a while.
+
+        Raises:
+            UpstreamError: the request failed, or the response cannot be used.
+        """
+        # Half of the time is left for other sources.
+        fetch = fetch.within(min(fetch.left_s, self._settings.fill_timeout_s / 2 + fetch.node_hold_s))
+        fields = {
+            **fetch.viewer_fields,
+            **_expected_fields(fetch.expected),
+            HEADER: self._header_for(source.node),
+        }
+        if source.cached_only:
+            fields["Cache-Control"] = "only-if-cached"
+        is_skipped = not source.peer_url or self._clock() < self._skipped_until.get(
+            source.peer_url, -math.inf
+        )
+        server = source.url if is_skipped else source.peer_url
+        try:
+            response = await self._client.get(fetch, parse_url(server + fetch.key.target), fields, self._tls)
+            response = self._accept(fetch, response)
+        except UpstreamError as error:
+            if error.failure.is_unconnected and not is_skipped:
+                self._skipped_until.put(server, self._clock() + _SKIP_S)
+                return await self.fetch(fetch, replace(source, peer_url=""))
+            if error.failure.is_unconnected:
+                self._on_outage(source, error.failure)
+            if not source.cached_only:
+                self._counters.peer_failed(error.failure.value)
+            raise
+        self._outages.pop(source.node, None)
+        self._counters.peer_fills += 1
+        if isinstance(response.body, ArrivingBody):
+            response.body.reading.add_done_callback(self._on_body_end)
+        # The last entry is the node's own. It has a detail if its fill failed, and it has sent a stale copy.
+        if "; detail=" in response.headers.get("Cache-Status", "").rpartition(",")[2]:
+            self._counters.fill_failed("peer_stale")
+            self._services.counters_of(fetch.key.service).origin_errors += 1
+        return response
+
+    def _accept(self, fetch: Fetch, response: UpstreamResponse) -> UpstreamResponse:
+        """The response with its exact age.
+
+        Raises:
+            UpstreamError: it is not that of a member for this object, or is older than a purge.
+        """
+        key, headers = fetch.key, response.headers
+        age_s = _parse_seconds(headers.get(HEADER, ""))
+        if "?" in without_directives(key.target) and QUERY_HEADER not in headers:
+            failure = Failure.OLD_VERSION
+        elif key.service.name and headers.get(SERVICE_HEADER) != key.service.name:
+            failure = Failure.OTHER_SERVICE
+        elif age_s is None:
+            failure = Failure.STRANGER
+        elif self._purges.purged_since(key.target, parse_tags(headers).valid, self._clock() - age_s):
+            failure = Failure.PURGED
+        else:
+            return replace(response, age_s=age_s)
+        response.discard()
+        raise UpstreamError(failure)
+
+    def _on_body_end(self, reading: asyncio.Future[None]) -> None:
+        if not reading.cancelled() and isinstance(error := reading.exception(), UpstreamError):
+            self._counters.peer_failed(error.failure.value)
+
+    def _on_outage(self, source: FillSource, failure: Failure) -> None:
+        """Log a warning if no connection to a node was possible for `WARN_AFTER_S`, although it is alive in gossip."""
+        now, outage = self._clock(), self._outages.get(source.node)
+        if outage is None or now - outage.last_at > _PAUSE_MAX_S:
+            outage = _Outage(now, now, now + WARN_AFTER_S)
+        is_due = now >= outage.warn_at
+        self._outages.put(
+            source.node, _Outage(outage.first_at, now, now + _WARN_AGAIN_S if is_due else outage.warn_at)
+        )
+        if is_due:
+            log.warning(
+                "no connection to %s at %s for %.0f s (%s), so its objects are fetched elsewhere, mostly from the "
+                "origin; if that node runs, set its public.peer_advertise to a URL that other nodes reach",
+                *(source.node, source.url, now - outage.first_at, failure),
+            )
+
+
+def response_fields(service: Service, stored: StoredResponse, now: float) -> dict[str, str]:
+    """The additional fields of a response to another node; `now` is the cache's clock."""
+    life = stored.lifetime
+    fields = {HEADER: f"{stored.age_s(now):.3f}", QUERY_HEADER: "used"}
+    if service.name:
+        fields[SERVICE_HEADER] = service.name
+    if stored.personal:
+        return fields | {"CDN-Cache-Control": "no-store"}
+    control = f"max-age={math.ceil(life.fresh_s)}"
+    control += f", stale-while-revalidate={int(life.stale_while_revalidate_s)}"
+    control += f", stale-if-error={int(life.stale_if_error_s)}"
+    # Without `public`, the node stores nothing for viewers with credentials. Earlier versions would mix up variants.
+    if stored.status == 200 and not stored.digest:
+        control += ", public"
+    fields["CDN-Cache-Control"] = control
+    return fields | ({"Surrogate-Key": " ".join(stored.tags)} if stored.tags else {})
+
+
+def expected_by(headers: Mapping[str, str]) -> Expected | None:
+    """What the request of another node says of its segment."""
+    name, _, seconds = headers.get(LISTING_HEADER, f"next {headers.get(UPCOMING_HEADER, '')}").partition(" ")
+    listing, segment_s = next((one for one in Listing if one.value == name), None), _parse_seconds(seconds)
+    return Expected(listing, segment_s) if listing and segment_s and segment_s <= _SEGMENT_MAX_S else None
+
+
+def _expected_fields(expected: Expected | None) -> dict[str, str]:
+    if expected is None:
+        return {}
+    fields = {LISTING_HEADER: f"{expected.listing.value} {expected.segment_s:g}"}
+    return (
+        fields
+        if expected.listing is Listing.LISTED
+        else fields | {UPCOMING_HEADER: f"{expected.segment_s:g}"}
+    )
+
+
+def _parse_seconds(text: str) -> float | None:
+    try:
+        seconds = float(text)
+    except ValueError:
+        return None
+    return seconds if 0 <= seconds < math.inf else None

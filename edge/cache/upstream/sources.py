@@ -1,0 +1,232 @@
+"""Asks the owner of an object, then other sources. If one is slow, the next is asked as well.
+
+`edge.decide.placement` says which nodes to ask, and when to ask the origin.
+"""
+
+import asyncio
+import math
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple
+
+from edge.cache.counters import CacheCounters
+from edge.cache.purge_log import PurgeLog
+from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
+from edge.cache.upstream.origin import Origins
+from edge.cache.upstream.peer import Peers
+from edge.config.services import ServiceTable
+from edge.decide.placement import FillSource
+from edge.decide.source_health import ORIGIN, SourceHealth
+from edge.http.keys import without_directives
+from edge.http_client import ClientTls
+
+# Gets the target, the names of the caches that the request has passed and of failing sources, and `Fetch.only_from`.
+ChooseSources = Callable[[str, Sequence[str], Collection[str], Sequence[str]], Iterable[FillSource]]
+
+
+class Cluster(NamedTuple):
+    """The other nodes, as sources."""
+
+    choose: ChooseSources
+    header_for: Callable[
+        [str], str
+    ]  # the value of the field that authenticates this node to the one with a name
+    tls: ClientTls
+
+
+@dataclass(slots=True, eq=False)
+class _Attempt:
+    """A request to one source."""
+
+    source: FillSource
+    started_at: float
+    task: asyncio.Task[UpstreamResponse]
+    health: SourceHealth
+    # Done once the source itself waits for this fill. The next one is asked then, but this one may still answer first.
+    circular: asyncio.Future[None]
+    running: bool = True  # until its result was used
+    failure: Failure | None = None
+
+    @property
+    def is_worse(self) -> bool:
+        """Whether the source did not do its part, if one that was asked later has delivered."""
+        if self.source.cached_only or self.circular.done():
+            return False
+        return self.running or (self.failure is not None and self.failure.is_servers_fault)
+
+    def give_up(self) -> None:
+        """Stop waiting for the source, without a verdict on it."""
+        self.running = False
+        self.task.cancel()
+        self.task.add_done_callback(_discard)
+
+
+class Sources:
+    """The origins and other nodes.
+
+    Args:
+        origins: of all services.
+        counters: of the cache.
+        purges: of the cache.
+        cluster: None: only origins are asked.
+    """
+
+    def __init__(
+        self, origins: Origins, counters: CacheCounters, purges: PurgeLog, cluster: Cluster | None
+    ) -> None:
+        self.origins = origins
+        self._counters = counters
+        self._cluster = cluster
+        self._peers = cluster and Peers(origins, counters, purges, cluster.header_for, cluster.tls)
+        self._clock = origins.clock
+        self._healths: dict[str, SourceHealth] = {}  # by name of the service, as each has its own origins
+        self._attempts: dict[str, list[_Attempt]] = {}  # of the fetches in flight, by target
+
+    def update_services(self, table: ServiceTable) -> None:
+        """Use these services from now on."""
+        self.origins.update(table)
+        self._healths = {name: one for name, one in self._healths.items() if name in self.origins.by_service}
+
+    async def fetch(self, fetch: Fetch) -> UpstreamResponse:
+        """The response of the first source that has one.
+
+        Raises:
+            UpstreamError: none has until the deadline.
+        """
+        if (origin := self.origins.by_service.get(fetch.key.service.name)) is None:
+            raise UpstreamError(Failure.OTHER_SERVICE)
+        if not (self._cluster and self._peers):
+            return await origin.fetch(fetch)
+        target, health, for_peers = fetch.key.target, self._health_of(fetch), fetch
+        attempts, in_flight = list[_Attempt](), self._attempts.setdefault(target, [])
+        failing, patience_s = health.failing(self._clock()), health.patience_s + fetch.node_hold_s
+        is_hedge = False  # whether the next source is asked because the last one is slow
+        try:
+            for source in self._cluster.choose(
+                without_directives(target), fetch.cdn_loop.caches, failing, fetch.only_from
+            ):
+                if fetch.left_s <= 0 or _is_not_yet(attempts):
+                    break
+                if source.is_extra and not (is_hedge or self._is_cut_off(health) or health.may_hedge()):
+                    break
+                request = self._peers.fetch(for_peers, source) if source.node else origin.fetch(fetch)
+                health.on_request(source.node, self._clock())
+                attempt = _Attempt(
+                    source, self._clock(), asyncio.create_task(request), health, asyncio.Future()
+                )
+                attempts.append(attempt)
+                in_flight.append(attempt)
+                if not source.cached_only:  # the next nodes neither ask this source, nor wait for it
+                    name = source.node or self.origins.client.name
+                    for_peers = replace(for_peers, cdn_loop=for_peers.cdn_loop.after(name))
+                if response := await self._first_response(attempts, patience_s):
+                    return response
+                if is_hedge := attempt.running and not attempt.circular.done():
+                    patience_s *= 2  # the origin itself may be slow
+            if response := await self._first_response(attempts, math.inf, last=True):
+                return response
+            raise UpstreamError(_failure_of(fetch, attempts))
+        finally:
+            for attempt in attempts:
+                in_flight.remove(attempt)
+                health.on_no_result(attempt.source.node)
+                if attempt.running:
+                    attempt.give_up()
+            if not in_flight:
+                self._attempts.pop(target, None)
+
+    def may_fetch_for_peer(self, fetch: Fetch) -> bool:
+        """Whether this node reaches the origin. A fetch that waits for a node that waits for this one goes on."""
+        if self._is_cut_off(self._health_of(fetch)):
+            return False
+        *earlier, last = fetch.cdn_loop.caches or [""]
+        for attempt in self._attempts.get(fetch.key.target, ()):
+            node = attempt.source.node
+            # If two nodes wait for each other, both may detect it, and the one with the greater name goes on.
+            waits = node in earlier or node == last < self.origins.client.name
+            if node and waits and not attempt.circular.done():
+                attempt.circular.set_result(None)
+        return True
+
+    def _is_cut_off(self, health: SourceHealth) -> bool:
+        """Whether only other nodes can reach the origin."""
+        return ORIGIN in health.failing(self._clock())
+
+    def _health_of(self, fetch: Fetch) -> SourceHealth:
+        name, settings = fetch.key.service.name, self.origins.settings
+        if name not in self._healths:
+            self._healths[name] = SourceHealth(settings.origin_rules, settings.retry_share, self.origins.rng)
+        return self._healths[name]
+
+    async def _first_response(
+        self, attempts: Sequence[_Attempt], patience_s: float, *, last: bool = False
+    ) -> UpstreamResponse | None:
+        """The first response; None if the next source is to be asked, because the latest one has failed or is slow.
+
+        Args:
+            attempts: all requests so far.
+            patience_s: how long the latest source may take if the budget allows to ask another one.
+            last: there is no other source, so wait for all requests, but not for nodes that only wait for this fill.
+        """
+        timeout_s = None if patience_s == math.inf else patience_s
+        while running := [one for one in attempts if one.running]:
+            latest = attempts[-1]
+            if not last and (not latest.running or latest.circular.done()):
+                return None
+            events: list[asyncio.Future[Any]] = [one.circular for one in running if not one.circular.done()]
+            if last and not events:
+                return None
+            events += [one.task for one in running]
+            done, _ = await asyncio.wait(events, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+            if not done and latest.health.may_hedge():
+                return None
+            if not done:
+                timeout_s = None
+            for attempt in running:
+                if attempt.task not in done or not attempt.running:  # in flight, or given up
+                    continue
+                attempt.running = False
+                try:
+                    response = attempt.task.result()
+                except UpstreamError as error:
+                    attempt.failure = error.failure
+                    if attempt.source.node and error.failure.is_unconnected:
+                        attempt.health.on_unreachable(attempt.source.node, self._clock())
+                else:
+                    self._on_response(attempt, attempts)
+                    return response
+        return None
+
+    def _on_response(self, attempt: _Attempt, attempts: Sequence[_Attempt]) -> None:
+        """Compare the source that has delivered with those that were asked before."""
+        now, health = self._clock(), attempt.health
+        worse = [one for one in attempts[: attempts.index(attempt)] if one.is_worse]
+        for one in worse:
+            if one.running and one.source.node:
+                self._counters.peer_failed(Failure.SLOW.value)
+        names = {one.source.node for one in worse}
+        health.on_answer(attempt.source.node, now - attempt.started_at, names, now)
+        if failing := names & health.failing(now):  # nobody waits for these any longer
+            for other in [one for fill in self._attempts.values() for one in fill if one not in attempts]:
+                if other.running and other.health is health and other.source.node in failing:
+                    other.give_up()
+
+
+def _is_not_yet(attempts: Sequence[_Attempt]) -> bool:
+    """Whether the origin has ended a blocking reload. Other sources would only wait for it again."""
+    return any(one.failure is Failure.NOT_YET for one in attempts)
+
+
+def _failure_of(fetch: Fetch, attempts: Sequence[_Attempt]) -> Failure:
+    """Why all attempts have failed. The origin's failure says more than those of nodes."""
+    if any(one.running for one in attempts):
+        return Failure.CIRCULAR
+    if fetch.only_from:
+        return Failure.NOT_CACHED
+    failures = (one.failure for one in sorted(attempts, key=lambda one: one.source.node != ORIGIN))
+    return next(filter(None, failures), Failure.NOBODY_TO_ASK)
+
+
+def _discard(task: asyncio.Task[UpstreamResponse]) -> None:
+    if not task.cancelled() and task.exception() is None:
+        task.result().discard()

@@ -1,0 +1,1 @@
+"""What all phases of a request share: request, cache key, response and body. Nothing here uses the network."""

@@ -1,0 +1,230 @@
+"""Bodies that are sent piece by piece. Small ones in memory are plain bytes.
+
+If a body is interrupted, its readers get an error, so that their connections are closed and nobody takes a part for
+the whole.
+"""
+
+import asyncio
+from collections.abc import AsyncGenerator, Callable, Coroutine
+from dataclasses import dataclass
+from typing import Any, Self
+
+from edge.http.keys import CacheKey, Slice
+
+PIECE_BYTES = 256 * 1024
+LARGE_BYTES = 8 * 1024 * 1024  # of a larger object, ranges are fetched without the rest
+_COPIED_BYTES = 64 * 1024  # at a time, while a body arrives; nothing is copied once it is complete
+_UNREAD_MAX_BYTES = 256 * 1024  # of a body that is paused, or that has a single reader
+
+Pieces = AsyncGenerator[bytes | memoryview, None]
+
+
+class BrokenBodyError(ConnectionError):
+    """A body cannot be read to its end."""
+
+
+class ChangedBodyError(BrokenBodyError):
+    """The origin has replaced a body that was being read."""
+
+
+class Body:
+    """A body on disk, one that arrives, or one in slices. It has no metaclass, because each hit is compared with it."""
+
+    __slots__ = ()
+    size: int | None  # bytes; None: not known yet
+
+    def __len__(self) -> int:
+        """The size; if that is not known, what has arrived."""
+        return self.size or 0
+
+    def pieces(self, first: int = 0, size: int | None = None) -> Pieces:
+        """The bytes of a range in order; without `size`, up to the end.
+
+        Raises:
+            BrokenBodyError: they cannot be read.
+        """
+        raise NotImplementedError
+
+
+class BodyRange(Body):
+    """A part of another body."""
+
+    def __init__(self, whole: Body, first: int, size: int) -> None:
+        self._whole, self._first, self.size = whole, first, size
+
+    def pieces(self, first: int = 0, size: int | None = None) -> Pieces:
+        """See `Body.pieces`."""
+        return self._whole.pieces(self._first + first, len(self) - first if size is None else size)
+
+
+@dataclass(slots=True, eq=False)
+class LargeBody:
+    """What is stored in place of a body that is fetched in slices. `edge.cache.slices` reads it."""
+
+    key: CacheKey  # of the object
+    slices_of: CacheKey  # that of the variant; for a personal body, one that nobody else has
+    size: int
+    validator: str  # a strong ETag or a Last-Modified date; "" if the origin gives none
+    has_ranges: bool  # whether the origin sends single slices, as far as is known
+    personal: bool
+
+    def __len__(self) -> int:
+        return self.size
+
+    def slice_key(self, number: int) -> CacheKey:
+        """The key of one of its slices."""
+        return self.slices_of.of_slice(Slice(number, self.size, self.validator))
+
+
+class ArrivingBody(Body):
+    """A body that viewers read while it arrives. There is one copy in memory, and each viewer has its own pace.
+
+    A body above `size_max` is not kept: what all readers have read is dropped, and the origin waits for the slowest.
+
+    Args:
+        size: its Content-Length, bytes; None if there is none.
+        size_max: bytes.
+        read: receives the body in a task of its own, with `add` and `wait_until_needed`.
+    """
+
+    def __init__(
+        self,
+        size: int | None,
+        size_max: int,
+        read: Callable[["ArrivingBody"], Coroutine[Any, Any, None]] | None = None,
+    ) -> None:
+        self.size = size
+        self.is_kept = size is None or size <= size_max
+        self.is_incomplete = True  # whether more may arrive
+        self._size_max = size_max
+        self._unread_max = size_max if size is None else _UNREAD_MAX_BYTES  # once it is not kept
+        self._content: bytes | bytearray = bytearray()  # bytes once it is complete
+        self._dropped_bytes = 0  # before `_content`
+        self._is_broken = self._is_paused = False
+        self._positions: dict[object, int] = {}  # of its readers
+        # Called when viewers begin to read the body, and when the last of them has ended.
+        self.on_readers: Callable[[ArrivingBody], None] = lambda _: None
+        # Whether there is memory for more of a body without a Content-Length; checked again after `resume`.
+        self.may_grow: Callable[[ArrivingBody], bool] = lambda _: True
+        self._changed = asyncio.Event()  # set and replaced at every change
+        self.reading = asyncio.create_task(read(self)) if read else asyncio.Future[None]()
+        if read:
+            self.reading.add_done_callback(lambda _: self._notify())
+
+    @classmethod
+    def of(cls, content: bytes) -> Self:
+        """A body that is complete."""
+        body = cls(len(content), len(content))
+        body._content, body.is_incomplete = content, False
+        return body
+
+    def __len__(self) -> int:
+        return self.received_bytes if self.size is None else self.size
+
+    @property
+    def received_bytes(self) -> int:
+        """How many bytes have arrived."""
+        return self._dropped_bytes + len(self._content)
+
+    @property
+    def memory_bytes(self) -> int:
+        """The memory that it takes, or will take according to its Content-Length."""
+        return len(self) if self.is_kept else len(self._content)
+
+    @property
+    def is_read(self) -> bool:
+        """Whether viewers are reading it."""
+        return bool(self._positions)
+
+    def has_content(self, content: object) -> bool:
+        """Whether it is complete, and `content` is its copy in memory."""
+        return self._content is content
+
+    def add(self, piece: bytes) -> None:
+        """Append bytes that have arrived."""
+        self._content += piece
+        self.is_kept = self.is_kept and len(self._content) <= self._size_max
+        self._notify()
+
+    def pass_on(self) -> None:
+        """Do not keep the body, because it has a single reader."""
+        self.is_kept, self._unread_max = False, _UNREAD_MAX_BYTES
+
+    def pause(self) -> None:
+        """Receive no more until `resume`."""
+        self._is_paused = True
+
+    def resume(self) -> None:
+        """Continue to receive the body."""
+        self._is_paused = False
+        self._notify()
+
+    def finish(self) -> bytes:
+        """Mark the body as complete, and return it, as far as it is kept."""
+        content = self._content = bytes(self._content)
+        self.size, self.is_incomplete = self.received_bytes, False
+        self._notify()
+        return content
+
+    def cancel(self) -> None:
+        """Stop receiving the body. Readers fail unless it is complete."""
+        self.reading.cancel()
+        if self.is_incomplete:
+            self._is_broken, self.is_incomplete = True, False
+            self._notify()
+
+    async def wait_until(self, condition: Callable[[], bool]) -> None:
+        """Wait until a condition about the body holds, or no more will arrive."""
+        while self.is_incomplete and not condition():
+            await self._changed.wait()
+
+    async def wait_until_needed(self) -> None:
+        """Wait while the body is paused or may not grow, or its readers are too far behind."""
+        await self.wait_until(self._needs_more)
+
+    def _needs_more(self) -> bool:
+        if len(self._content) < _UNREAD_MAX_BYTES:
+            return True
+        if self.is_kept:
+            return not self._is_paused and (self.size is not None or self.may_grow(self))
+        read = min(min(self._positions.values(), default=0) - self._dropped_bytes, len(self._content))
+        if read > 0 and isinstance(self._content, bytearray):
+            del self._content[:read]
+            self._dropped_bytes += read
+        return len(self._content) < max(self._unread_max, _UNREAD_MAX_BYTES)
+
+    async def pieces(self, first: int = 0, size: int | None = None) -> Pieces:
+        """See `Body.pieces`. The origin may pause only for a limited time, so this does not wait for ever."""
+        reader, end = object(), None if size is None else first + size
+        self._positions[reader] = first
+        if len(self._positions) == 1:
+            self.on_readers(self)
+        try:
+            while first != end:
+                if not self.is_kept:
+                    self._notify()
+                while self.is_incomplete and first >= self.received_bytes:
+                    await self._changed.wait()
+                if not (piece := self._piece(first, PIECE_BYTES if end is None else end - first)):
+                    break
+                yield piece
+                self._positions[reader] = first = first + len(piece)
+        finally:
+            del self._positions[reader]
+            self._notify()
+            if not self._positions:
+                self.on_readers(self)
+
+    def _piece(self, first: int, size: int) -> bytes | memoryview:
+        """At most `size` bytes from offset `first`; empty at the end of the body."""
+        first -= self._dropped_bytes
+        if self._is_broken or first < 0:
+            raise BrokenBodyError("the origin's response was interrupted")
+        if isinstance(self._content, bytes):
+            return memoryview(self._content)[first : first + min(size, PIECE_BYTES)]
+        with memoryview(self._content) as content:
+            return bytes(content[first : first + min(size, _COPIED_BYTES)])
+
+    def _notify(self) -> None:
+        self._changed.set()
+        self._changed = asyncio.Event()

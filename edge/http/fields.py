@@ -1,0 +1,34 @@
+"""Reads header fields (RFC 9110 §5)."""
+
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from email.utils import parsedate_to_datetime
+
+from multidict import MultiMapping
+
+
+def field_lines(headers: Mapping[str, str], name: str) -> list[str]:
+    """The values of all lines of a field, without empty ones."""
+    lines = headers.getall(name, ()) if isinstance(headers, MultiMapping) else [headers.get(name, "")]
+    return list(filter(None, lines))
+
+
+def joined_field(headers: Mapping[str, str], name: str) -> str:
+    """The value of a list field: all its lines, joined by commas."""
+    return ", ".join(field_lines(headers, name))
+
+
+def parse_http_date(text: str | None) -> datetime | None:
+    """The time of a date field, with its time zone; None if it is absent or malformed."""
+    try:
+        date = parsedate_to_datetime(text) if text else None
+    except (ValueError, OverflowError):
+        return None
+    # -0000 means an unknown time zone.
+    return date.replace(tzinfo=UTC) if date and date.tzinfo is None else date
+
+
+def unmodified_s(headers: Mapping[str, str]) -> float | None:
+    """Seconds from the Last-Modified of a response to its Date; None if one of them is missing."""
+    modified, date = parse_http_date(headers.get("Last-Modified")), parse_http_date(headers.get("Date"))
+    return (date - modified).total_seconds() if modified and date else None

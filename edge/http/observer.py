@@ -1,0 +1,40 @@
+"""Lets tracing observe the phases of a request, without being a part of them."""
+
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
+
+from aiohttp import TraceConfig
+
+from edge.decide.routing import RouteAnswer
+from edge.http.keys import CacheKey
+from edge.http.request import Request
+from edge.http.response import Response
+
+_UNOBSERVED = nullcontext(lambda _: None)
+
+
+class Observer:
+    """Observes nothing. A phase runs inside the context of its method, and passes its result to the context's value."""
+
+    def request(self, _request: Request) -> AbstractContextManager[Callable[[Response], None]]:
+        """A request to the public port, until its response is ready to be sent."""
+        return _UNOBSERVED
+
+    def lookup(self) -> AbstractContextManager[Callable[[Response], None]]:
+        """The lookup in the cache, with the wait for a fill."""
+        return _UNOBSERVED
+
+    def fill(self, _key: CacheKey) -> AbstractContextManager[Callable[[str], None]]:
+        """A fill, until its last byte. The result is the reason why it failed, or empty."""
+        return _UNOBSERVED
+
+    def route(self, _zone: str) -> AbstractContextManager[Callable[[RouteAnswer | None], None]]:
+        """The choice of a node for a viewer in a zone."""
+        return _UNOBSERVED
+
+    def client_traces(self) -> list[TraceConfig]:
+        """Callbacks for each request to an origin or another node."""
+        return []
+
+
+NO_OBSERVER = Observer()

@@ -1,0 +1,64 @@
+"""A request to the public port, as all phases see it. `edge.public.parser` creates it."""
+
+from collections.abc import Mapping
+from enum import Enum
+
+from msgspec import Struct
+
+from edge.http.keys import CacheKey
+
+ROUTE_PATH = "/v1/route"
+STEERING_PREFIX = "/v1/steering/"
+READ_METHODS = ("GET", "HEAD")
+CREDENTIALS = ("Authorization", "Cookie")
+_CLIENT_NAME_MAX = 128
+
+# The header fields that a service forwards to its origin, with a viewer's values; None: the viewer did not send it.
+Forwarded = Mapping[str, str | None]
+
+
+class Client(Enum):
+    """Who gets the response."""
+
+    VIEWER = "viewer"
+    PEER = "peer"  # another node of the cluster
+    FRONT = "front"  # the cache in front of this node, which passes it on to a viewer and may store it
+
+
+class Request(Struct, frozen=True, eq=False, gc=False):
+    """A parsed request. It is a struct, because creating a dataclass takes five times longer."""
+
+    method: str
+    key: CacheKey  # with the service
+    path: str  # raw, inside the cluster
+    raw_path: str  # as it was received
+    query: str  # raw, with all fields
+    headers: Mapping[str, str]  # case-insensitive
+    forwarded: Forwarded = {}
+    client: Client = Client.VIEWER
+    address: str = ""  # of the viewer, also behind trusted proxies
+    scheme: str = "http"  # that the viewer uses
+    viewer: str = ""  # tells viewers apart: `session`, or else `client_name`
+    session: str = ""  # CMCD session id
+    cmcd: str = ""  # raw CMCD argument of the query
+    is_proxied: bool = False  # a trusted proxy has sent it, so its headers about the viewer count
+    is_prefetch: bool = False  # this node has sent it to the cache in front
+    is_routed: bool = False  # it came to `ROUTE_PATH`/<path>
+    is_published: bool = True  # False: the service has no such path
+    accepts_chunks: bool = True  # False: HTTP/1.0
+    received_at: float = 0.0  # seconds, monotonic
+
+    @property
+    def host(self) -> str:
+        """The Host field."""
+        return self.headers.get("Host", "")
+
+
+def client_name(address: str, agent: str) -> str:
+    """Address and User-Agent. Unlike a session id, they stay the same when a viewer reloads the page."""
+    return f"{address} {agent}"[:_CLIENT_NAME_MAX]
+
+
+def has_credentials(forwarded: Forwarded) -> bool:
+    """Whether the origin gets credentials of the viewer, so that its response may be only for this viewer."""
+    return any(forwarded.get(name) is not None for name in CREDENTIALS)

@@ -1,0 +1,93 @@
+"""Responses: those that are stored, and those that are sent."""
+
+import math
+from collections.abc import Mapping
+
+from msgspec import Struct
+from msgspec.structs import force_setattr
+
+from edge.http.body import Body, LargeBody
+from edge.http.cors import CORS
+from edge.playlists.hls import SEGMENT_BYTES, MediaPlaylist
+from edge.playlists.parse import Format, Playlist
+
+NO_STORE = {"Cache-Control": "no-store"}
+_OVERHEAD_BYTES = 1024  # memory for a stored response besides its key, body, tags and playlist
+_TAG_OVERHEAD_BYTES = 300  # memory for a tag that only one response has, with its index entry
+
+
+class Lifetime(Struct, frozen=True, gc=False, array_like=True):
+    """How long a response may be used, in seconds of age."""
+
+    fresh_s: float  # freshness lifetime (RFC 9111 §4.2)
+    stale_while_revalidate_s: float = 0.0  # then, it may be served while it is revalidated (RFC 5861)
+    stale_if_error_s: float = 0.0  # or if revalidating it fails
+
+
+class StoredResponse(Struct, frozen=True, eq=False, gc=False):
+    """A response of the origin that is stored, or about to be.
+
+    It contains no reference cycles, so the garbage collector can skip it. Otherwise pauses would grow with the cache.
+    """
+
+    key: str
+    status: int
+    headers: Mapping[str, str]  # of every response to viewers; each name has one spelling
+    body: bytes | Body | LargeBody
+    etag: str
+    last_modified: str
+    stored_at: float  # the cache's clock
+    initial_age_s: float  # its age when it was received (RFC 9111 §4.2.3)
+    lifetime: Lifetime
+    tags: tuple[str, ...] = ()  # surrogate keys
+    format: Format | None = None  # of a body in memory that has URIs; None for media
+    playlist: Playlist | None = None  # the parsed body; None if it is not a playlist, or was read from disk
+    stale_from: float = math.inf  # the cache's clock; set by a soft purge. Nothing else ever changes.
+    changed_at: float = 0.0  # the cache's clock, when the body changed last
+    varies: bool = False  # there are variants for other languages
+    digest: str = ""  # of the forwarded fields that it is for, see `forwarded_digest`
+    personal: bool = False  # only for the request that caused it; never stored
+    cookies: tuple[str, ...] = ()  # Set-Cookie lines of a personal one
+
+    @property
+    def memory_bytes(self) -> int:
+        """Approximate memory that it takes."""
+        tags = sum(len(tag) + _TAG_OVERHEAD_BYTES for tag in self.tags)
+        segments = len(self.playlist.segments) if isinstance(self.playlist, MediaPlaylist) else 0
+        body = 0 if isinstance(self.body, LargeBody) else len(self.body)  # slices are stored by themselves
+        return len(self.key) + body + tags + segments * SEGMENT_BYTES + _OVERHEAD_BYTES
+
+    def age_s(self, now: float) -> float:
+        """Seconds since the origin generated or validated it."""
+        return self.initial_age_s + now - self.stored_at
+
+    def ttl_s(self, now: float) -> float:
+        """Seconds for which it stays fresh; negative once it is stale."""
+        ttl, left = self.lifetime.fresh_s - self.age_s(now), self.stale_from - now
+        return ttl if ttl < left else left  # faster than min(), and every hit gets here
+
+    def expire(self, now: float) -> None:
+        """Make it stale from now on. Periods in which it may be served stale begin now, too.
+
+        This changes it in place, because a soft purge may match 100,000 responses. A 304 can renew its lifetime.
+        """
+        if now < self.stale_from:
+            force_setattr(self, "stale_from", now)
+
+
+class Response(Struct, eq=False, gc=False):
+    """The response to one request; phases change it in place. For HEAD, it includes the body that is not sent."""
+
+    status: int
+    headers: dict[str, str]
+    body: bytes | memoryview | Body = b""
+    stored: StoredResponse | None = None  # what it was created from; None: this node has generated it
+    cookies: tuple[str, ...] = ()  # Set-Cookie lines, which cannot be joined
+    is_personal: bool = False  # other viewers need another one, although they share `stored`
+    is_failure: bool = False  # a fill has failed, so a cache in front may serve a stale response instead
+
+
+def text_response(status: int, text: str, headers: Mapping[str, str] | None = None) -> Response:
+    """A response that this node generates, with a text for people."""
+    content_type = {"Content-Type": "text/plain; charset=utf-8"} if text else {}
+    return Response(status, {**CORS, **content_type, **(headers or {})}, text.encode())

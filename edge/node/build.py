@@ -1,0 +1,206 @@
+"""Creates the parts of a node that serve viewers. Each part gets all that it needs when it is created."""
+
+import random
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TYPE_CHECKING
+
+from edge.cache.cache import EdgeCache
+from edge.cache.settings import CacheSettings
+from edge.cache.upstream.client import UpstreamClient
+from edge.cache.upstream.origin import Origins
+from edge.cache.upstream.sources import Cluster
+from edge.config import Config
+from edge.config.protection import Protection
+from edge.decide import cdn_changes, origin_changes
+from edge.decide.popularity import Popularity
+from edge.gossip import GossipNode
+from edge.http.observer import Observer
+from edge.http.request import Request
+from edge.http.response import Response
+from edge.http.services import ServiceIndex
+from edge.http_client import ClientTls
+from edge.model import GossipEvent
+from edge.nginx.backend import NginxBackend
+from edge.node.cdns import Cdns
+from edge.node.memory import in_flight_bytes, memory_limit_bytes
+from edge.node.operator_changes import stored_changes
+from edge.node.services import Services
+from edge.public.audience import Audience
+from edge.public.cdns import CdnRedirects
+from edge.public.editor import Editor
+from edge.public.front import FrontCache
+from edge.public.load_shedding import LoadShedder
+from edge.public.node_urls import NodeUrls
+from edge.public.parser import RequestParser
+from edge.public.peers import FillSources, PeerAuth
+from edge.public.proxies import Proxies
+from edge.public.quality import QualityMonitor, ViewerPlace
+from edge.public.redirects import Routes
+from edge.public.server import PublicFeatures, PublicServer, Purge
+from edge.public.sessions import Sessions
+from edge.public.steering import SteeringApi
+from edge.state.traffic import Traffic
+
+# Importing the modules for signed URLs takes 60 ms, so only nodes that may need them do so.
+if TYPE_CHECKING:
+    from edge.public.signing.guard import TokenGuard
+    from edge.public.signing.verifier import Verifiers
+
+
+@dataclass(frozen=True, slots=True)
+class Surroundings:
+    """What the parts that serve viewers need of the rest of their node."""
+
+    config: Config
+    gossip: GossipNode
+    peer_tls: ClientTls  # how the certificates of other nodes are verified
+    observer: Observer
+    on_event: Callable[[GossipEvent], None]  # called for each change that operators should see
+
+
+class Serving:
+    """The parts of one node that serve viewers.
+
+    Raises:
+        ConfigError: a file cannot be used, or settings contradict each other.
+    """
+
+    def __init__(self, node: Surroundings) -> None:
+        config, gossip, view, rng = node.config, node.gossip, node.gossip.view, random.Random()
+        self._node, self._index = node, ServiceIndex()
+        settings = CacheSettings.from_config(config)
+        verifiers = _create_verifiers(config) if config.may_need_tokens else None
+        self.cdns = Cdns(
+            node.on_event,
+            lambda cdns: cdn_changes.change_cdns(cdns, stored_changes(gossip, cdn_changes.parse_change)),
+        )
+        self.services = self._create_services(settings, verifiers)
+        self.cdns.refresh()
+        self.traffic, self.proxies = Traffic(), Proxies(config.routing)
+        self.peer_auth = PeerAuth(config.node.name, config.node.cluster, gossip.keys)
+        self.popularity = Popularity(view, config.prewarm.prefer)
+        self.fill_sources = FillSources(view, self.popularity, config.cache.hot_rate)
+        self.cache = self._create_cache(settings, rng)
+        node_urls = NodeUrls(view, config.steering.server, config.signing.authority)
+        self.signing = self._create_guard(verifiers, node_urls) if verifiers else None
+        cdns = CdnRedirects(
+            self.cdns.selector, view, lambda: self.cdns.services, lambda: self.cdns.signers, self.signing
+        )
+        self.routes = Routes(view, config.routing, self._index, rng, cdns=cdns, observer=node.observer)
+        self.routes.subscribe(gossip.trust.on_redirect)
+        place, locator, live = (
+            ViewerPlace(config.node.zone, config.node.isp),
+            self.routes.locator,
+            self.cache.live,
+        )
+        quality = QualityMonitor(
+            config.quality, node=gossip, locator=locator, own_place=place, on_event=node.on_event
+        )
+        audience = self.audience = Audience(config, quality)
+        self.front = self._create_nginx() if config.cache.backend == "nginx" else None
+        self.backend = self.front or self.cache
+        self.sessions = Sessions(
+            config.admission,
+            rng,
+            audience=audience,
+            traffic=self.traffic,
+            router=self.routes.router,
+            live=live,
+            cdns=cdns,
+        )
+        self.load_shedder = LoadShedder(
+            config.node.name,
+            rng,
+            audience=audience,
+            sessions=self.sessions,
+            live=live,
+            holds=self.backend.holds,
+            traffic=self.traffic,
+            cdns=cdns,
+        )
+        self.steering = SteeringApi(view, config, locator, self.front, rng, cdns=cdns)
+        self._editor = Editor(self.sessions, self.steering, gossip.member.public, node_urls)
+        self._update_services()
+        self.services.subscribe(self._update_services)
+
+    def create_server(self, purge: Purge) -> PublicServer:
+        """Create the public port. `purge` answers PURGE requests."""
+        parser = RequestParser(
+            self._index, self.proxies, self._node.config.public.scheme, self.peer_auth.is_peer, self.front
+        )
+        features = PublicFeatures(
+            front=self.front,
+            signing=self.signing,
+            load_shedder=self.load_shedder,
+            sessions=self.sessions,
+            editor=self._editor,
+            steering=self.steering,
+            on_media=self.audience.quality.on_request,
+            purge=purge,
+            observer=self._node.observer,
+        )
+        return PublicServer(parser, self.cache, self.traffic, self.routes, features)
+
+    def _update_services(self) -> None:
+        self.cache.update_services(self.services.table)
+        if self.front:
+            self.front.update_services(self.services.protection)
+        if self.signing:
+            self.signing.update_services(self.services.protection)
+
+    def _create_services(self, settings: CacheSettings, verifiers: "Verifiers | None") -> Services:
+        config, changes = (
+            self._node.config,
+            partial(stored_changes, self._node.gossip, origin_changes.parse_change),
+        )
+        return Services(
+            config.cache.services_file,
+            partial(Protection.of, config),
+            check=verifiers.prepare if verifiers else lambda _: None,
+            read_also=self.cdns.read,
+            overlay=lambda table: origin_changes.change_table(table, settings.origins, changes()),
+        )
+
+    def _create_cache(self, settings: CacheSettings, rng: random.Random) -> EdgeCache:
+        config, observer = self._node.config, self._node.observer
+        settings = replace(settings, in_flight_bytes=in_flight_bytes(config.cache, memory_limit_bytes()))
+        client = UpstreamClient(config.node.name, settings, time.monotonic, observer.client_traces())
+        origins = Origins(client, self._index, rng, headers_of=self.services.origin_headers)
+        self._index.update(
+            self.services.table
+        )  # so that nothing counts as a change, which would purge the disk
+        cluster = Cluster(self.fill_sources, self.peer_auth.header_for, self._node.peer_tls)
+        return EdgeCache(origins, cluster if config.cache.peer_fill else None, observer=observer)
+
+    def _create_guard(self, verifiers: "Verifiers", node_urls: NodeUrls) -> "TokenGuard":
+        from edge.public.signing.guard import TokenGuard  # noqa: PLC0415
+        from edge.public.signing.uris import SignedUris  # noqa: PLC0415
+
+        config, public_url = self._node.config, self._node.gossip.member.public
+        uris = SignedUris(config.signing, config.public.scheme, public_url, node_urls, self._index)
+        return TokenGuard(verifiers, uris, self.services.protection)
+
+    def _create_nginx(self) -> FrontCache:
+        authorize: Callable[[Request], Response] | None = None
+        if self.signing:
+            from edge.nginx import authorize as module  # noqa: PLC0415
+
+            authorize = partial(module.authorize, self.signing, self._index)
+        return NginxBackend(
+            self._node.config,
+            cache=self.cache,
+            traffic=self.traffic,
+            audience=self.audience,
+            proxies=self.proxies,
+            view=self._node.gossip.view,
+            authorize=authorize,
+        )
+
+
+def _create_verifiers(config: Config) -> "Verifiers":
+    from edge.public.signing.verifier import Verifiers  # noqa: PLC0415
+
+    return Verifiers(config.signing, time.time)

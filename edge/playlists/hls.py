@@ -1,0 +1,235 @@
+"""HLS playlists (RFC 8216bis) as values: one pass over the lines, with no more than the cache needs.
+
+The parser is tolerant: it skips tags and attributes that are unknown or malformed and never raises. A library exists
+(m3u8), but it takes 100 ms for the 7,200 segments of a long live window, and blocks the event loop meanwhile.
+"""
+
+import math
+import re
+from collections.abc import Callable
+from typing import Any
+
+from msgspec import Struct
+
+# Possessive, and only from the beginning of a name: else junk would take quadratic time.
+_ATTRIBUTE = re.compile(r'(?<![A-Z0-9-])([A-Z0-9-]++)\s*+=\s*+("[^"]*"|[^",]*)')
+VARIANT = "#EXT-X-STREAM-INF"  # a playlist that has this tag is multivariant (RFC 8216 §4.3.4.2)
+_VARIANT, _MEDIA = VARIANT.encode(), b"#EXT-X-TARGETDURATION"
+_HEAD_BYTES = 1024
+IFRAME_VARIANT = "#EXT-X-I-FRAME-STREAM-INF"
+RENDITION = "#EXT-X-MEDIA"  # e.g. a language that variants refer to
+SEGMENT_BYTES = 130  # what a parsed segment takes in memory
+_Fields = dict[str, Any]  # of a media playlist that is being parsed; lists in place of tuples
+_NUMBER_MAX_DIGITS = 18
+
+
+class Attributes(dict[str, str]):
+    """The attribute list of a tag, in order. Values are as written, quoted strings with their quotes."""
+
+    def text(self, name: str) -> str:
+        """A value without quotes; empty where the attribute is absent."""
+        return self.get(name, "").strip('"')
+
+    def number(self, name: str) -> float:
+        """A decimal value; 0 where it is absent or malformed."""
+        return _seconds(self.text(name))
+
+    def __str__(self) -> str:
+        return ",".join(f"{name}={value}" for name, value in self.items())
+
+
+class ByteRange(Struct, frozen=True, gc=False):
+    """A part of a resource, bytes."""
+
+    length: int
+    offset: int | None = None  # None: it begins where the range before it ended
+
+
+class Part(Struct, frozen=True, gc=False):
+    """A partial segment of low-latency HLS."""
+
+    uri: str
+    duration_s: float
+    byte_range: ByteRange | None = None
+
+
+class Segment(Struct, frozen=True, gc=False):
+    """One media segment."""
+
+    uri: str
+    duration_s: float
+    byte_range: ByteRange | None = None
+    parts: tuple[Part, ...] = ()
+
+
+class InitSection(Struct, frozen=True, gc=False):
+    """A media initialization section (EXT-X-MAP)."""
+
+    uri: str
+    byte_range: ByteRange | None = None
+
+
+class MediaPlaylist(Struct, frozen=True, gc=False):
+    """A playlist of segments."""
+
+    target_duration_s: float = 0.0  # 0: not given
+    media_sequence: int = 0
+    playlist_type: str = ""  # EVENT, VOD or empty
+    ended: bool = False  # EXT-X-ENDLIST: nothing will be added
+    skipped_segments: int = 0  # left out of a delta update
+    segments: tuple[Segment, ...] = ()
+    parts: tuple[Part, ...] = ()  # of the segment that is being produced
+    init_sections: tuple[InitSection, ...] = ()
+    keys: tuple[Attributes, ...] = ()
+    preload_hints: tuple[Attributes, ...] = ()
+
+    @property
+    def end(self) -> tuple[int, int]:
+        """The number of the segment that is being produced, and how many parts of it exist."""
+        return self.media_sequence + self.skipped_segments + len(self.segments), len(self.parts)
+
+
+class Stream(Struct, frozen=True):
+    """A variant, an I-frame variant or a rendition of a multivariant playlist."""
+
+    tag: str  # VARIANT, IFRAME_VARIANT or RENDITION
+    attributes: Attributes
+    uri: str  # empty where there is none
+    lines: tuple[int, ...]  # numbers of the lines that describe it, with comments, counted from 0
+
+
+class MultivariantPlaylist(Struct, frozen=True):
+    """A playlist of playlists."""
+
+    streams: tuple[Stream, ...]  # in their order
+
+
+def has_variants(body: bytes) -> bool:
+    """Whether an HLS playlist is multivariant. Long media playlists are not searched, which would take 0.5 ms."""
+    return _MEDIA not in body[:_HEAD_BYTES] and _VARIANT in body
+
+
+def parse_attributes(text: str) -> Attributes:
+    """The attribute list after a tag's colon; the first of two equal names counts."""
+    attributes = Attributes()
+    for name, value in _ATTRIBUTE.findall(text):
+        attributes.setdefault(name, value.rstrip())
+    return attributes
+
+
+def parse_multivariant(text: str) -> MultivariantPlaylist:
+    """The variants and renditions of a multivariant playlist. A variant without a URI is left out."""
+    streams = list[Stream]()
+    variant_lines = list[int]()  # since the tag of a variant whose URI is still to come
+    variant_text = ""
+    for number, line in enumerate(map(str.strip, text.split("\n"))):
+        if not line:
+            continue
+        tag, _, rest = line.partition(":")
+        if tag in (IFRAME_VARIANT, RENDITION):
+            attributes = parse_attributes(rest)
+            streams.append(Stream(tag, attributes, attributes.text("URI"), (number,)))
+        elif tag == VARIANT:
+            variant_lines.append(number)
+            variant_text = rest
+        elif variant_lines:
+            variant_lines.append(number)
+            if line[0] != "#":
+                streams.append(Stream(VARIANT, parse_attributes(variant_text), line, tuple(variant_lines)))
+                variant_lines.clear()
+    return MultivariantPlaylist(tuple(streams))
+
+
+def parse_media(text: str) -> MediaPlaylist:
+    """The segments of a media playlist, and what is said of all of them."""
+    return _read_lines(MediaPlaylist(), text)
+
+
+def extend_media(before: MediaPlaylist, added: str) -> MediaPlaylist:
+    """The playlist that results if lines are added to the end of the playlist that was parsed as `before`."""
+    return _read_lines(before, added)
+
+
+def _read_lines(before: MediaPlaylist, text: str) -> MediaPlaylist:
+    """`before` with what the lines of `text` say. Nearly all describe segments, so these are compared first."""
+    fields: _Fields = {name: getattr(before, name) for name in before.__struct_fields__}
+    for name, value in fields.items():
+        if isinstance(value, tuple):
+            fields[name] = list(value)
+    segments, parts = fields["segments"], fields["parts"]
+    durations_s = dict[str, float]()  # by their text, for most are equal
+    duration_s = 0.0
+    byte_range: ByteRange | None = None
+    for line in map(str.strip, text.split("\n")):
+        if not line:
+            continue
+        if line[0] != "#":
+            segments.append(Segment(line, duration_s, byte_range, tuple(parts)))
+            duration_s, byte_range = 0.0, None
+            parts.clear()
+        elif line.startswith("#EXTINF:"):
+            digits = line[8:].partition(",")[0]
+            if (known_s := durations_s.get(digits)) is None:
+                known_s = durations_s[digits] = _seconds(digits)
+            duration_s = known_s
+        elif line.startswith("#EXT-X-BYTERANGE:"):
+            byte_range = _byte_range(line[17:])
+        elif (tag := line.partition(":"))[0] in _READERS:
+            _READERS[tag[0]](fields, tag[2])
+    for name, value in fields.items():
+        if isinstance(value, list):
+            fields[name] = tuple(value)
+    return MediaPlaylist(**fields)
+
+
+def _read_part(fields: _Fields, text: str) -> None:
+    attributes = parse_attributes(text)
+    byte_range = _byte_range(attributes.text("BYTERANGE"))
+    fields["parts"].append(Part(attributes.text("URI"), attributes.number("DURATION"), byte_range))
+
+
+def _read_map(fields: _Fields, text: str) -> None:
+    attributes = parse_attributes(text)
+    byte_range = _byte_range(attributes.text("BYTERANGE"))
+    fields["init_sections"].append(InitSection(attributes.text("URI"), byte_range))
+
+
+# What the rarer tags change among the fields of a media playlist.
+_READERS: dict[str, Callable[[_Fields, str], None]] = {
+    "#EXT-X-TARGETDURATION": lambda fields, text: fields.update(target_duration_s=_seconds(text)),
+    "#EXT-X-MEDIA-SEQUENCE": lambda fields, text: fields.update(media_sequence=_integer(text)),
+    "#EXT-X-PLAYLIST-TYPE": lambda fields, text: fields.update(playlist_type=text.strip()),
+    "#EXT-X-ENDLIST": lambda fields, _: fields.update(ended=True),
+    "#EXT-X-SKIP": lambda fields, text: fields.update(
+        skipped_segments=_integer(parse_attributes(text).text("SKIPPED-SEGMENTS"))
+    ),
+    "#EXT-X-PART": _read_part,
+    "#EXT-X-MAP": _read_map,
+    "#EXT-X-KEY": lambda fields, text: fields["keys"].append(parse_attributes(text)),
+    "#EXT-X-PRELOAD-HINT": lambda fields, text: fields["preload_hints"].append(parse_attributes(text)),
+}
+
+
+def _byte_range(text: str) -> ByteRange | None:
+    """A range as `length[@offset]`; None where it is absent or malformed."""
+    length, at, offset = text.strip().partition("@")
+    if not _is_integer(length) or (at and not _is_integer(offset)):
+        return None
+    return ByteRange(int(length), int(offset) if at else None)
+
+
+def _is_integer(text: str) -> bool:
+    return text.isascii() and text.isdigit() and len(text) <= _NUMBER_MAX_DIGITS
+
+
+def _integer(text: str) -> int:
+    return int(text) if _is_integer(text := text.strip()) else 0
+
+
+def _seconds(text: str) -> float:
+    """A duration that is neither negative nor infinite; 0 where it is malformed."""
+    try:
+        seconds = float(text)
+    except ValueError:
+        return 0.0
+    return seconds if 0 <= seconds < math.inf else 0.0

@@ -1,0 +1,177 @@
+"""Content steering for MPDs (MPEG-DASH with ETSI TS 103 998): MPDs that name several nodes.
+
+The parser (expat) says where elements are. New elements are inserted in the order of the schema (ISO/IEC 23009-1, 6th
+edition), and all other bytes stay as they were. Document types are refused, because they could define entities. An MPD
+that cannot be steered is served unchanged.
+"""
+
+import re
+from dataclasses import dataclass, field
+from typing import Never
+from urllib.parse import urlsplit
+from xml.parsers import expat
+from xml.sax.saxutils import escape, quoteattr
+
+from edge.playlists.dash import mpd_of_root
+from edge.playlists.steered_hls import DEFAULT_PATHWAY, STEERED_MAX_BYTES, SteeringInfo
+
+_TAG = re.compile(rb"""<[^<>"']*(?:"[^"]*"[^<>"']*|'[^']*'[^<>"']*)*>""")
+_DEPTH_MAX = 64  # nested elements
+
+
+class _CannotSteerError(ValueError):
+    """Steering cannot be added to this MPD."""
+
+
+@dataclass(slots=True)
+class _Layout:
+    """Where the elements of an MPD are, as offsets in its bytes."""
+
+    body: bytes
+    prefix: str = ""  # of the namespace, with its colon
+    base_url_at: int = 0  # where BaseURL belongs: after all ProgramInformation
+    steering_at: int = 0  # where ContentSteering belongs: after all other elements of its namespace
+    live: bool = False
+    has_location: bool = False  # it says where to request updates
+    base_urls: list[tuple[int, int, str]] = field(default_factory=list)  # start, end, URL
+    path: list[str] = field(default_factory=list)  # names of the open elements
+    text: str = ""
+    _child: re.Match[bytes] | None = None  # start tag of the last child of the root element
+
+    def on_start(self, parser: expat.XMLParserType, name: str, attributes: dict[str, str]) -> None:
+        """Handle a start tag."""
+        self.path.append(name.rpartition(":")[2])
+        offset = parser.CurrentByteIndex
+        if len(self.path) > _DEPTH_MAX:
+            raise _CannotSteerError("too many nested elements")
+        if len(self.path) == 1:
+            if self.path != ["MPD"] or not (tag := _TAG.match(self.body, offset)) or tag[0].endswith(b"/>"):
+                raise _CannotSteerError(name)
+            self.prefix = name.removesuffix("MPD")
+            self.base_url_at = self.steering_at = tag.end()
+            self.live = mpd_of_root(attributes).live
+        elif self.path[-1] == "ContentSteering":
+            raise _CannotSteerError(name)
+        elif self.path[1:] == ["BaseURL"]:
+            if "serviceLocation" in attributes:
+                raise _CannotSteerError(name)
+            self.text = ""
+        if len(self.path) == 2:
+            self._child = _TAG.match(self.body, offset)
+        self.has_location = self.has_location or self.path[1:] == ["Location"]
+
+    def on_end(self, parser: expat.XMLParserType, name: str) -> None:
+        """Handle an end tag, or the end of an empty element."""
+        if len(self.path) == 2 and (start := self._child):
+            end = start.end()
+            if not start[0].endswith(b"/>"):
+                end = self.body.find(b">", parser.CurrentByteIndex) + 1
+            if self.path[1] == "BaseURL":
+                self.base_urls.append((start.start(), end, self.text.strip()))
+            elif name == f"{self.prefix}ProgramInformation":
+                self.base_url_at = end
+            if name == self.prefix + self.path[1]:
+                self.steering_at = end
+        self.path.pop()
+
+    def on_text(self, text: str) -> None:
+        """Handle text between tags."""
+        if self.path[1:] == ["BaseURL"]:
+            self.text += text
+
+
+def add_mpd_steering(
+    body: bytes, path: str, steering: SteeringInfo, reload_uris: tuple[str, ...]
+) -> bytes | None:
+    """An MPD with steering added.
+
+    Args:
+        body: the MPD.
+        path: its raw path, the same on every node.
+        steering: the steering server and the service locations.
+        reload_uris: where players request updates of a live MPD, unless it has a Location itself. dash.js only uses the
+            first, Shaka Player the others if the first fails.
+
+    Returns:
+        None if this is not an MPD, is malformed, or names hosts or service locations itself.
+    """
+    if len(body) > STEERED_MAX_BYTES or b"MPD" not in body:
+        return None
+    try:
+        layout = _parse(body)
+        base_urls = [_check_relative(url) for _, _, url in layout.base_urls] or [""]
+    except (_CannotSteerError, expat.ExpatError):
+        return None
+
+    def element(name: str, text: str, **attributes: str) -> str:
+        written = "".join(f" {key}={quoteattr(value)}" for key, value in attributes.items())
+        return f"<{layout.prefix}{name}{written}>{escape(text)}</{layout.prefix}{name}>"
+
+    added = [
+        element("BaseURL", pathway.locate(path, url or "."), serviceLocation=pathway.ident)
+        for pathway in (*steering.pathways, *steering.clone_bases)
+        for url in base_urls
+    ]
+    added += [element("BaseURL", url or "./", serviceLocation=DEFAULT_PATHWAY) for url in base_urls]
+    if layout.live and not layout.has_location:
+        added += [element("Location", uri) for uri in reload_uris]
+    first = steering.pathways[0].ident if steering.pathways else DEFAULT_PATHWAY
+    server = element(
+        "ContentSteering", steering.server_uri, defaultServiceLocation=first, queryBeforeStart="true"
+    )
+    return _replace(
+        body,
+        [
+            (layout.base_url_at, layout.base_url_at, "".join(f"\n  {one}" for one in added)),
+            *((start, end, "") for start, end, _ in layout.base_urls),
+            (layout.steering_at, layout.steering_at, f"\n  {server}"),
+        ],
+    )
+
+
+def _parse(body: bytes) -> _Layout:
+    """Find the elements of an MPD.
+
+    Raises:
+        _CannotSteerError: this is not an MPD, or it has a document type or an encoding other than UTF-8.
+        expat.ExpatError: this is not well-formed XML.
+    """
+    layout = _Layout(body)
+    parser = expat.ParserCreate("utf-8")
+    parser.StartElementHandler = lambda name, attributes: layout.on_start(parser, name, attributes)
+    parser.EndElementHandler = lambda name: layout.on_end(parser, name)
+    parser.CharacterDataHandler = layout.on_text
+    parser.XmlDeclHandler = _check_encoding
+    parser.StartDoctypeDeclHandler = _refuse_doctype
+    parser.Parse(body, True)
+    return layout
+
+
+def _check_encoding(_version: str, encoding: str | None, _standalone: int) -> None:
+    """The inserted elements are UTF-8, so the MPD must be UTF-8 as well."""
+    if encoding and encoding.lower() != "utf-8":
+        raise _CannotSteerError(encoding)
+
+
+def _refuse_doctype(*_: object) -> Never:
+    raise _CannotSteerError("document type")
+
+
+def _check_relative(url: str) -> str:
+    """`url`, if it exists on every node, because it names no host."""
+    try:
+        parts = urlsplit(url)
+    except ValueError:
+        raise _CannotSteerError(url) from None
+    if parts.scheme or parts.netloc:
+        raise _CannotSteerError(url)
+    return url
+
+
+def _replace(body: bytes, changes: list[tuple[int, int, str]]) -> bytes:
+    """The MPD with other texts in some places, each given as start, end and text."""
+    pieces, copied_to = [], 0
+    for start, end, text in sorted(changes, key=lambda change: change[:2]):
+        pieces += [body[copied_to:start], text.encode()]
+        copied_to = end
+    return b"".join([*pieces, body[copied_to:]])

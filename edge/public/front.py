@@ -1,0 +1,54 @@
+"""The interface of a cache in front of this process, which serves the hits. `edge.nginx` implements it."""
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import NamedTuple, Protocol
+
+from edge.cache.backend import Backend
+from edge.config.protection import Protection
+from edge.http.request import Request
+from edge.http.response import Response
+
+Send = Callable[
+    [Response | None], Awaitable[bool]
+]  # returns whether all was sent; None closes the connection
+
+
+class Forwarding(NamedTuple):
+    """What the cache in front says of a request."""
+
+    address: str  # from which it has received it
+    is_fill: bool  # it may store the response, and counts the request itself
+    is_prefetch: bool  # this process has sent it
+
+
+class FrontCache(Backend, Protocol):
+    """A cache in front. As a `Backend`, it includes the cache of this process."""
+
+    @property
+    def trouble(self) -> str:
+        """Why this node cannot serve viewers; empty if it can."""
+
+    @property
+    def jobs(self) -> Mapping[str, Callable[[], Awaitable[None]]]:
+        """Background tasks, by name; they run from after `start` until before `close`."""
+
+    def identify(self, headers: Mapping[str, str]) -> Forwarding:
+        """Read the headers that it adds to requests."""
+
+    def answer(self, request: Request) -> Response | None:
+        """The response if the request is a question of its own, such as whether a token is valid."""
+
+    def accepted_encodings(self, request: Request) -> str:
+        """What it can decompress for viewers, as Accept-Encoding."""
+
+    async def deliver(self, request: Request, response: Response, send: Send) -> None:
+        """Send the response to a fill, with headers that say whether and for how long it may be stored."""
+
+    async def warm(self, target: str) -> None:
+        """Copy the object with this normal target from the cache of this process."""
+
+    def update_services(self, protection: Protection) -> None:
+        """Select these services, and require these tokens, for viewers' requests from now on."""
+
+    def drop_manifests(self) -> None:
+        """Remove stored steering manifests."""

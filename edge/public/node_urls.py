@@ -1,0 +1,42 @@
+"""The URLs at which viewers reach the nodes of the cluster."""
+
+from collections.abc import Callable, Mapping
+
+from edge.playlists.uris import normal_authority
+from edge.state.view import ClusterView
+
+
+class NodeUrls:
+    """Scheme and host of all nodes in normal form, each with the path prefixes of its nodes; "" for one without.
+
+    Args:
+        view: the current state of the cluster.
+        others: URLs that lead to any node.
+    """
+
+    def __init__(self, view: Callable[[], ClusterView], *others: str) -> None:
+        self._view = view
+        self._others = others
+        self._seen: ClusterView | None = None
+        self._urls: dict[str, set[str]] = {}
+
+    def __call__(self) -> Mapping[str, set[str]]:
+        """The URLs for the current view."""
+        if (view := self._view()) is not self._seen:
+            self._seen, self._urls = view, {}
+            for url in filter(None, (*self._others, *(node.member.public for node in view.nodes))):
+                authority, prefix = split_url(url)
+                self._urls.setdefault(authority, set()).add(prefix)
+        return self._urls
+
+
+def split_url(url: str) -> tuple[str, str]:
+    """Scheme and host of a node's URL in normal form, and its path prefix without a slash at the end."""
+    scheme, _, rest = url.partition("://")
+    host, slash, path = rest.partition("/")
+    return normal_authority(f"{scheme}://{host}"), (slash + path).rstrip("/")
+
+
+def is_host_of(url: str, host: str) -> bool:
+    """Whether a Host field names the host and port of a URL."""
+    return split_url(url)[0] == normal_authority(f"{url.partition(':')[0]}://{host}")
