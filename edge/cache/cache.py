@@ -65,9 +65,11 @@ class EdgeCache:
         self.live = LiveStreams(self._clock, self.services.text_of)
         self.store = TieredStore(origins.settings, self.counters, self._clock, wall)
         self._sources = Sources(origins, self.counters, self.purges, cluster)
-        filler = Filler(self._sources, self.store, self.counters, self.live, self._on_restart)
+        filler = Filler(
+            self._sources, self.store, self.counters, self.live, self._on_restart, observer=observer
+        )
         self.bodies = filler.bodies
-        self.fills = Fills(filler, origins, self.store, self.counters, self.live, observer=observer)
+        self.fills = Fills(filler, origins, self.store, self.counters, self.live)
         self._slices = SliceReader(self.store, self.fills, filler, self._sources)
         self.stale_policy = StalePolicy()  # may be replaced at any time
         self._retained: Container[str] = ()

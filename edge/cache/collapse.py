@@ -11,6 +11,7 @@ that came after that purge join another fill.
 import asyncio
 from collections.abc import Iterable, Mapping
 from enum import Enum
+from functools import partial
 from typing import NamedTuple
 
 from edge.cache.counters import CacheCounters
@@ -22,7 +23,6 @@ from edge.cache.upstream.fetch import Failure, Fetch
 from edge.cache.upstream.origin import Origins
 from edge.http.body import ArrivingBody
 from edge.http.keys import without_directives
-from edge.http.observer import Observer
 from edge.http.request import has_credentials
 from edge.http.response import StoredResponse
 from edge.http.variants import fits, variant_key
@@ -57,7 +57,6 @@ class Fills:
         store: has the stored responses.
         counters: of the cache.
         live: knows the newest segments.
-        observer: of fills.
     """
 
     def __init__(
@@ -67,16 +66,13 @@ class Fills:
         store: TieredStore,
         counters: CacheCounters,
         live: LiveStreams,
-        *,
-        observer: Observer,
     ) -> None:
         self._settings, self._services, self._clock = origins.settings, origins.services, origins.clock
         self._filler = filler
         self._store = store
         self._counters = counters
         self._live = live
-        self._observer = observer
-        self._tasks: dict[Fill, asyncio.Task[None]] = {}
+        self._tasks: dict[Fill, asyncio.Task[Outcome]] = {}
         self._shared: dict[str, Fill] = {}  # the latest one for each key
         self._reloads = 0  # blocking reloads in flight
         self._purges = 0  # number of the latest one
@@ -136,8 +132,8 @@ class Fills:
             self._shared[key.text] = fill
         self._counters.fills += 1
         self._reloads += key.is_blocking_reload
-        self._tasks[fill] = asyncio.create_task(self._run(fill))
-        self._tasks[fill].add_done_callback(lambda _: self._end(fill, Failure.CLOSING))  # if it was cancelled
+        self._tasks[fill] = asyncio.create_task(self._filler.run(fill))
+        self._tasks[fill].add_done_callback(partial(self._on_end, fill, self._clock()))
         return fill
 
     async def wait_for_newest(self, target: str) -> None:
@@ -169,15 +165,21 @@ class Fills:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def _run(self, fill: Fill) -> None:
-        fetch, key, started_at = fill.fetch, fill.fetch.key, self._clock()
-        with self._observer.fill(key) as on_end:
-            outcome = await self._filler.run(fill)
-            on_end(outcome.value if isinstance(outcome, Failure) else "")
-        now, service = self._clock(), self._services.counters_of(key.service)
-        self._counters.fill_ended("failed" if isinstance(outcome, Failure) else fill.source, now - started_at)
+    def _on_end(self, fill: Fill, started_at: float, task: asyncio.Task[Outcome]) -> None:
+        """Give the outcome to the requests that wait, count it, and remember what later requests need to know."""
+        fetch, key, now = fill.fetch, fill.fetch.key, self._clock()
+        del self._tasks[fill]
+        self._reloads -= key.is_blocking_reload
+        if self._shared.get(key.text) is fill:
+            del self._shared[key.text]
+        if not task.cancelled() and (bug := task.exception()):
+            fill.ended.set_exception(bug)
+            return
+        outcome = Failure.CLOSING if task.cancelled() else task.result()
+        fill.ended.set_result(outcome)
+        service = self._services.counters_of(key.service)
         service.fills += 1
-        self._end(fill, outcome)
+        self._counters.fill_ended("failed" if isinstance(outcome, Failure) else fill.source, now - started_at)
         if isinstance(outcome, Failure):
             self._counters.fill_failed(outcome.value)
             service.fill_errors += 1
@@ -186,20 +188,12 @@ class Fills:
                 self._failures.put(
                     key.text, _RecentFailure(now + self._settings.failure_memory_s, outcome, fetch)
                 )
-        elif outcome.response.personal:
-            if fill.is_current:
-                self._personal_until.put(_personal_key(fetch), now + self._settings.hit_for_miss_s)
-        else:
+        elif not outcome.response.personal:
             self._personal_until.pop(_personal_key(fetch), None)
             if outcome.stored and outcome.response.playlist:
                 self._prefetch_newest(fetch)
-
-    def _end(self, fill: Fill, outcome: Outcome) -> None:
-        if self._tasks.pop(fill, None):
-            self._reloads -= fill.fetch.key.is_blocking_reload
-            if self._shared.get(fill.fetch.key.text) is fill:
-                del self._shared[fill.fetch.key.text]
-            fill.ended.set_result(outcome)
+        elif fill.is_current:
+            self._personal_until.put(_personal_key(fetch), now + self._settings.hit_for_miss_s)
 
     def _is_personal(self, fetch: Fetch) -> bool:
         """Whether the last response for such a request was personal, so that waiting for another one is in vain."""

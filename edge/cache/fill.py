@@ -21,6 +21,7 @@ from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, Up
 from edge.cache.upstream.sources import Sources
 from edge.http.body import LARGE_BYTES, ArrivingBody, LargeBody
 from edge.http.fields import joined_field
+from edge.http.observer import Observer
 from edge.http.ranges import parse_content_range
 from edge.http.response import StoredResponse
 from edge.state.token_bucket import TokenBucket
@@ -94,6 +95,7 @@ class Filler:
         counters: of the cache.
         live: learns from playlists.
         on_restart: makes the objects of a restarted stream stale.
+        observer: of fills.
     """
 
     def __init__(
@@ -103,6 +105,8 @@ class Filler:
         counters: CacheCounters,
         live: LiveStreams,
         on_restart: Callable[[Purge], None],
+        *,
+        observer: Observer,
     ) -> None:
         settings, clock = self._settings, self._clock = sources.origins.settings, sources.origins.clock
         self._sources = sources
@@ -110,6 +114,7 @@ class Filler:
         self._counters = counters
         self._live = live
         self._on_restart = on_restart
+        self._observer = observer
         self.bodies = BodiesInFlight(settings.in_flight_bytes or settings.memory_bytes, store, counters)
         self.large = LargeObjects(store, settings.object_max_bytes)
         self._responses = ResponseBuilder(settings, live, counters, clock)
@@ -119,29 +124,33 @@ class Filler:
         self._holding: set[Fill] = set()
 
     async def run(self, fill: Fill) -> Outcome:
-        """Run a fill. There is no `await` between the complete response and the end, so no purge comes in between."""
-        settings, is_reload = self._settings, fill.fetch.key.is_blocking_reload
-        timeout_s = max(settings.fill_timeout_s, settings.blocking_timeout_s if is_reload else 0.0)
+        """Run a fill until it is `DONE` or `FAILED`."""
+        settings, key = self._settings, fill.fetch.key
+        timeout_s = max(
+            settings.fill_timeout_s, settings.blocking_timeout_s if key.is_blocking_reload else 0.0
+        )
         fetch = replace(fill.fetch, fields=conditions(fill.stale)).within(timeout_s)
-        try:
-            response = await self._request(fill, fetch)
-            if response.status in MISSING and fetch.expected:
-                hold_s = min(fetch.expected.segment_s / 2, settings.hold_max_s, timeout_s / 2)
-                # If another node has held the request already, no time is left.
-                response = await self._hold(fill, fetch, response, hold_s - (timeout_s - fetch.left_s))
-            if isinstance(response.body, ArrivingBody):
-                response = await self._reserve(fill, fetch, response, response.body)
-            if isinstance(response.body, ArrivingBody):
-                return await self._receive(fill, fetch, response, response.body)
-            if response.status == 304 and not fetch.fields:
-                raise UpstreamError(Failure.NOT_ASKED_FOR)
-        except UpstreamError as error:
-            log.debug("fill of %s: %s", fetch.key.path, error.failure)
-            fill.state = State.FAILED
-            return error.failure
-        self._counters.revalidated += response.status == 304
-        self._counters.filled_bytes += 0 if isinstance(response.body, LargeBody) else len(response.body)
-        return self._finish(fill, response, self._responses.create(fetch, response, fill.stale))
+        with self._observer.fill(key) as on_failure:
+            try:
+                response = await self._request(fill, fetch)
+                if response.status in MISSING and fetch.expected:
+                    hold_s = min(fetch.expected.segment_s / 2, settings.hold_max_s, timeout_s / 2)
+                    # If another node has held the request already, no time is left.
+                    response = await self._hold(fill, fetch, response, hold_s - (timeout_s - fetch.left_s))
+                if isinstance(response.body, ArrivingBody):
+                    response = await self._reserve(fill, fetch, response, response.body)
+                if isinstance(response.body, ArrivingBody):
+                    return await self._receive(fill, fetch, response, response.body)
+                if response.status == 304 and not fetch.fields:
+                    raise UpstreamError(Failure.NOT_ASKED_FOR)
+            except UpstreamError as error:
+                log.debug("fill of %s: %s", key.path, error.failure)
+                on_failure(error.failure.value)
+                fill.state = State.FAILED
+                return error.failure
+            self._counters.revalidated += response.status == 304
+            self._counters.filled_bytes += 0 if isinstance(response.body, LargeBody) else len(response.body)
+            return self._finish(fill, response, self._responses.create(fetch, response, fill.stale))
 
     async def _request(self, fill: Fill, fetch: Fetch) -> UpstreamResponse:
         """The response for the object or slice. If slices are to be requested instead, it has a `LargeBody`."""

@@ -25,7 +25,7 @@ class Observer:
         return _UNOBSERVED
 
     def fill(self, _key: CacheKey) -> AbstractContextManager[Callable[[str], None]]:
-        """A fill, until its last byte. The result is the reason why it failed, or empty."""
+        """A fill, until its last byte. It has a result only if it fails: the reason."""
         return _UNOBSERVED
 
     def route(self, _zone: str) -> AbstractContextManager[Callable[[RouteAnswer | None], None]]:

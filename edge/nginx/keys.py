@@ -1,6 +1,6 @@
 """Converts between this process's cache keys and those of nginx.
 
-nginx's key is `$uri`, which is the decoded path, and the fields of the query that name the object (`edge.cache.keys`).
+nginx's key is `$uri`, which is the decoded path, and the fields of the query that name the object (`edge.http.keys`).
 The content encoding is not part of it, because the origin is asked for `identity` only: there is one representation of
 each object.
 """

@@ -42,7 +42,9 @@ _MPD_TAG = re.compile(
     re.DOTALL,
 )
 _MPD_LINK = re.compile(rb"\s\w+:href\s*=\s*[\"']([^\"'<>]+)")
-_MPD_ATTRIBUTE = re.compile(rb"\s(?:media|initialization|index|bitstreamSwitching|sourceURL)\s*=\s*[\"']([^\"'<>]+)")
+_MPD_ATTRIBUTE = re.compile(
+    rb"\s(?:media|initialization|index|bitstreamSwitching|sourceURL)\s*=\s*[\"']([^\"'<>]+)"
+)
 _CLOCK = re.compile(rb"(?=.*?urn:mpeg:dash:utc:http).*?\svalue\s*=\s*[\"']([^\"'<>\s]+)", re.DOTALL)
 _REPLACES_LOCATION = re.compile(rb"/(?:Patch)?Location(?:\[\d+\])?(?:/text\(\))?[\"']")
 _MPD_TEXT = re.compile(rb"\s*+([^\s<]*+(?:\s++[^\s<]++)*+)\s*+</")

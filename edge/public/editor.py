@@ -63,17 +63,18 @@ class Editor:
         ):
             return
         body = self._sessions.without_capped(request, original) if form is Format.MULTIVARIANT else original
-        body = self._steering.add(request, form, body, response.headers)
-        if body is not original:
+        is_capped = body is not original
+        if form is Format.MPD:  # below the BaseURLs of several nodes, no one prefix would be right
+            body = self._rooted(body, form)
+        steered = self._steering.add(request, form, body, response.headers)
+        if is_capped or steered is not body:
             response.headers |= NO_STORE
             response.is_personal = True
-        unrooted = body
-        if self._root and has_absolute_uris(body, form):
-            body = map_uris(body, form, Hosts(), self._with_root)
+        body = self._rooted(steered, form)
         if token:
             # The cache in front looks for tokens in the query only if the name is that of a playlist.
             response.is_personal |= request.key.kind is not Kind.PLAYLIST
-            is_covered = form is Format.MEDIA and body == unrooted and token.has_cookie_for_segments(request)
+            is_covered = form is Format.MEDIA and body == steered and token.has_cookie_for_segments(request)
             if not is_covered and (value := token.for_uris()):
                 body = add_token(body, form, value, self._own_hosts(request))
                 response.is_personal = True
@@ -88,6 +89,14 @@ class Editor:
             location = _with_token(location, _TOKEN + value.encode(), b"&")
         response.headers["Location"] = location.decode(errors="surrogateescape")
         response.is_personal |= token is not None
+
+    def _rooted(self, body: bytes, form: Format) -> bytes:
+        """A document whose absolute paths have the prefix."""
+        return (
+            map_uris(body, form, Hosts(), self._with_root)
+            if self._root and has_absolute_uris(body, form)
+            else body
+        )
 
     def _with_root(self, uri: bytes) -> bytes:
         return self._root + uri if uri.startswith(b"/") and not uri.startswith(b"//") else uri

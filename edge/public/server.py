@@ -82,8 +82,9 @@ class PublicServer:
     async def handle(self, received: web.BaseRequest, address: str = "") -> web.StreamResponse:
         """Answer a request from an address. aiohttp's router would take longer than most responses."""
         features = self.features
+        # Phase `parse`
         try:
-            request = self._parser.parse(received, address or received.remote or "")  # parse
+            request = self._parser.parse(received, address or received.remote or "")
         except BadTargetError as error:
             refusal = self._refuse(error.status, str(error))
             return self._finish(to_web_response(refusal, lambda _: None))
@@ -112,35 +113,41 @@ class PublicServer:
 
     async def answer(self, request: Request) -> Response:
         """Take a parsed request through its phases. A hit in memory passes all of them without waiting."""
-        features, cache, is_peer = self.features, self._cache, request.client is Client.PEER
-        if response := self._route(request):  # route
+        features, cache = self.features, self._cache
+        is_for_viewer = request.client is not Client.PEER  # other nodes get objects as they are stored
+        # Phase `route`
+        if response := self._route(request):
             return _allow_credentials(request, response)
-        token = features.signing.authorize(request) if features.signing and not is_peer else None  # authorize
+        # Phase `authorize`
+        token = features.signing.authorize(request) if features.signing and is_for_viewer else None
         if isinstance(token, Response):
             return token
-        if (
-            features.load_shedder and not is_peer and (response := features.load_shedder.shed(request))
-        ):  # shed
+        # Phase `shed`
+        if is_for_viewer and features.load_shedder and (response := features.load_shedder.shed(request)):
             return _allow_credentials(request, response)
+        # Phases `lookup` and `fill`
         with features.observer.lookup() as on_found:
-            response = cache.lookup(request) or await cache.fill(request)  # lookup, fill
+            response = cache.lookup(request) or await cache.fill(request)
             on_found(response)
-        is_document = response.stored is not None and response.stored.format is not None
-        if not is_peer and (is_document or response.status != 200):
-            if features.sessions and (elsewhere := features.sessions.admit(request, response)):  # admit
+        has_uris = response.stored is not None and response.stored.format is not None
+        if is_for_viewer and (has_uris or "Location" in response.headers):
+            # Phase `admit`
+            if features.sessions and (elsewhere := features.sessions.admit(request, response)):
                 self._count_request(request)
                 return _allow_credentials(request, elsewhere)
+            # Phase `edit`
             if features.editor:
-                features.editor.edit(request, response, token)  # edit
-        ranges.select(request, response)  # deliver
-        if not is_peer:
-            if is_document or request.key.kind is Kind.PLAYLIST:
-                await self._compressor.compress(self._accepted_encodings(request), response)
-            if features.load_shedder:
-                features.load_shedder.add_bitrate_hint(response)
-            if token and request.client is Client.VIEWER:  # the cache in front sets it itself
-                token.add_cookie(request, response)
-        self._count(request, response)  # count
+                features.editor.edit(request, response, token)
+        # Phase `deliver`
+        ranges.select(request, response)
+        if is_for_viewer and (has_uris or request.key.kind is Kind.PLAYLIST):
+            await self._compressor.compress(self._accepted_encodings(request), response)
+        if is_for_viewer and features.load_shedder:
+            features.load_shedder.add_bitrate_hint(response)
+        if token and request.client is Client.VIEWER:  # a cache in front sets the cookie itself
+            token.add_cookie(request, response)
+        # Phase `count`
+        self._count(request, response)
         return response
 
     def _route(self, request: Request) -> Response | None:

@@ -76,7 +76,7 @@ class Tracing(Observer):
         """A span for a fill, below the request that caused it."""
         with start_span(self._tracer, "fill") as span:
             span.set_attribute(URL_PATH, key.path)
-            yield lambda failure: mark_failed(span, failure) if failure else None
+            yield partial(mark_failed, span)
 
     @contextmanager
     def route(self, zone: str) -> Iterator[Callable[[RouteAnswer | None], None]]:

@@ -151,3 +151,8 @@ def test_the_age_field(field, expected):
 )
 def test_kinds_of_objects(path, kind):
     assert kind_of(path) is kind
+
+
+def test_parameters_of_targeted_directives_are_ignored():
+    assert fresh_s(SEGMENT, CDN_Cache_Control="no-store;x=1, max-age=60") is None
+    assert fresh_s(SEGMENT, CDN_Cache_Control='max-age=60;x="a,private"') == 60

@@ -159,3 +159,23 @@ async def test_nodes_that_ignore_queries_are_not_asked_for_them(origin, clock, t
     async with edge_cache(origin, clock, cluster_of(FillSource("old", origin.url))) as cache:
         assert (await ask(cache, path, query)).status == (200 if is_used else 502)
         assert cache.counters.peer_errors == ({} if is_used else {"old_version": 1})
+
+
+async def test_all_lines_of_cache_status_are_kept(origin, clock):
+    async def answer(_):
+        return web.Response(headers=[("Cache-Status", "shield; hit"), ("Cache-Status", "mid; fwd=miss")])
+
+    origin.on(SEGMENT, answer)
+    async with edge_cache(origin, clock) as cache:
+        assert (await ask(cache)).headers["Cache-Status"].startswith('shield; hit, mid; fwd=miss, "pune"; ')
+
+
+async def test_a_403_for_what_is_not_written_yet_is_stored_briefly(origin, clock):
+    origin.serve(SEGMENT, status=403, headers={"Cache-Control": "max-age=60"})
+    async with edge_cache(origin, clock) as cache:
+        assert (await ask(cache, CDN_Loop="other")).status == 403  # the origin may refuse only that CDN
+        assert [(await ask(cache)).status for _ in range(3)] == [403] * 3
+        assert origin.counts[SEGMENT] == 2
+        origin.serve(SEGMENT, b"media")
+        clock.now += 0.5
+        assert (await ask(cache)).status == 200

@@ -6,6 +6,7 @@ import pytest
 from aiohttp import web
 
 from cache.fake_origin import SEGMENT
+from cache.large_files import FILM, MIB, LargeFile
 from conformance.conftest import BACKENDS
 from conformance.zone import force_level, started_zone
 from edge.cache.purge import Purge
@@ -115,3 +116,11 @@ async def test_public_object_from_a_peer_is_stored_for_viewers_with_cookies(
         for node in nodes:
             await node.get(SEGMENT, Cookie="id=asha")
             assert node.node.cache.holds(SEGMENT)
+
+
+async def test_every_slice_is_requested_with_the_forwarded_fields(subject, origin):
+    film = LargeFile(9 * MIB)
+    origin.on(FILM, film)
+    answer = await subject.get(FILM, Range=f"bytes=1-{len(film.body) - 1}", X_Country="IN")
+    assert answer.body == film.body[1:]
+    assert [one.headers.get("X-Country") for one in origin.seen] == ["IN"] * 6  # one asks for the size

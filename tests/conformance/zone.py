@@ -8,15 +8,21 @@ from wait import until
 
 
 @asynccontextmanager
-async def started_zone(backend, running, http, folder, hosts, **settings):
-    """Start a node for each of `hosts`, by which viewers and other nodes know it. `settings` name the origin."""
+async def started_zone(backend, running, http, folder, hosts, public_urls=(), **settings):
+    """Start a node for each of `hosts`, by which viewers and other nodes know it. `settings` name the origin.
+
+    `public_urls` are those of proxies, one for each node.
+    """
     async with AsyncExitStack() as stack:
         subjects = []
         for number, host in enumerate(hosts):
             own = {**settings, "node__name": f"node-{number}", "node__zone": "west"}
             site = Site(folder / own["node__name"], settings["cache__origin"], http, **own)
             site.url = site.url.replace("127.0.0.1", host)
-            own |= {"public__bind": site.settings["public__bind"], "public__advertise": site.url}
+            own |= {
+                "public__bind": site.settings["public__bind"],
+                "public__advertise": public_urls[number] if public_urls else site.url,
+            }
             site.settings |= own
             subjects.append(
                 await stack.enter_async_context(started(backend, site, running, http, by_script=True, **own))

@@ -1,4 +1,4 @@
-"""Three rules that hold for every deployment, tried with seeded random requests to real nodes.
+"""Four rules that hold for every deployment, tried with real nodes; three of them with seeded random requests.
 
 The tests judge only what viewers and origins receive. LEAK_SEEDS=20 tries more deployments and requests.
 """

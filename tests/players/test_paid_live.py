@@ -1,4 +1,4 @@
-"""A signed low-latency stream from MediaMTX, through three nodes with nginx."""
+"""A signed low-latency stream from MediaMTX, through three nodes with nginx; and one that starts on demand."""
 
 import asyncio
 from contextlib import ExitStack
@@ -28,7 +28,7 @@ srt: false
 rtmpAddress: 127.0.0.1:{}
 hlsAddress: 127.0.0.1:{}
 hlsVariant: lowLatency
-hlsAlwaysRemux: true
+hlsAlwaysRemux: {}
 hlsSegmentCount: 30
 hlsSegmentDuration: 2s
 hlsPartDuration: 1s # hls.js gives up a blocking reload after three parts
@@ -42,11 +42,17 @@ ENCODER = (
 
 
 @pytest.fixture
-async def mediamtx(tmp_path, http):
+def always_remux():
+    """False: MediaMTX begins to make HLS when it is asked for it, and answers some seconds later."""
+    return True
+
+
+@pytest.fixture
+async def mediamtx(tmp_path, http, always_remux):
     """The URL of a MediaMTX whose stream has the three segments with which players begin."""
     rtmp, hls = reserve_ports(2)
     url = f"http://localhost:{hls}"
-    (tmp_path / "mediamtx.yml").write_text(SETTINGS.format(rtmp, hls))
+    (tmp_path / "mediamtx.yml").write_text(SETTINGS.format(rtmp, hls, str(always_remux).lower()))
 
     async def has_segments():
         variant = (await fetch(http, url + PLAYLIST)).body.decode().split()[-1]
@@ -57,8 +63,9 @@ async def mediamtx(tmp_path, http):
         stack.callback(server.kill)
         await server.wait_for_output(r"\[HLS\] listener opened")
         stack.callback(Process("encoder", tmp_path, *ENCODER.split(), f"rtmp://127.0.0.1:{rtmp}/live").kill)
-        await server.wait_for_output("is converting into HLS")
-        await until(has_segments, every_s=0.2)
+        await server.wait_for_output("is converting into HLS" if always_remux else "is publishing to path")
+        if always_remux:
+            await until(has_segments, every_s=0.2)
         yield url
 
 
@@ -104,3 +111,17 @@ async def test_ffmpeg_gets_every_frame_at_every_node(signed_urls):
     ):
         times = [int(line.split(",")[2]) for line in output.splitlines() if not line.startswith("#")]
         assert times == list(range(times[0], times[0] + 25 * PLAYED_S))
+
+
+@pytest.mark.parametrize("always_remux", [False])
+@pytest.mark.parametrize("backend", ["embedded", "nginx"])
+async def test_a_stream_that_starts_on_demand_plays(mediamtx, backend, running, http, tmp_path):
+    settings = {"cache__origin": mediamtx, "cache__fill_timeout_s": "50", "admission__enabled": "false"}
+    async with started_zone(backend, running, http, tmp_path, ["localhost"] * 2, **settings) as nodes:
+        assert [one.status for one in await asyncio.gather(*(node.get(PLAYLIST) for node in nodes))] == [
+            200
+        ] * 2
+        frames = ("-map", "0:v:0", "-frames:v", "50", "-f", "framecrc", "-")
+        output = await output_of("ffmpeg", "-v", "error", "-nostdin", "-i", nodes[0].url + PLAYLIST, *frames)
+        assert sum(not line.startswith("#") for line in output.splitlines()) == 50
+        assert [node.node.cache.counters.fill_errors for node in nodes] == [{}, {}]

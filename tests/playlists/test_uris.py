@@ -2,6 +2,7 @@
 
 import pytest
 
+from edge.playlists.origin_uris import OriginUris
 from edge.playlists.parse import format_of
 from edge.playlists.uris import Hosts
 from edge.public.editor import add_token
@@ -81,3 +82,39 @@ def test_mixed_line_ends_give_no_token_to_the_next_line():
 def test_base_url_counts_however_it_is_written(base, is_signed):
     mpd = f'<MPD><Period>{base}<SegmentTemplate media="1.m4s"/></Period></MPD>'
     assert (SIGNED.encode() in with_token(mpd.encode(), ["*.tv.example"])) is is_signed
+
+
+@pytest.mark.parametrize(
+    "document",
+    [
+        '#EXTM3U\n#EXT-X-CONTENT-STEERING:SERVER-URI="steering.json{}"\n',
+        '\ufeff#EXTM3U\n#EXT-X-SESSION-DATA:DATA-ID="a",URI="a.json{}"\n  1.ts{}#t=2 \n',
+        '{{"PATHWAY-PRIORITY":["a"],"RELOAD-URI":"next.json{}"}}',
+        '{{"ASSETS":[{{"URI":"a.m3u8{}"}},{{"URI":"https:\\/\\/ads.example\\/b.m3u8"}}]}}',
+        '<MPD><Period xlink:href="ad.xml{}"/><Period xlink:href="urn:mpeg:dash:resolve-to-zero:2013"/></MPD>',
+        '<MPD><UTCTiming schemeIdUri="urn:mpeg:dash:utc:http-iso:2014" value="time{}"/></MPD>',
+        '<MPD><UTCTiming schemeIdUri="urn:mpeg:dash:utc:direct:2014" value="2026-01-01T00"/></MPD>',
+        '<Patch><replace sel="/MPD/PatchLocation[1]">2.mpp{}</replace><replace sel="/MPD/@id">7</replace></Patch>',
+        '<Patch><add><Period><SegmentTemplate media="1.m4s{}"/></Period></add></Patch>',
+        '<Patch><add><AdaptationSet><SegmentTemplate media="of an unknown base"/></AdaptationSet></add></Patch>',
+    ],
+)
+def test_every_place_of_a_uri_is_known(document):
+    signed = document.format(*[f"?{SIGNED}"] * 2)
+    assert with_token(document.format("", "").encode()).decode() == signed
+
+
+def test_an_mpd_whose_segments_are_elsewhere_is_not_patched():
+    """A patch would not tell that the segments of its new periods are on that host, too."""
+    mpd = "<MPD><BaseURL>https://other.example/</BaseURL>{}</MPD>"
+    assert with_token(mpd.format("<PatchLocation>1.mpp</PatchLocation>").encode()).decode() == mpd.format("")
+
+
+def test_absolute_paths_below_a_foreign_base_url_get_no_scope():
+    mpd = '<MPD><Period><BaseURL>{}</BaseURL><SegmentTemplate media="{}/1.m4s"/></Period></MPD>'
+    uris = OriginUris("/@live", "", ["http://origin"])
+    assert uris.playlist(mpd.format("http://origin/v/", "").encode()).decode() == mpd.format(
+        "/@live/v/", "/@live"
+    )
+    foreign = mpd.format("https://ads.example/", "").encode()
+    assert uris.playlist(foreign) == foreign

@@ -65,6 +65,8 @@ class SignedUris:
             outside = path.removeprefix(service.scope)
             for authority in self._of_service(container, host, service):
                 yield authority + outside
+                prefixes = {prefix for one in self._node_urls().values() for prefix in one if prefix}
+                yield from (authority + prefix + outside for prefix in sorted(prefixes))
             if any(
                 container.allows(one + outside) and self._is_of_other_service(one, service) for one in own
             ):

@@ -1,0 +1,52 @@
+"""What is done with a stored response, as a table."""
+
+import math
+
+import pytest
+
+from cache.fake_origin import PLAYLIST, SEGMENT, request
+from edge.cache.lookup import Lookup, is_usable_on_error, look_up
+from edge.cache.settings import StalePolicy
+from edge.http.response import Lifetime, StoredResponse
+
+NORMAL, DEGRADED = StalePolicy(), StalePolicy(ttl_factor=3, popular_factor=2, stale_s=600)
+LIFE = Lifetime(10, stale_while_revalidate_s=5, stale_if_error_s=60)
+
+
+def stored(life=LIFE, purged_at=math.inf):
+    return StoredResponse(SEGMENT, 200, {}, bytes(100), "", "", 0.0, 0.0, life, stale_from=purged_at)
+
+
+@pytest.mark.parametrize(
+    ("asked", "response", "policy", "age_s", "expected"),
+    [
+        (request(), None, NORMAL, 0, Lookup.MISS),
+        (request(), stored(), NORMAL, 9, Lookup.HIT),
+        (request(), stored(), NORMAL, 10, Lookup.STALE_REFRESH),
+        (request(), stored(), NORMAL, 15, Lookup.REVALIDATE),
+        (request(), stored(purged_at=1), NORMAL, 7, Lookup.REVALIDATE),
+        (request(Range="bytes=0-99"), stored(), NORMAL, 2, Lookup.HIT),
+        (request(Range="bytes=0-100"), stored(), NORMAL, 2, Lookup.PARTIAL),
+        (request(Range="bytes=100-"), stored(), NORMAL, 2, Lookup.PARTIAL),
+        (request(Range="bytes=100-"), stored(), NORMAL, 0.5, Lookup.HIT),
+        (request(), stored(), DEGRADED, 29, Lookup.STALE_SERVE),
+        (request(), stored(), DEGRADED, 30, Lookup.REVALIDATE),
+        (request(PLAYLIST), stored(), DEGRADED, 20, Lookup.REVALIDATE),
+        (request(), stored(purged_at=1), DEGRADED, 20, Lookup.REVALIDATE),
+        (request(), stored(Lifetime(10)), DEGRADED, 20, Lookup.REVALIDATE),
+    ],
+)
+def test_lookup(asked, response, policy, age_s, expected):
+    assert look_up(asked, response, policy, age_s) is expected
+
+
+def test_popular_objects_are_served_stale_for_longer():
+    assert look_up(request(), stored(), DEGRADED, 59, is_popular=True) is Lookup.STALE_SERVE
+
+
+@pytest.mark.parametrize(
+    ("life", "policy", "until_s"), [(LIFE, NORMAL, 70), (LIFE, DEGRADED, 610), (Lifetime(10), DEGRADED, 10)]
+)
+def test_how_long_a_response_is_usable_if_the_origin_fails(life, policy, until_s):
+    assert is_usable_on_error(stored(life), policy, until_s - 1)
+    assert not is_usable_on_error(stored(life), policy, until_s)

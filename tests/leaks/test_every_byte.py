@@ -1,0 +1,124 @@
+"""A player that follows the URIs it is given gets every byte that the origin has.
+
+Each value of a feature meets each value of every other one: of deployments and plays, there are enough for all pairs.
+"""
+
+import socket
+from contextlib import AsyncExitStack
+from itertools import combinations, product
+from urllib.parse import quote
+
+import aiohttp
+import pytest
+from aiohttp.test_utils import RawTestServer
+
+from conformance.conftest import BACKENDS
+from conformance.zone import started_zone
+from edge.config import TOKEN_FIELD
+from edge.public.signing.container import claim_for_prefix
+from leaks.catalogue import FORMATS, Catalogue, ReverseProxy, play
+from leaks.deployment import HOST
+from public.signing.signer import Signer
+
+RULES = {
+    "no service": None,
+    "hosts": f'hosts = ["{HOST}"]\norigin_path = "/out"\n',
+    "follow": 'paths = ["/live/"]\nredirects = "follow"\nquery = "none"\n',
+    "forward": 'forward_headers = ["Origin", "X-Playback-Session-Id"]\n',
+}
+PROXIES = {"no proxy": None, "proxy": "", "prefix": "/cdn"}
+PLAYERS = {  # their header fields, and whether they keep cookies
+    "browser": ({"Origin": "https://page.example"}, False),
+    "app": ({"Accept-Encoding": "identity"}, False),
+    "native": ({"X-Playback-Session-Id": "7"}, True),
+    "ffmpeg": ({"Range": "bytes=0-", "Accept-Encoding": "identity"}, True),
+}
+ENTRIES = ("{path}?", "/v1/route?path={quoted}&", "/v1/route{path}?")
+
+
+def all_pairs(*features):
+    """Few combinations, among which any two values of different features meet."""
+
+    def pairs_in(row):
+        return set(combinations(enumerate(row), 2))
+
+    rows, chosen = list(product(*features)), []
+    missing = set().union(*map(pairs_in, rows))
+    while missing:
+        chosen.append(max(rows, key=lambda row: len(pairs_in(row) & missing)))
+        missing -= pairs_in(chosen[-1])
+    return chosen
+
+
+class Loopback(aiohttp.abc.AbstractResolver):
+    """Every name leads to this machine."""
+
+    async def resolve(self, host, port=0, family=socket.AF_INET):
+        return [
+            {
+                "hostname": host,
+                "host": "127.0.0.1",
+                "port": port,
+                "family": socket.AF_INET,
+                "proto": 0,
+                "flags": 0,
+            }
+        ]
+
+    async def close(self):
+        pass
+
+
+def settings_for(folder, signer, signing, rule):
+    settings = {"signing__keys_file": str(signer.file)} if signing != "unsigned" else {}
+    if signing == "signed prefix":
+        settings["signing__required_prefixes"] = "/live/"
+    if RULES[rule] is not None or signing == "signed service":
+        own = "signing = true\n" if signing == "signed service" else ""
+        (folder / "services.toml").write_text(f'[[services]]\nname = "tv"\n{RULES[rule] or ""}{own}')
+        settings["cache__services_file"] = str(folder / "services.toml")
+    return settings
+
+
+@pytest.mark.parametrize("backend", BACKENDS)
+@pytest.mark.parametrize(
+    ("signing", "steering", "rule", "proxy"),
+    all_pairs(("unsigned", "signed prefix", "signed service"), ("steered", "unsteered"), RULES, PROXIES),
+)
+async def test_a_player_that_follows_its_uris_gets_every_byte(
+    backend, signing, steering, rule, proxy, origin, running, http, tmp_path, monkeypatch
+):
+    monkeypatch.setenv("LOOK_EVERY_S", "0.1")  # of nginx.sh
+    catalogue, signer = Catalogue(origin, "/out" if rule == "hosts" else ""), Signer(tmp_path)
+    settings = settings_for(tmp_path, signer, signing, rule) | {
+        "cache__origin": origin.url,
+        "steering__enabled": str(steering == "steered").lower(),
+        "routing__trusted_proxies": "127.0.0.1",
+        "monsoon__enabled": "false",
+        "admission__enabled": "false",  # a busy machine would refuse the viewer
+    }
+    async with AsyncExitStack() as stack:
+        hosts, prefix = ["localhost", "127.0.0.1"], PROXIES[proxy]
+        proxies = [ReverseProxy(http, prefix) for _ in hosts if prefix is not None]
+        servers = [await stack.enter_async_context(RawTestServer(one, host="127.0.0.1")) for one in proxies]
+        urls = [f"http://{host}:{server.port}{prefix}" for host, server in zip(hosts, servers, strict=False)]
+        zone = started_zone(backend, running, http, tmp_path, hosts, public_urls=urls, **settings)
+        nodes = await stack.enter_async_context(zone)
+        for one, node in zip(proxies, nodes, strict=False):
+            one.node_url = f"http://{node.node.config.public.bind}"
+        site = nodes[0].node.member.public.replace("localhost", HOST if rule == "hosts" else "localhost")
+        connector = await stack.enter_async_context(aiohttp.TCPConnector(resolver=Loopback()))
+        for form, player, entry in all_pairs(FORMATS, PLAYERS, ENTRIES):
+            path, (headers, keeps_cookies) = f"/live/{form}/{FORMATS[form]}", PLAYERS[player]
+            url = site + entry.format(path=path, quoted=quote(path))
+            if signing != "unsigned":
+                url += f"{TOKEN_FIELD}={signer.token(cdniuc=claim_for_prefix(f'{site}/live/{form}/'))}"
+            jar = aiohttp.CookieJar(unsafe=True) if keeps_cookies else aiohttp.DummyCookieJar()
+            async with aiohttp.ClientSession(
+                connector=connector, connector_owner=False, cookie_jar=jar
+            ) as own:
+                assert await play(own, url.rstrip("?&"), headers) == catalogue.media[form], (
+                    form,
+                    player,
+                    entry,
+                )
