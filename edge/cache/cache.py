@@ -301,7 +301,7 @@ def _if_fitting(request: Request, stored: StoredResponse | None) -> StoredRespon
 def _sent_range(request: Request, response: Response) -> ByteSpan | None:
     """The bytes of a whole response that `edge.http.ranges.select` will leave; None if no body is sent."""
     size = len(response.body)
-    if request.method == "GET" and response.stored and not is_not_modified(request.headers, response.headers):
+    if request.method == "GET" and response.stored and not is_not_modified(request.headers, response):
         with suppress(UnsatisfiableError):
             return requested_range(request, response.stored, response.headers, size) or ByteSpan(0, size - 1)
     return None

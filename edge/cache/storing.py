@@ -90,8 +90,6 @@ class ResponseBuilder:
             life = replace(life, fresh_s=min(max(life.fresh_s, min_s), key.service.ttl_max_s))
         if life and listed:
             headers["Cache-Control"] = viewer_cache_control(headers.get("Cache-Control", ""), life)
-        if listed and not _is_date_reliable(headers):  # viewers and nginx would rely on it, too
-            del headers["Last-Modified"]
         stored = StoredResponse(
             key=key.text,
             status=status,
@@ -146,15 +144,11 @@ def conditions(stale: StoredResponse | None) -> dict[str, str]:
         return {}
     if "Content-Encoding" in stale.headers and is_playlist(stale.key, stale.headers):
         return {}  # from the disk of an earlier version; only a new copy can be edited
-    modified = stale.last_modified if _is_date_reliable(stale.headers) else ""
+    # It may have changed again within the second of its Last-Modified (RFC 9110 §8.8.2.2).
+    age_s = unmodified_s(stale.headers)
+    modified = stale.last_modified if age_s is None or age_s >= 1 else ""
     validators = {"If-None-Match": stale.etag, "If-Modified-Since": modified}
     return {name: value for name, value in validators.items() if value}
-
-
-def _is_date_reliable(headers: Mapping[str, str]) -> bool:
-    """Whether the object cannot have changed again within the second of its Last-Modified (RFC 9110 §8.8.2.2)."""
-    age_s = unmodified_s(headers)
-    return age_s is None or age_s >= 1
 
 
 def _initial_age_s(fetch: Fetch, response: UpstreamResponse) -> float:

@@ -125,15 +125,6 @@ class AdminConfig:
             examples=["https://status.example.com"],
         ),
     ] = ()
-    proxy_protocol_bind: Annotated[
-        str,
-        setting(
-            "A second TCP address for viewers, for load balancers that send the PROXY protocol, host:port. Needs "
-            "routing.trusted_proxies. Default: none.",
-            examples=["0.0.0.0:7782"],
-            title="host:port",
-        ),
-    ] = ""
     tls_cert_file: _Certificate = ""
     tls_key_file: _Key = ""
     tls_ca_file: Annotated[

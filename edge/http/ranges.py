@@ -9,6 +9,7 @@ from edge.http.body import Body, BodyRange, LargeBody
 from edge.http.fields import joined_field, parse_http_date, unmodified_s
 from edge.http.request import Client, Request
 from edge.http.response import Response, StoredResponse
+from edge.playlists.parse import Format
 
 _RANGE = re.compile(r"\s*bytes\s*=\s*(\d{0,18})\s*-\s*(\d{0,18})\s*", re.ASCII | re.IGNORECASE)
 _CONTENT_RANGE = re.compile(r"bytes (\d{1,18})-(\d{1,18})/(\d{1,18})", re.ASCII)
@@ -36,7 +37,7 @@ def select(request: Request, response: Response) -> None:
         return
     if response.status != 200 or stored is None:
         return
-    if not response.is_personal and is_not_modified(fields, response.headers):
+    if is_not_modified(fields, response):
         _remove_content(response, stored, 304, _FIELDS_OF_304)
         return
     try:
@@ -137,11 +138,16 @@ def parse_content_range(headers: Mapping[str, str]) -> tuple[int, int, int] | No
     return (int(match[1]), int(match[2]), int(match[3])) if match else None
 
 
-def is_not_modified(fields: Mapping[str, str], headers: Mapping[str, str]) -> bool:
-    """Whether a client has the response with these headers. If-None-Match counts first (RFC 9110 §13.2.2)."""
+def is_not_modified(fields: Mapping[str, str], response: Response) -> bool:
+    """Whether the client with these header fields has a response. If-None-Match counts first (RFC 9110 §13.2.2)."""
+    headers = response.headers
+    if response.is_personal:
+        return False
     if "If-None-Match" in fields:
         tags, known = joined_field(fields, "If-None-Match"), headers.get("ETag", "").removeprefix("W/")
         return tags.strip() == "*" or (bool(known) and known in _ENTITY_TAG.findall(tags))
+    if response.stored and response.stored.format in (Format.MEDIA, Format.MPD):
+        return False  # two versions may have the same date
     since = parse_http_date(fields.get("If-Modified-Since"))
     modified = parse_http_date(headers.get("Last-Modified")) if since else None
     return since is not None and modified is not None and modified <= since

@@ -208,6 +208,7 @@ def _public_server(config: Config, folder: SharedFolder) -> list[str]:
         leave,
         *logged,
         one_packet,
+        "if_modified_since off;",  # two versions may have the same date
         *auth_request.playlist_directives(config),
         f"proxy_read_timeout {reload_timeout_s + _EXTRA_TIMEOUT_S}s;",  # for blocking playlist reloads
         *_proxy(config, "edge", fill_headers),

@@ -65,7 +65,8 @@ class FillResponder:
             await self._prefetcher.prefetch(newest)
         reason = self._reason_not_stored(request, response, stored) if stored else "status"
         if stored is None or reason:
-            self.not_stored[reason] = self.not_stored.get(reason, 0) + 1
+            if stored or response.is_failure:  # refusals have counters of their own
+                self.not_stored[reason] = self.not_stored.get(reason, 0) + 1
             response.headers |= NO_STORE
             await send(response)
             return

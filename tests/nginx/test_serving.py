@@ -50,11 +50,12 @@ async def test_nginx_reads_a_playlist_that_another_worker_has_just_replaced(site
 
 async def test_internal_headers_are_not_sent_to_viewers(site, running):
     await site.start_node(running)
-    for _ in range(2):
+    for is_miss in (True, False):
         answer = await site.get(SEGMENT)
+        assert ("Age" in answer.headers) is is_miss
         assert answer.headers["Cache-Control"] == "max-age=3600"
         assert answer.headers["Access-Control-Allow-Origin"] == "*"
-        internal = ("Surrogate-Key", "X-Accel-Expires", "Edge-Fill", "Edge-Control", "Edge-Detail", "Age")
+        internal = ("Surrogate-Key", "X-Accel-Expires", "Edge-Fill", "Edge-Control", "Edge-Detail")
         assert not [name for name in internal if name in answer.headers]
 
 

@@ -74,15 +74,14 @@ async def test_requests_without_a_valid_token_are_refused_even_for_hits(viewer, 
 
 
 async def test_node_is_asked_once_for_each_token_and_folder(viewer, signer, node):
-    token, guard = signer.token(), node.serving.signing
-    assert guard
-    asked, authorize = [], guard.authorize
+    token, front = signer.token(), node.serving.front
+    asked, authorize = [], front._authorize
 
     def count(request):
         asked.append(request.headers["Edge-Uri"])
         return authorize(request)
 
-    guard.authorize = count
+    front._authorize = count
     for _ in range(10):
         answer = await viewer.get(signed(SEGMENT, token))
         assert answer.status == 200
