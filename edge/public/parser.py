@@ -52,7 +52,7 @@ class RequestParser:
         """
         method, headers, url = received.method, received.headers, received.rel_url
         raw_path, query = url.raw_path, url.raw_query_string
-        if not is_utf8(query):
+        if not (query.isascii() or is_utf8(query)):
             raise BadTargetError(400, NOT_UTF8)
         is_routed = raw_path.startswith(_ROUTED) and method in READ_METHODS
         path, key, is_published = self._services.locate(
@@ -66,38 +66,23 @@ class RequestParser:
             client = Client.FRONT if is_fill else client
         if PEER_HEADER in headers and self._is_peer(headers):
             client = Client.PEER
-        if is_proxied := self._proxies.is_trusted(address):
+        if is_proxied := self._proxies.exist and self._proxies.is_trusted(address):
             address = self._proxies.viewer_address(address, joined_field(headers, self._proxies.header))
             scheme = self._proxies.scheme(headers) or scheme
         cmcd, session_field = cmcd_argument(query), headers.get("CMCD-Session", "")
         session = session_id(cmcd, session_field) if cmcd or session_field else ""
-        names = key.service.forward_headers
-        return Request(
-            method=method,
-            key=key,
-            path=path,
-            raw_path=raw_path,
-            query=query,
-            headers=headers,
-            forwarded=_forwarded(names, headers) if names else _NOTHING,
-            client=client,
-            address=address,
-            scheme=scheme,
-            viewer=session or client_name(address, headers.get("User-Agent", "")),
-            session=session,
-            cmcd=cmcd,
-            is_proxied=is_proxied,
-            is_prefetch=is_prefetch,
-            is_routed=is_routed,
-            is_published=is_published,
-            accepts_chunks=received.version >= HttpVersion11,
-            received_at=time.monotonic(),
-        )
+        viewer = session or client_name(address, headers.get("User-Agent", ""))
+        forwarded = _forwarded(names, headers) if (names := key.service.forward_headers) else _NOTHING
+        accepts_chunks, received_at = received.version >= HttpVersion11, time.monotonic()
+        return Request(  # by position, which takes a third of the time
+            method, key, path, raw_path, query, headers, forwarded, client, address, scheme, viewer, session, cmcd,
+            is_proxied, is_prefetch, is_routed, is_published, accepts_chunks, received_at,
+        )  # fmt: skip
 
 
 def is_utf8(target: str) -> bool:
     """Whether all bytes of a target are UTF-8. Otherwise it could not be used in a URL or a response."""
-    return target.isascii() or not any("\ud800" <= letter <= "\udfff" for letter in target)
+    return not any("\ud800" <= letter <= "\udfff" for letter in target)
 
 
 def _forwarded(names: tuple[str, ...], headers: Mapping[str, str]) -> Forwarded:

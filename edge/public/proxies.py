@@ -27,6 +27,7 @@ class Proxies:
 
     def __init__(self, config: RoutingConfig) -> None:
         self.header = config.address_header
+        self.exist = bool(config.trusted_proxies)
         self._networks = parse_networks(config.trusted_proxies, "routing.trusted_proxies")
         self._find_cached = lru_cache(_CACHED_MAX)(self._find)
 
