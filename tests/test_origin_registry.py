@@ -108,10 +108,8 @@ async def test_origin_is_added_drained_and_removed(origins, running, http, tmp_p
     await viewer.watch()
     assert requests()[1] == before
     rows = [row for row in await listed(nodes[1], "service", "url", "changed_at") if row[0] == service]
-    assert rows in (
-        [(service, first.url, "")],
-        [],
-    )  # a service without origins of its own uses those of the cache
+    # A service without origins of its own uses those of the cache.
+    assert rows in ([(service, first.url, "")], [])
 
 
 async def test_best_origin_is_first(origins, running):

@@ -130,9 +130,8 @@ class EdgeCache:
             return await self._on_failure(request, key, Failure.SLOW, status, now)
         if isinstance(outcome, Failure):
             return await self._on_failure(request, key, outcome, status, self._clock())
-        if variant := _variant_key(
-            request, key, outcome.response
-        ):  # the first response says that there are some
+        # Only the first response tells that an object has variants.
+        if variant := _variant_key(request, key, outcome.response):
             return await self._find(request, variant)
         if outcome.response.playlist:
             await self.fills.wait_for_newest(key.target)

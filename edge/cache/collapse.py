@@ -105,10 +105,8 @@ class Fills:
             step = Step.USE if is_alone else next_step(fetch, fill, outcome, purges, is_first=joins == 0)
             if step is Step.USE:
                 return outcome
-            stale, joins = (
-                self._store.peek(fetch.key.text),
-                joins + 1,
-            )  # it may have been purged in the meantime
+            stale = self._store.peek(fetch.key.text)  # it may have been purged in the meantime
+            joins += 1
 
     def start(self, fetch: Fetch, stale: StoredResponse | None, *, is_alone: bool = False) -> Fill | Failure:
         """Join the fill in flight, or start one; a failure if the last one failed a moment ago, or none is allowed."""
@@ -124,9 +122,8 @@ class Fills:
             failure = Failure.CLOSING if self._is_closed else Failure.TOO_MANY_FILLS
             self._counters.fill_failed(failure.value)
             return failure
-        stale = (
-            stale if stale and fits(stale, fetch.forwarded) else None
-        )  # a 304 would confirm the wrong variant
+        # A 304 would confirm the wrong variant.
+        stale = stale if stale and fits(stale, fetch.forwarded) else None
         fill = Fill(fetch, stale, is_shared=not (is_alone or self._is_personal(fetch)))
         if fill.is_shared:
             self._shared[key.text] = fill

@@ -118,9 +118,8 @@ class Filler:
         self.bodies = BodiesInFlight(settings.in_flight_bytes or settings.memory_bytes, store, counters)
         self.large = LargeObjects(store, settings.object_max_bytes)
         self._responses = ResponseBuilder(settings, live, counters, clock)
-        self._resumes = TokenBucket(
-            0.0, _RESUMES_BURST, now=0.0
-        )  # it grows with each body, and not with time
+        # This budget grows with each body, and not with time.
+        self._resumes = TokenBucket(0.0, _RESUMES_BURST, now=0.0)
         self._holding: set[Fill] = set()
 
     async def run(self, fill: Fill) -> Outcome:

@@ -105,9 +105,8 @@ class ServiceIndex:
 
     def _inside(self, host: str, path: str) -> str:
         if "%" in path and self.table.services:
-            with suppress(
-                BadTargetError
-            ):  # otherwise, a path could reach another service than its normal form
+            # A path must reach the same service as its normal form.
+            with suppress(BadTargetError):
                 path = normal_path(path)
         return self.table.resolve(host, path).path
 

@@ -35,6 +35,10 @@ OnRefused = Callable[[str, str], None]  # called with the reason and the client'
 Request = TypeVar("Request", bound=web.BaseRequest)
 
 
+class _TooManyConnectionsError(Exception):
+    """The client that a PROXY header names has as many connections as it may have."""
+
+
 class Limits(NamedTuple):
     """How many connections may be open."""
 
@@ -181,8 +185,7 @@ class ConnectionLimiter:
             if address and self._is_proxy(connection.address):
                 connection.address = address
                 if not self._count_client(connection):
-                    self.on_refused("client_connections", address)
-                    raise asyncio.CancelledError
+                    raise _TooManyConnectionsError
         loop, tls = asyncio.get_running_loop(), self._tls()
         await loop.connect_accepted_socket(
             lambda: connection, accepted, ssl=tls, ssl_handshake_timeout=HEAD_S if tls else None
@@ -194,7 +197,9 @@ class ConnectionLimiter:
         """Clean up if opening failed. A cancelled task may never have started."""
         connection.opening = None
         error = None if task.cancelled() else task.exception()
-        if error:
+        if isinstance(error, _TooManyConnectionsError):
+            self.on_refused("client_connections", connection.address)
+        elif error:
             log.debug("%s: the handshake failed: %s", connection.address, error)
             self.on_refused("handshake", connection.address)
         if error or task.cancelled():

@@ -33,9 +33,8 @@ ASK_NODE = {"X-Accel-Redirect": "@node"}  # nginx requests it again, without its
 REPLACED_BY_STALE = frozenset({403, 404, 429, 500, 502, 503, 504})
 _NO_CACHE_CONTROL = "-"  # value of `VIEWER_CACHE_CONTROL`
 _STORABLE_STATUSES = frozenset({200, 301, 404, 410})
-_HEADERS_MAX_BYTES = (
-    32 * 1024
-)  # of a stored response: nginx's cache files have less than 64 KB before the body
+# Of a stored response: nginx's cache files have less than 64 KB before the body.
+_HEADERS_MAX_BYTES = 32 * 1024
 _UNLIMITED_S = 30 * 86_400
 # Their lengths differ between responses with the same playlist. Together, they seldom have more bytes than this.
 _VARYING = frozenset({"Age", "Cache-Status", CACHE_STATUS_DETAIL, RESPONSE_ID})

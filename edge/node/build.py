@@ -91,11 +91,8 @@ class Serving:
         )
         self.routes = Routes(view, config.routing, self._index, rng, cdns=cdns, observer=node.observer)
         self.routes.subscribe(gossip.trust.on_redirect)
-        place, locator, live = (
-            ViewerPlace(config.node.zone, config.node.isp),
-            self.routes.locator,
-            self.cache.live,
-        )
+        locator, live = self.routes.locator, self.cache.live
+        place = ViewerPlace(config.node.zone, config.node.isp)
         quality = QualityMonitor(
             config.quality, node=gossip, locator=locator, own_place=place, on_event=node.on_event
         )
@@ -152,10 +149,8 @@ class Serving:
             self.signing.update_services(self.services.protection)
 
     def _create_services(self, settings: CacheSettings, verifiers: "Verifiers | None") -> Services:
-        config, changes = (
-            self._node.config,
-            partial(stored_changes, self._node.gossip, origin_changes.parse_change),
-        )
+        config = self._node.config
+        changes = partial(stored_changes, self._node.gossip, origin_changes.parse_change)
         return Services(
             config.cache.services_file,
             partial(Protection.of, config),
@@ -169,9 +164,8 @@ class Serving:
         settings = replace(settings, in_flight_bytes=in_flight_bytes(config.cache, memory_limit_bytes()))
         client = UpstreamClient(config.node.name, settings, time.monotonic, observer.client_traces())
         origins = Origins(client, self._index, rng, headers_of=self.services.origin_headers)
-        self._index.update(
-            self.services.table
-        )  # so that nothing counts as a change, which would purge the disk
+        # Before the cache exists: it would take the first services for a change, and purge the disk.
+        self._index.update(self.services.table)
         cluster = Cluster(self.fill_sources, self.peer_auth.header_for, self._node.peer_tls)
         return EdgeCache(origins, cluster if config.cache.peer_fill else None, observer=observer)
 

@@ -154,9 +154,8 @@ def _own_mpd_uris(body: bytes, hosts: Hosts, *, is_patch: bool) -> list[re.Match
             return level.has_base
         if name in _SEGMENTS:
             return level.has_own_segments
-        return (
-            is_patch or name in _WITH_TEXT or level.is_own
-        )  # players differ in the base of links and clocks
+        # Players differ in the base of links and clocks.
+        return is_patch or name in _WITH_TEXT or level.is_own
 
     _, uris = _read_mpd(body, hosts, is_patch=is_patch)
     return [uri for uri, name, level in uris if hosts.has(uri[1], has_base=has_base(name, level))]

@@ -116,9 +116,8 @@ def add_token(body: bytes, form: Format, token: str, hosts: Hosts) -> bytes:
         body = _PATCH_LOCATION.sub(b"", body)  # its patches would not tell that their URIs lead elsewhere
 
     def signed(uri: bytes) -> bytes:
-        if _STEERING in uri or (
-            is_xml and uri.endswith(b"/")
-        ):  # relative URIs do not get the query of a BaseURL
+        # Relative URIs do not get the query of a BaseURL.
+        if _STEERING in uri or (is_xml and uri.endswith(b"/")):
             return uri
         return _with_token(uri, field, separator) if b"?" in uri or b"#" in uri else uri + alone
 

@@ -174,10 +174,8 @@ class Routes:
         self, request: Request, route: RouteQuery, target: str, admit: Admit | None = None
     ) -> RouteAnswer | Response | None:
         """The URL of a target at a node or another CDN, or the refusal of `admit`; None if nobody takes viewers."""
-        now, is_followed = (
-            time.monotonic(),
-            request.method != "HEAD",
-        )  # no viewer is added to a node's load for HEAD
+        now = time.monotonic()
+        is_followed = request.method != "HEAD"  # HEAD adds no viewer to a node's load
         with self._observer.route(route.zone) as on_chosen:
             chosen = self.router.route(route, now) if is_followed else self.router.table(now).route(route)
             on_chosen(chosen)

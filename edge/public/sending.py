@@ -35,10 +35,8 @@ class _StreamPayload(Payload):
 
     async def write(self, writer: AbstractStreamWriter) -> None:
         """Send the body. If reading it fails, the connection is closed."""
-        body, self._value = (
-            self._value,
-            None,
-        )  # aiohttp keeps a response until the next request on its connection
+        # aiohttp keeps a response until the next request on its connection.
+        body, self._value = self._value, None
         writer.send_headers()  # otherwise aiohttp sends them with the first piece
         async with aclosing(body.pieces()) as pieces:  # ends requests for the rest if the viewer has left
             async for piece in pieces:
@@ -66,10 +64,8 @@ async def send(received: web.BaseRequest, response: web.StreamResponse | None) -
         try:
             await response.prepare(received)
             await response.write_eof()
-        except (
-            ConnectionError
-        ):  # the client has closed the connection, or the body could not be read to its end
-            pass
+        except ConnectionError:
+            pass  # the client has closed the connection, or the body could not be read to its end
         else:
             return True
     if received.transport:

@@ -130,9 +130,8 @@ class SteeringApi:
         self.manifests[manifest_id.format] += 1
         body, reason = self._manifest(manifest_id, steering)
         headers = _HEADERS | {"Content-Type": "application/json", STEERING_HEADER: reason}
-        return Response(
-            200, headers, body, is_personal=request.raw_path != manifest_id.path
-        )  # one copy for all
+        # Only the normal path is stored by caches in front, so that all players share one copy.
+        return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path)
 
     def add(self, request: Request, form: Format, body: bytes, headers: dict[str, str]) -> bytes:
         """A multivariant playlist or MPD with steering, which adds to `headers`; `body` itself if it gets none."""

@@ -171,9 +171,8 @@ async def test_the_disk_stays_within_its_limits(world, bytes_max, objects_max):
     await written(cache)
     assert sum(512 * path.stat().st_blocks for path in world.files()) <= 50_000
     assert len(world.files()) == cache.store.tiers[1].objects <= 10
-    assert (
-        (await ask(cache, segment(99))).headers["Cache-Status"].startswith('"pune"; hit')
-    )  # the newest stay
+    # The newest stay.
+    assert (await ask(cache, segment(99))).headers["Cache-Status"].startswith('"pune"; hit')
 
 
 async def test_uses_in_memory_count_for_eviction_on_disk(world):

@@ -214,9 +214,8 @@ async def test_the_journal_drops_purges_that_are_applied(world, monkeypatch):
 
 async def test_the_journal_keeps_purges_until_they_are_applied(world, monkeypatch):
     cache = await cached(world)
-    monkeypatch.setattr(
-        tier(cache)._files, "mark_stale", lambda *_: None
-    )  # as if the process was killed before
+    # As if the process was killed before.
+    monkeypatch.setattr(tier(cache)._files, "mark_stale", lambda *_: None)
     cache.purge(SOFT[2])
     await recorded(cache)
     await world.kill()

@@ -114,6 +114,5 @@ async def test_bodies_of_unknown_size_stop_at_the_limit(origin, clock):
             peak = max(peak, cache.bodies.size_bytes)
             await asyncio.sleep(0)
         assert {answer.status for answer in await asyncio.gather(*answers)} == {200}
-        assert (
-            peak < 2 * MIB + 3 * MIB + len(FILMS) * 400_000
-        )  # the share, the oldest, and what others began with
+        # The share, the oldest, and what others began with.
+        assert peak < 2 * MIB + 3 * MIB + len(FILMS) * 400_000

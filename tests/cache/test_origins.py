@@ -107,9 +107,8 @@ async def test_an_origin_that_always_answers_5xx_is_paused(pair):
         pair[1].serve(path, status=503)
     async with fed(pair) as two:
         assert set(await two.ask(*PATHS)) == {200}
-        assert (
-            3 <= two.states[1].failures_by_reason["status_503"] < 6
-        )  # few more if the pause ends before the test
+        # Few more if the pause ends before the test.
+        assert 3 <= two.states[1].failures_by_reason["status_503"] < 6
 
 
 async def test_an_origin_that_hangs_delays_only_the_first_requests(pair):

@@ -65,9 +65,8 @@ async def sites(request, origin, running, http, tmp_path, balancer, signing):
             seeds = ",".join(str(one.member.address) for one in running.nodes.values())
             site = Site(tmp_path / name, origin.url, http, node__name=name, gossip__seeds=seeds, **settings)
             site.url = f"http://{host}:{port}"
-            await site.start_nginx(
-                by_script=True
-            )  # it reads the services again when the node has written them
+            # It reads the services again when the node has written them.
+            await site.start_nginx(by_script=True)
             await site.start_node(running)
             sites[name] = (site.url, site.kill_nginx)
         else:

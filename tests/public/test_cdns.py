@@ -73,9 +73,8 @@ async def test_a_full_node_sends_new_sessions_to_the_cdn_up_to_its_bound(running
     )
     assert (await ask(pune, "d"))[0] == 503
     assert (await ask(pune, "a"))[0] == 200
-    assert (
-        pune.cdns.selector.room_limit(1.0) < 1
-    )  # viewers who are watching already do not mean that there is room
+    # Viewers who are watching already do not mean that there is room.
+    assert pune.cdns.selector.room_limit(1.0) < 1
 
 
 async def test_route_sends_viewers_to_the_cdn_while_all_nodes_are_full(running, ask, http, tmp_path):

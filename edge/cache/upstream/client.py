@@ -117,13 +117,11 @@ class UpstreamClient:
         size_max = max(size_max, SLICE_BYTES) if fetch.key.slice else size_max
         may_stream = _may_stream(response, fetch, size_max)
         content = bytearray()
-        pause_s = min(
-            self.settings.read_timeout_s, self.settings.fill_timeout_s / 2
-        )  # leaves time for another origin
+        # A body that stalls must leave time for another origin.
+        pause_s = min(self.settings.read_timeout_s, self.settings.fill_timeout_s / 2)
         if may_stream and fetch.key.kind is Kind.OTHER and (size or 0) <= LARGE_BYTES:
-            content += await self._read_piece(
-                response, pause_s
-            )  # only its begin tells whether it is a playlist
+            # Only the first bytes tell whether it is a playlist.
+            content += await self._read_piece(response, pause_s)
             may_stream = format_of(bytes(content)) is None
         if not may_stream:
             while max(size or 0, len(content)) <= size_max:

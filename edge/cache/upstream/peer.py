@@ -76,9 +76,8 @@ class Peers:
         self._purges = purges
         self._header_for = header_for
         self._tls = tls
-        self._skipped_until = BoundedDict[str, float](
-            _NODES_MAX
-        )  # by URL for other nodes without a connection
+        # URLs for other nodes at which no connection could be opened.
+        self._skipped_until = BoundedDict[str, float](_NODES_MAX)
         self._outages = BoundedDict[str, _Outage](_NODES_MAX)  # by name of the node
 
     async def fetch(self, fetch: Fetch, source: FillSource) -> UpstreamResponse:
