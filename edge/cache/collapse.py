@@ -193,7 +193,7 @@ class Fills:
             self._personal_until.put(_personal_key(fetch), now + self._settings.hit_for_miss_s)
 
     def _is_personal(self, fetch: Fetch) -> bool:
-        """Whether the last response for such a request was personal, so that waiting for another one is in vain."""
+        """Hit-for-miss: whether the last response for this key could not be shared. Then requests are not collapsed."""
         return (
             bool(self._personal_until) and self._personal_until.get(_personal_key(fetch), 0) > self._clock()
         )
@@ -214,7 +214,7 @@ class Fills:
 
 
 def next_step(fetch: Fetch, fill: Fill, outcome: Outcome, purges: int, *, is_first: bool) -> Step:
-    """What a request does with the outcome of a fill. It came after so many `purges`, and may have waited before."""
+    """What a request does with the outcome of a fill. `purges` is the number of purges before the request came."""
     if any(fill.purged_tags.get(tag, purges + 1) <= purges for tag in fill.tags):
         return Step.JOIN_AGAIN
     if outcome is Failure.CIRCULAR and is_first and not fetch.cdn_loop.from_peer:
@@ -226,7 +226,7 @@ def next_step(fetch: Fetch, fill: Fill, outcome: Outcome, purges: int, *, is_fir
     if isinstance(outcome, Failure):
         return Step.USE
     response = outcome.response
-    # If it says that there are variants, the request goes on to share a fill for its own.
+    # If the response is another variant, the caller looks up the right one, whose fill can be shared again.
     is_usable = fits(response, fetch.forwarded) or variant_key(fetch.key, response, fetch.forwarded)
     return Step.USE if is_usable and not response.personal else Step.FETCH_ALONE
 

@@ -5,6 +5,7 @@ the whole.
 """
 
 import asyncio
+from abc import abstractmethod
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any, Self
@@ -28,7 +29,7 @@ class ChangedBodyError(BrokenBodyError):
 
 
 class Body:
-    """A body on disk, one that arrives, or one in slices. It has no metaclass, because each hit is compared with it."""
+    """A body on disk, one that arrives, or one in slices. It is no ABC, which would slow `isinstance` for each hit."""
 
     __slots__ = ()
     size: int | None  # bytes; None: not known yet
@@ -37,13 +38,13 @@ class Body:
         """The size; if that is not known, what has arrived."""
         return self.size or 0
 
+    @abstractmethod
     def pieces(self, first: int = 0, size: int | None = None) -> Pieces:
         """The bytes of a range in order; without `size`, up to the end.
 
         Raises:
             BrokenBodyError: they cannot be read.
         """
-        raise NotImplementedError
 
 
 class BodyRange(Body):

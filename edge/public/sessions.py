@@ -114,7 +114,7 @@ class Sessions:
     def place(
         self, query: RouteQuery, chosen: RouteAnswer, find_cdn: FindCdn
     ) -> RouteAnswer | CdnAnswer | Response:
-        """Where `/v1/route` sends a viewer for whom it has `chosen` a node; a 503 if there is no room.
+        """Admission at `/v1/route`: the `chosen` node, another node or CDN, or a 503 if there is no room.
 
         A query that names the viewer's previous node does not start a session.
         """

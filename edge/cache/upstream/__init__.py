@@ -1,1 +1,1 @@
-"""Requests of fills: `sources` chooses whom to ask, `origin` and `peer` build the request, and `client` sends it."""
+"""Upstream requests: `sources` chooses a peer or an origin, `peer` and `origin` build them, `client` sends them."""

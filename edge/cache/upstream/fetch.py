@@ -139,12 +139,12 @@ class Expected(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Fetch:
-    """All that origins and other nodes are asked, and for whom."""
+    """An upstream request for one object, before an origin or another node is chosen for it."""
 
     key: CacheKey
     forwarded: Forwarded = field(default_factory=dict)
     cdn_loop: CdnLoop = NO_LOOP
-    needed: float = 0  # bytes of the body that a range needs, counted from its begin; 0 without a range
+    needed: float = 0  # bytes of the body that a range needs, counted from the start; 0 without a range
     expected: Expected | None = None
     only_from: tuple[str, ...] = ()  # names of the only nodes to ask, and only for their copies
     fields: Mapping[str, str] = field(default_factory=dict)  # conditions and range
@@ -180,7 +180,7 @@ class Fetch:
         return self.deadline - asyncio.get_running_loop().time()
 
     def within(self, seconds: float) -> "Fetch":
-        """This fetch with a deadline so long from now."""
+        """A copy whose deadline is `seconds` from now."""
         return replace(self, deadline=asyncio.get_running_loop().time() + seconds)
 
 

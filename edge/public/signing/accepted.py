@@ -53,7 +53,7 @@ class AcceptedToken(NamedTuple):
             response.cookies += (f"{TOKEN_FIELD}={self.token}; {attributes}",)
 
     def renewed_cookie(self, path: str, scheme: str) -> str:
-        """A cookie with a renewed token, for a viewer who has asked for a raw path; empty if it is not due."""
+        """The Set-Cookie value with a renewed token; empty if no renewal is due. `path` is the request's raw path."""
         renewal, segments = self.grant.renewal, path.split("/")
         if renewal is None or len(segments) - 1 < renewal.depth:
             return ""
