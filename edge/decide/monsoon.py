@@ -28,6 +28,8 @@ _WATCH_DWELLS = 2.0  # stay in watch longer: it costs viewers nothing
 _MONSOON_DWELLS = 0.5  # leave monsoon sooner: it lowers quality
 # Hysteresis: a condition ends at this ratio of the value that began it.
 _LEAVE_RATIO, _LEAVE_RATIO_LOAD = 0.5, 0.9
+# Loss is measured from some thirty probes. At low rates, chance alone halves and doubles it.
+_LEAVE_RATIO_LOW_LOSS = 0.25
 
 
 class Mode(Enum):
@@ -109,7 +111,7 @@ def build_rules(config: MonsoonConfig) -> tuple[Rule, ...]:
     return (
         Rule("cut", 0, 0.5, 0.1, "the cluster is partitioned, {lost:.0%} of the members are lost"),
         Rule("minority", 2, 0.85, 0.2, "this node is on the minority side of the partition"),
-        rule("loss", 0, loss / 2, loss_text),
+        Rule("loss", 0, loss / 2, loss / 2 * _LEAVE_RATIO_LOW_LOSS, loss_text),
         rule("loss", 1, loss, loss_text),
         rule("origin", 0, failures / 5, fill_text),
         rule("origin", 2, failures, fill_text),

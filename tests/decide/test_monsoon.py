@@ -79,6 +79,13 @@ def test_a_flapping_link_changes_the_mode_at_most_twice(lost_s, phase_s, interva
     assert len(flapping_transitions(CONFIG, lost_s, phase_s, interval_s)) <= 2
 
 
+def test_loss_that_varies_by_chance_keeps_the_watch():
+    machine, transitions = Monsoon(CONFIG), []
+    for number, loss in enumerate((0.25, 0.07, 0.25, 0.07, 0.0)):
+        transitions += run(machine, Signals(quality=1 - loss), 40, start=40 * number)
+    assert states(transitions) == [("watch", 0), ("clear", 0)]
+
+
 def test_without_smoothing_and_dwell_the_mode_would_flap():
     config = replace(CONFIG, smoothing_s=0.5, dwell_s=1)
     assert len(flapping_transitions(config, 1.5, 0.0, 0.5)) > 10
