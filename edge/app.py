@@ -20,6 +20,7 @@ from edge.admin.schedule import ScheduleApi
 from edge.admin.services import service_totals, services_json
 from edge.admin.view_json import served_json, view_json
 from edge.config import Config
+from edge.decide.sizing import capacity_warning
 from edge.gossip import GossipNode
 from edge.http.observer import NO_OBSERVER
 from edge.http_client import ClientTls
@@ -29,6 +30,8 @@ from edge.model import Address, ConfigError, GossipEvent
 from edge.net.backup import BackupSocket
 from edge.net.bulk import BulkClient, BulkHandler
 from edge.net.discovery import Discovery
+from edge.net.lag import LagMeter
+from edge.net.machine import read_machine
 from edge.net.tasks import Job, TaskSupervisor
 from edge.net.tls import PublicTls
 from edge.net.udp import GossipTransport
@@ -40,7 +43,6 @@ from edge.node.event_handlers import EventHandlers
 from edge.node.events import DurableEvents
 from edge.node.identity import create_identity
 from edge.node.keyring import KeyringManager
-from edge.node.lag import LagMeter
 from edge.node.listeners import bind_sockets, create_member
 from edge.node.load_visits import LoadVisitor
 from edge.node.monsoon import MonsoonRunner
@@ -139,6 +141,8 @@ class Node:
     def _create_viewer_connections(self) -> ViewerConnections:
         if self.serving.front:  # it ends TLS, and has all connections
             return ViewerConnections(lambda: None, lambda _: True)
+        if warning := capacity_warning(self.config, read_machine()):
+            log.warning("%s", warning)
         return ViewerConnections(lambda: self._tls.server, self.serving.proxies.is_trusted)
 
     def _create_schedule(self) -> Schedule:
@@ -259,11 +263,12 @@ class Node:
 
     def _jobs(self) -> dict[str, Job]:
         """The background tasks, by name."""
-        steering, signing, front = self.serving.steering, self.serving.signing, self.serving.front
+        signing, front = self.serving.signing, self.serving.front
         jobs: dict[str, Job] = {
             "event-loop-lag": self._lag.run,
             "event-handlers": self._event_handlers.run,
             "load": self._publisher.run,
+            "strain": self._publisher.measure,
             "monsoon": self.monsoon.run,
             "origins": self._origins.run,
             "registry": self._renew_changes,
@@ -280,8 +285,8 @@ class Node:
             "places-file": self.serving.routes.locator.places.files.run,
             **(front.jobs if front else {}),
         }
-        if steering.enabled:
-            jobs["steering"] = steering.run
+        if front:
+            jobs["steering"] = self.serving.watch_routes
         if signing:
             jobs["signing-keys"] = signing.verifiers.files.run
         if self._expects_others:
@@ -334,6 +339,7 @@ class Node:
         self._publisher.draining = self._server.draining = True
         self._publisher.publish()
         self.serving.routes.router.refresh()
+        self.serving.on_event()
         await asyncio.sleep(self.config.node.drain_s)
         self.gossip.leave(time.monotonic())
         self._transport.pump()
@@ -355,7 +361,7 @@ class Node:
 
     def _on_event(self, event: GossipEvent) -> None:
         self._history.add(event)
-        self.serving.steering.update()
+        self.serving.on_event()
         if self._kubernetes:
             self._kubernetes.on_gossip_event(event)
         if event.kind == "conflict":

@@ -18,6 +18,7 @@ TOP_SEGMENTS = 5  # segments that a node reports
 TAGS_MAX = 16
 # The tag with `Member.peer_url`. As a tag, older nodes forward it, and the signature covers it.
 PEER_URL_TAG = "edge/url"
+MARKS_TAG = "edge/marks"  # of nodes that know the marks in paths (`edge.http.marks`)
 
 _HOST = re.compile(r"[\w.-]+|[0-9A-Fa-f:.]+(?:%[\w.-]+)?")
 _HTTP_URL = re.compile(

@@ -15,7 +15,9 @@ from cache.fake_origin import SEGMENT, PretendOrigin
 from certificates import Authority
 from cluster import Cluster
 from edge.decide.source_health import SourceHealth
-from edge.node.lag import LagMeter
+from edge.net.lag import LagMeter
+from edge.node.publishing import LoadPublisher
+from nginx.site import worker_task
 from running_node import Running
 from wait import PATIENCE_S
 
@@ -113,3 +115,11 @@ def _without_hedging_and_lag(request, monkeypatch):
     if request.node.get_closest_marker("integration"):
         monkeypatch.setattr(SourceHealth, "patience_s", PATIENCE_S)
         monkeypatch.setattr(LagMeter, "run", lambda _: asyncio.Event().wait())
+
+
+@pytest.fixture(autouse=True)
+def _in_this_process(request, monkeypatch):
+    """Nodes in this process do not take its processor time for theirs. Their workers are tasks, to save time."""
+    monkeypatch.setattr(LoadPublisher, "measure", lambda _: asyncio.Event().wait())
+    if not request.node.get_closest_marker("worker_processes"):
+        monkeypatch.setattr("edge.nginx.workers.pool.worker_process", worker_task)

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from edge.model import ConfigError
-from edge.node.logs import JsonFormatter
+from edge.net.logs import JsonFormatter
 
 log = logging.getLogger(__name__)
 

@@ -13,7 +13,7 @@ from edge.cli.settings import load_settings, settings_options
 from edge.config import Config, changed_settings
 from edge.kubernetes.platform import connect_kubernetes, with_kubernetes_zone
 from edge.model import ConfigError
-from edge.node.logs import configure_logging
+from edge.net.logs import configure_logging
 
 log = logging.getLogger(__name__)
 

@@ -91,7 +91,14 @@ class NginxConfig:
             "1.25 or later with the module http_v3."
         ),
     ] = False
-    workers: Annotated[int, setting("Worker processes of nginx. 0: one for each CPU.", ge=0, le=512)] = 0
+    workers: Annotated[
+        int,
+        setting(
+            "Worker processes of nginx. 0: one for each CPU that it may use, as far as node.capacity needs them.",
+            ge=0,
+            le=512,
+        ),
+    ] = 0
     user: Annotated[
         str,
         setting(

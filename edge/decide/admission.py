@@ -75,6 +75,15 @@ def others_with_capacity(view: ClusterView, pending: Mapping[str, int], limit: f
     return replace(available, nodes=tuple(node for node in available.nodes if node.name != view.self_name))
 
 
+def followers_max(viewers: int, capacity: int, limit: float) -> int:
+    """How many more viewers may follow a decision for one, to a node with `viewers` of `capacity`.
+
+    Many such decisions can hold at once, for different streams and places and in different processes. So each gets
+    only a small part of the room that is left.
+    """
+    return max(0, int(min(capacity / 100, (limit * capacity - viewers) / 16)))
+
+
 def retry_after_s(min_s: int, rng: random.Random) -> int:
     """Random `Retry-After` from `min_s` to twice that, so that rejected viewers do not all return at once."""
     return rng.randint(min_s, 2 * min_s)

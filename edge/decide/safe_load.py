@@ -1,13 +1,24 @@
-"""The safe load: how many viewers a node can serve at the moment, given its settings, bandwidth and event-loop lag.
+"""The safe load: how many viewers a node can serve at the moment, given its settings, bandwidth and processes.
 
 A node reports it as its capacity, so routing, admission and monsoon mode need not know what limits it.
 """
 
+import math
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from edge.model import Load
 
-_LAG_CAPACITY_MIN = 0.1  # share of the configured viewers: lag may have other causes than viewers
+PROCESSOR_SAFE = 0.8  # share of its time up to which the busiest process, or all together, may work
+# Lag and processor time have other causes than viewers, too. Neither lowers the capacity below so many,
+FEW_VIEWERS = 100
+_LAG_CAPACITY_MIN = 0.1  # or, in the case of lag, this share of the configured viewers if that is less.
+_ESTIMATE_FROM, _ESTIMATE_UNTIL = (
+    0.3,
+    0.15,
+)  # share of the time; below, what a node does anyway outweighs its viewers
+_SMOOTHING_S = 2.0
+_CHANGE_MIN = 0.1  # of the estimate, since each change moves viewers and is sent to the whole cluster
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,21 +35,68 @@ class SafeLoad:
     """The safe load of a node."""
 
     capacity: int  # viewers
-    limited_by: str  # streams, bandwidth or lag
+    limited_by: str  # streams, bandwidth, lag, processor, queue or connections
 
 
-def compute_safe_load(load: Load, lag_s: float, limits: NodeLimits) -> SafeLoad:
+class Strain(NamedTuple):
+    """How near the processes that serve viewers are to their limits."""
+
+    processor: float = 0.0  # share of the time, 0 to 1
+    queue_s: float = 0.0  # for which requests wait in nginx or a worker process
+    lacks_connections: bool = False
+
+
+class MeasuredCapacity:
+    """Estimates from the strain with the present viewers how many a node can serve.
+
+    Args:
+        queue_max_s: the waiting time from which on it takes no more.
+    """
+
+    def __init__(self, queue_max_s: float) -> None:
+        self._queue_max_s = queue_max_s
+        self._processor = self._viewers = 0.0  # smoothed
+        self._last_viewers, self._last_at = 0, -math.inf
+        self._estimate = 0  # 0: the node has much time to spare
+
+    def update(self, strain: Strain, viewers: int, now: float) -> SafeLoad | None:
+        """Add the strain since the last call, and return the limit that it sets, if any."""
+        weight = 1 - math.exp((self._last_at - now) / _SMOOTHING_S)
+        self._processor += (strain.processor - self._processor) * weight
+        self._viewers += ((viewers + self._last_viewers) / 2 - self._viewers) * weight
+        self._last_viewers, self._last_at = viewers, now
+        if 2 * viewers < FEW_VIEWERS or self._processor < (
+            _ESTIMATE_UNTIL if self._estimate else _ESTIMATE_FROM
+        ):
+            self._estimate = 0
+        else:
+            estimate = max(FEW_VIEWERS, self._viewers * PROCESSOR_SAFE / self._processor)
+            if abs(estimate - self._estimate) > _CHANGE_MIN * estimate:
+                self._estimate = _round_to_two_digits(estimate)
+        limits = [SafeLoad(self._estimate, "processor")] if self._estimate else []
+        if strain.lacks_connections or strain.queue_s >= self._queue_max_s:
+            limits.append(
+                SafeLoad(max(FEW_VIEWERS, viewers), "connections" if strain.lacks_connections else "queue")
+            )
+        return min(limits, key=lambda one: one.capacity, default=None)
+
+
+def compute_safe_load(
+    load: Load, lag_s: float, limits: NodeLimits, measured: SafeLoad | None = None
+) -> SafeLoad:
     """Compute the safe load from the current load; `lag_s` is the exact event-loop lag, which is rounded in `load`."""
     safe = SafeLoad(limits.viewers, "streams")
     if not load.streams or not limits.viewers:
         return safe
+    if measured and measured.capacity < safe.capacity:
+        safe = measured
     if limits.kbps and load.kbps:
         # At today's bitrate per viewer.
         viewers = _round_to_two_digits(load.streams * limits.kbps / load.kbps)
         if viewers < safe.capacity:
             safe = SafeLoad(viewers, "bandwidth")
     if lag_s >= limits.lag_s:
-        viewers = max(load.streams, int(_LAG_CAPACITY_MIN * limits.viewers))
+        viewers = max(load.streams, min(FEW_VIEWERS, int(_LAG_CAPACITY_MIN * limits.viewers)))
         if viewers < safe.capacity:
             safe = SafeLoad(viewers, "lag")
     return safe

@@ -133,6 +133,11 @@ class ArrivingBody(Body):
         return len(self) if self.is_kept else len(self._content)
 
     @property
+    def is_complete(self) -> bool:
+        """Whether all of it has arrived."""
+        return not (self.is_incomplete or self._is_broken)
+
+    @property
     def is_read(self) -> bool:
         """Whether viewers are reading it."""
         return bool(self._positions)

@@ -29,7 +29,7 @@ class Cmcd(NamedTuple):
     su: bool = False  # startup: needed at once, because of a start, a seek or an empty buffer
     ot: str = ""  # object type: v, a, av, i, m, c, tt, k or o
     st: str = ""  # v: VOD, l: live, ll: live with low latency
-    sid: str = ""  # session id; it never leaves this process
+    sid: str = ""  # session id; it never leaves this node
 
 
 NOTHING = Cmcd()

@@ -2,13 +2,15 @@
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-
-from aiohttp import TraceConfig
+from typing import TYPE_CHECKING
 
 from edge.decide.routing import RouteAnswer
 from edge.http.keys import CacheKey
 from edge.http.request import Request
 from edge.http.response import Response
+
+if TYPE_CHECKING:  # worker processes start sooner without it
+    from aiohttp import TraceConfig
 
 _UNOBSERVED = nullcontext(lambda _: None)
 
@@ -32,7 +34,7 @@ class Observer:
         """The choice of a node for a viewer in a zone."""
         return _UNOBSERVED
 
-    def client_traces(self) -> list[TraceConfig]:
+    def client_traces(self) -> "list[TraceConfig]":
         """Callbacks for each request to an origin or another node."""
         return []
 

@@ -71,7 +71,7 @@ def requested_range(
     if isinstance(body, LargeBody):
         if request.client is Client.PEER and not body.has_ranges:
             return None  # for each of the peer's slices, this node would request the whole body
-    elif request.client is Client.FRONT and not _may_grow(stored):
+    elif request.client is Client.FRONT and not may_grow(stored):
         return None  # nginx stores the whole body, and sends ranges of it
     if isinstance(body, Body) and body.size is None and size < bytes_needed(request):
         return None  # it is too large to wait for
@@ -153,7 +153,7 @@ def is_not_modified(fields: Mapping[str, str], response: Response) -> bool:
     return since is not None and modified is not None and modified <= since
 
 
-def _may_grow(stored: StoredResponse) -> bool:
+def may_grow(stored: StoredResponse) -> bool:
     """Whether an object was modified shortly before it was received, as one that is still being written."""
     age_s = unmodified_s(stored.headers)
     return age_s is not None and age_s < _GROWS_WITHIN_S

@@ -2,12 +2,13 @@
 
 from collections.abc import Mapping
 from enum import Enum
+from typing import NamedTuple
 
 from msgspec import Struct
 
 from edge.http.keys import CacheKey
+from edge.http.marks import Marks, with_token
 
-ROUTE_PATH = "/v1/route"
 STEERING_PREFIX = "/v1/steering/"
 READ_METHODS = ("GET", "HEAD")
 CREDENTIALS = ("Authorization", "Cookie")
@@ -25,12 +26,23 @@ class Client(Enum):
     FRONT = "front"  # the cache in front of this node, which passes it on to a viewer and may store it
 
 
+class Relay(NamedTuple):
+    """What a worker process adds to a request. It may give the response to other viewers as well."""
+
+    is_watching: bool  # whether the viewer has a session on this node
+    shard: int  # for steering
+    placeholder: (
+        str  # to write in place of the viewer's token; followed by `-path`, in place of that for paths
+    )
+    is_current: bool  # whether the worker has the same services and keys as this process
+
+
 class Request(Struct, frozen=True, eq=False, gc=False):
     """A parsed request. It is a struct, because creating a dataclass takes five times longer."""
 
     method: str
     key: CacheKey  # with the service
-    path: str  # raw, inside the cluster
+    path: str  # raw, inside the cluster, without marks
     raw_path: str  # as it was received
     query: str  # raw, with all fields
     headers: Mapping[str, str]  # case-insensitive
@@ -43,15 +55,42 @@ class Request(Struct, frozen=True, eq=False, gc=False):
     cmcd: str = ""  # raw CMCD argument of the query
     is_proxied: bool = False  # a trusted proxy has sent it, so its headers about the viewer count
     is_prefetch: bool = False  # this node has sent it to the cache in front
-    is_routed: bool = False  # it came to `ROUTE_PATH`/<path>
+    is_routed: bool = False  # it came to /v1/route/<path>
     is_published: bool = True  # False: the service has no such path
     accepts_chunks: bool = True  # False: HTTP/1.0
     received_at: float = 0.0  # seconds, monotonic
+    marks: Marks | None = None  # of `raw_path`
+    shard: int | None = None  # set if the cache in front asks for the node of this shard, not for the object
+    relay: Relay | None = None
 
     @property
     def host(self) -> str:
         """The Host field."""
         return self.headers.get("Host", "")
+
+    @property
+    def viewer_path(self) -> str:
+        """`path` as the viewer knows it."""
+        return self.path.removeprefix(self.scope)
+
+    @property
+    def scope(self) -> str:
+        """The part of `path` that the viewer has not sent, because its host selects the service."""
+        scope = self.key.service.scope
+        sent = self.marks.path if self.marks else self.raw_path
+        return scope if scope and not sent.startswith(f"{scope}/") else ""
+
+    @property
+    def has_path_token(self) -> bool:
+        """Whether one of its marks is a token."""
+        return self.marks is not None and self.marks.token is not None
+
+    @property
+    def path_at_nodes(self) -> str:
+        """`path`, with the token if it has come in the path."""
+        if self.marks and self.marks.token:
+            return with_token(self.path, self.scope + self.marks.folder, str(self.marks.token))
+        return self.path
 
 
 def client_name(address: str, agent: str) -> str:

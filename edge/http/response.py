@@ -1,7 +1,8 @@
 """Responses: those that are stored, and those that are sent."""
 
 import math
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from enum import IntFlag
 
 from msgspec import Struct
 from msgspec.structs import force_setattr
@@ -75,6 +76,27 @@ class StoredResponse(Struct, frozen=True, eq=False, gc=False):
             force_setattr(self, "stale_from", now)
 
 
+class Vary(IntFlag):
+    """What two viewers of one object need to have in common to get the same response."""
+
+    NOTHING = 0
+    PLACE = 1  # zone, region and provider; also whether they are watching already, and were just redirected
+    SHARD = 2
+    FIELDS = 4  # Accept-Language, and what the service forwards
+
+
+class Reuse(Struct, kw_only=True):
+    """Says that a decision about one viewer holds for others, so that this process need not be asked for each."""
+
+    vary: Vary = Vary.PLACE
+    viewers_max: float = math.inf
+    for_s: float = 1.0
+    starts_session: bool = False  # on this node
+    node_url: str = ""  # of a redirect; the others go there with their own token and query
+    retry_after_s: int = 0  # of a refusal; each of the others gets its own time, from this to twice as much
+    counters: tuple[Callable[[int], None], ...] = ()  # to be called with the number of the others
+
+
 class Response(Struct, eq=False, gc=False):
     """The response to one request; phases change it in place. For HEAD, it includes the body that is not sent."""
 
@@ -85,6 +107,20 @@ class Response(Struct, eq=False, gc=False):
     cookies: tuple[str, ...] = ()  # Set-Cookie lines, which cannot be joined
     is_personal: bool = False  # other viewers need another one, although they share `stored`
     is_failure: bool = False  # a fill has failed, so a cache in front may serve a stale response instead
+    has_token: bool = False  # its body or its Location has the viewer's token, or the placeholder of `Relay`
+    reuse: Reuse | None = None
+
+
+def count(response: Response, counter: Callable[[int], None]) -> None:
+    """Count a response now, and again for each viewer who gets it later."""
+    counter(1)
+    if response.reuse:
+        response.reuse.counters += (counter,)
+
+
+def add_to(counts: dict[str, int], name: str, number: int) -> None:
+    """A counter for `count`."""
+    counts[name] = counts.get(name, 0) + number
 
 
 def text_response(status: int, text: str, headers: Mapping[str, str] | None = None) -> Response:

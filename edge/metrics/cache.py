@@ -19,6 +19,7 @@ _BACKEND_HELP = {
     "nginx_answers_stored": "Responses that nginx was told to store.",
     "nginx_connections": "Open connections of nginx, from stub_status.",
     "nginx_disk_full": "1 while the volume of nginx's cache is nearly full and nothing more is stored.",
+    "nginx_dropped_connections": "Connections that nginx closed because it had too many, since it started.",
     "nginx_halves_removed": "Incomplete cache files removed after nginx was killed.",
     "nginx_landings_lost": "Stored responses forgotten before their cache file was found.",
     "nginx_log_junk": "Lines of the access log that could not be parsed.",
@@ -27,11 +28,15 @@ _BACKEND_HELP = {
     "nginx_purge_errors": "Cache files that could not be purged at the first attempt.",
     "nginx_purged_files": "Cache files that purges removed or marked stale.",
     "nginx_served": "Requests answered by nginx, by its cache status.",
-    "nginx_steering_purges": "Steering manifests removed from nginx's cache because they changed.",
-    "nginx_steering_stored": "Steering manifests that nginx was told to store.",
+    "nginx_steering_purges": "Times that steering manifests and redirects were removed from nginx's cache.",
+    "nginx_steering_stored": "Steering manifests and redirects that nginx was told to store.",
     "nginx_up": "1 while nginx responds.",
-    "nginx_warm_errors": "Newest live segments that nginx could not be made to fetch.",
-    "nginx_warmed": "Newest live segments that nginx was made to fetch.",
+    "nginx_warm_errors": "Newest live segments and pointers to large files that nginx could not be made to fetch.",
+    "nginx_warmed": "Newest live segments and pointers to large files that nginx was made to fetch.",
+    "worker_processes": "Worker processes that are running.",
+    "worker_requests": "Requests of nginx to worker processes: forwarded to the main process, shared with such a "
+    "request, authorized (a question about a token), or dropped after waiting too long.",
+    "worker_restarts": "Worker processes that were started again.",
 }
 
 

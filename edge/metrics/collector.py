@@ -17,6 +17,7 @@ from edge.metrics.families import counter, gauge
 from edge.net.backup import BackupSocket
 from edge.net.discovery import Discovery
 from edge.net.file_watcher import FileWatcher
+from edge.net.lag import LagMeter
 from edge.net.tasks import TaskSupervisor
 from edge.net.tls import PublicTls
 from edge.net.udp import GossipTransport
@@ -25,7 +26,6 @@ from edge.node.cdn_purges import CdnPurges
 from edge.node.event_handlers import EventHandlers
 from edge.node.events import DurableEvents
 from edge.node.keyring import KeyringManager
-from edge.node.lag import LagMeter
 from edge.node.monsoon import MonsoonRunner
 from edge.node.prewarm import Prewarmer
 from edge.node.schedule import Schedule

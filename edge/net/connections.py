@@ -10,10 +10,11 @@ import logging
 import socket
 import ssl
 from collections import Counter
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
 from ipaddress import ip_network
 from itertools import islice
-from typing import NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, TypeVar, cast
 
 from aiohttp import web
 
@@ -29,6 +30,7 @@ LINGER_S = 2.0  # time to discard an unread body, so that the client receives th
 STALLED_S = 20.0
 _CHECK_EVERY_S = 0.5
 _RETRY_S = 0.1  # after the system refused a connection, e.g. without free file descriptors
+_ACCEPTED_MAX = 64  # in one turn of the event loop, which serves all open connections as well
 _CANDIDATES = 4096  # connections that are considered when one must be closed
 
 OnRefused = Callable[[str, str], None]  # called with the reason and the client's address
@@ -149,12 +151,13 @@ class ConnectionLimiter:
         loop = asyncio.get_running_loop()
         while True:
             try:
-                accepted, address = await loop.sock_accept(sock)
+                first = await loop.sock_accept(sock)
             except OSError as error:  # the client is gone already, or there are too many open files
                 log.warning("the %s port could not accept a connection: %s", self._port, error)
                 await asyncio.sleep(_RETRY_S)
                 continue
-            self._add(accepted, _Connection(self, create_http(), str(address[0])), has_header=has_header)
+            for accepted, address in (first, *_accept_waiting(sock)):
+                self._add(accepted, _Connection(self, create_http(), str(address[0])), has_header=has_header)
 
     def _add(self, accepted: socket.socket, connection: "_Connection", *, has_header: bool) -> None:
         self.accepted += 1
@@ -312,6 +315,15 @@ class _Connection(asyncio.Protocol):
             self.opening.cancel()
         if self._transport:
             self._transport.abort()
+
+
+def _accept_waiting(sock: socket.socket) -> Iterator[tuple[socket.socket, Any]]:
+    """More connections, as far as they are waiting. An error will come again at the next attempt."""
+    with suppress(OSError):
+        for _ in range(_ACCEPTED_MAX - 1):
+            accepted, address = sock.accept()
+            accepted.setblocking(False)
+            yield accepted, address
 
 
 def client_network(address: str) -> str:

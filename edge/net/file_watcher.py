@@ -8,6 +8,7 @@ import asyncio
 import logging
 import pathlib
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 from edge.model import ConfigError
 
@@ -66,19 +67,21 @@ class FileWatcher:
         """Names of the files whose present contents are not used because they, or files read with them, are wrong."""
         return {name for group in self._groups if group.error for name in group.names}
 
-    def add(self, names: Sequence[str], read: Callable[[], None]) -> WatchedFiles:
+    def add(self, names: Sequence[str], read: Callable[[], None], *, must_exist: bool = True) -> WatchedFiles:
         """Read files now, and again whenever one of them changes.
 
         Args:
             names: paths of the files; empty ones are left out.
             read: reads all of them; not called if there are none.
+            must_exist: False: files that cannot be used are no error, and are read again when they change.
 
         Raises:
             ConfigError: the files cannot be used.
         """
         group = WatchedFiles([name for name in names if name], read)
         if any(names):
-            read()
+            with suppress(*(() if must_exist else (ConfigError,))):
+                read()
             self._groups.append(group)
         return group
 

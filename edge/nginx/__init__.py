@@ -1,8 +1,8 @@
 """nginx as the cache in front of this process.
 
-nginx serves cache hits. It sends misses to this process, which fills them and gives nginx responses to store. Purges
-remove nginx's cache files, and its access log is the source of load and popularity.
+nginx serves cache hits. It sends misses through worker processes to this one, which fills them and gives nginx
+responses to store. Purges remove nginx's cache files, and its access log is the source of load and popularity.
 
 The rest of the node knows this package only as an `edge.public.front.FrontCache`. nginx's cache files are accessed in
-threads; the access log, the flags and the services file are accessed in the event loop.
+threads; the access log, the flags and the included files are accessed in the event loop.
 """

@@ -1,15 +1,13 @@
-"""Signed URLs in nginx's configuration: nginx asks this process whether to serve a request (`auth_request`).
+"""Signed URLs in nginx's configuration: without a valid seal, nginx asks the node about a token (`auth_request`).
 
-nginx stores the answer for at most `ANSWER_CACHED_S`, and not longer than the token is valid. The key is the token's
-signature and the folder of the path; this process lets nginx store an answer only if the token is valid for the whole
-folder. No token is written to disk.
-
-Some services need tokens, and nginx learns of them only while it runs. A request for one of them is moved to a location
-that is like its own but asks this process. So other requests cost no more.
+Such a request is moved to a location that is like its own but asks, so other requests cost no more. nginx stores the
+answer for at most `ANSWER_CACHED_S`, and not longer than the token is valid. The key is the token's signature and the
+folder of the path; the node lets nginx store an answer only if the token is valid for the whole folder. No token is
+written to disk.
 """
 
 from edge.config import TOKEN_FIELD, Config
-from edge.nginx import proxies
+from edge.nginx import proxies, seals
 from edge.nginx.headers import CACHE_FILL, VIEWER_ADDRESS
 from edge.nginx.http3 import HOST
 from edge.nginx.keys import CHECKED
@@ -26,19 +24,27 @@ COOKIE_HEADER = "Edge-Cookie"
 RENEWED_HEADER = "Edge-Renewed"  # a cookie with a new token
 _INTERNAL_PATH = "/-/authorize"  # location of the authorization request in nginx; viewers cannot request it
 _ARGUMENT = TOKEN_FIELD.lower()
-# Internal status codes that move requests to the locations of services that need tokens.
+# Internal status codes that move requests to the locations that ask.
 SIGNED_OBJECTS, SIGNED_PLAYLISTS = 421, 422
+_ANSWERS_PER_VIEWER, _ANSWERS_MIN = 4, 128_000
+_ANSWERS_PER_MIB, _ANSWER_BYTES = 8000, 4096  # in memory, and on disk
 
 
 def http_directives(config: Config, folder: SharedFolder) -> list[str]:
     """The directives in the `http` block."""
     if not config.may_need_tokens:
-        return []
+        return [f'map "" $edge_token_{name} {{ default ""; }}' for name in ("folder", "secret_id")]
+    answers = max(_ANSWERS_MIN, _ANSWERS_PER_VIEWER * config.node.capacity)
     return [
-        f"proxy_cache_path {folder.root}/agreed levels=1:2 use_temp_path=off keys_zone=edge-agreed:16m "
-        f"max_size=256m inactive={ANSWER_CACHED_S}s;",
-        f"map $arg_{_ARGUMENT} $edge_token {{",
-        f"    default $arg_{_ARGUMENT};",
+        *seals.http_directives(folder),
+        f"proxy_cache_path {folder.root}/agreed levels=1:2 use_temp_path=off "
+        f"keys_zone=edge-agreed:{answers // _ANSWERS_PER_MIB}m max_size={answers * _ANSWER_BYTES} "
+        f"inactive={ANSWER_CACHED_S}s manager_files=10000;",
+        f'map $edge_signed $edge_checked {{ default ""; 1 "{CHECKED}"; }}',
+        'map "$edge_signed:$edge_sealed" $edge_must_ask { default ""; "1:" 1; }',
+        f'map $edge_token_jwt $edge_query_token {{ default ""; "" $arg_{_ARGUMENT}; }}',
+        "map $edge_token_jwt$edge_query_token $edge_token {",
+        "    default $edge_token_jwt$edge_query_token;",
         f'    "" $cookie_{TOKEN_FIELD};',
         "}",
         "map $edge_token $edge_signature {",
@@ -46,7 +52,7 @@ def http_directives(config: Config, folder: SharedFolder) -> list[str]:
         r'    "~^[^.]+\.[^.]+\.(?<edge_token_end>[A-Za-z0-9_-]+)$" $edge_token_end;',
         "}",
         # For pages of other sites and players without the cookie, this process adds the token to playlists' URIs.
-        f'map "$arg_{_ARGUMENT} $http_origin $cookie_{TOKEN_FIELD}" $edge_personal {{',
+        f'map "$edge_query_token $edge_entry$http_origin $cookie_{TOKEN_FIELD}" $edge_personal {{',
         '    default "";',
         '    "~^[^ ]+ ([^ ]| $)" 1;',
         "}",
@@ -54,7 +60,7 @@ def http_directives(config: Config, folder: SharedFolder) -> list[str]:
         '    default "";',
         '    "~^(?<edge_uri_folder>.*/)" $edge_uri_folder;',
         "}",
-        f'map "$arg_{_ARGUMENT} $edge_cookie_attributes" $edge_set_cookie {{',
+        'map "$edge_query_token $edge_cookie_attributes" $edge_set_cookie {',
         '    default "";',
         f'    "~^(?<edge_cookie_value>[^ ]+) (?<edge_cookie_rest>.+)$" '
         f'"{TOKEN_FIELD}=$edge_cookie_value; $edge_cookie_rest";',
@@ -62,7 +68,7 @@ def http_directives(config: Config, folder: SharedFolder) -> list[str]:
     ]
 
 
-def server_directives(config: Config) -> list[str]:
+def server_directives(config: Config, folder: SharedFolder) -> list[str]:
     """The directives in the `server` block."""
     if not config.may_need_tokens:
         return []
@@ -78,16 +84,18 @@ def server_directives(config: Config) -> list[str]:
         'proxy_set_header Cookie "";',
     )
     return [
+        *seals.server_directives(folder),
         "error_page 403 = @unsigned;",
         "error_page 500 = @unavailable;",  # the authorization request failed
         f"location = {_INTERNAL_PATH} {{",
         "    internal;",
+        '    if ($edge_authorization_key = "") { return 404; }',  # a path that has lost its marks counts as internal
         "    access_log off;",
         "    proxy_cache edge-agreed;",
         "    proxy_cache_key $edge_authorization_key;",
         "    proxy_pass_request_body off;",
         *(f"    {line}" for line in request_headers),
-        f"    proxy_pass http://edge{AUTHORIZE_PATH};",
+        f"    proxy_pass http://$edge_worker{AUTHORIZE_PATH};",
         "}",
         f"location = {AUTHORIZE_PATH} {{ return 404; }}",
         "location @unsigned {",
@@ -100,24 +108,19 @@ def server_directives(config: Config) -> list[str]:
 
 def location_directives(config: Config, prefix: str, *, playlists: bool = False) -> list[str]:
     """The directives in a location for paths that begin with `prefix`, or for the playlists among them."""
+    ask = f"return {SIGNED_PLAYLISTS if playlists else SIGNED_OBJECTS};"
     if any(prefix.startswith(required) for required in config.signing.required_prefixes):
-        return request_directives()
-    if not config.cache.services_file:
-        return []
-    return [
-        "recursive_error_pages on;",  # or else the other location could not use `error_page`
-        f"if ($edge_signed) {{ return {SIGNED_PLAYLISTS if playlists else SIGNED_OBJECTS}; }}",
-    ]
+        return [f'set $edge_checked "{CHECKED}";', f'if ($edge_sealed = "") {{ {ask} }}']
+    return [f"if ($edge_must_ask) {{ {ask} }}"] if config.cache.services_file else []
 
 
 def request_directives() -> list[str]:
-    """The directives that ask this process in each request."""
+    """The directives that ask the node in each request."""
     return [
         # The authorization request has its own URI and query, but shares variables that are set here.
-        f'set $edge_checked_token "$arg_{_ARGUMENT} $cookie_{TOKEN_FIELD}";',
+        f'set $edge_checked_token "$edge_token_jwt$edge_query_token $cookie_{TOKEN_FIELD}";',
         f'set $edge_authorization_key "$edge_signature|$scheme://{HOST}|$edge_service|$edge_folder";',
         'set $edge_checked_scope "$edge_scope/";',
-        f'set $edge_checked "{CHECKED}";',
         f"auth_request {_INTERNAL_PATH};",
         *(
             f"auth_request_set {variable} $upstream_http_{header.lower().replace('-', '_')};"

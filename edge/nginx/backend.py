@@ -8,6 +8,7 @@ import time
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from edge.cache.backend import Figures
 from edge.cache.cache import EdgeCache
@@ -16,32 +17,38 @@ from edge.cache.purge import Purge
 from edge.cache.tiers import Tier
 from edge.config import Config
 from edge.config.protection import Protection
-from edge.http.keys import path_of
-from edge.http.request import STEERING_PREFIX, Request
+from edge.decide.safe_load import Strain
+from edge.gossip import GossipNode
+from edge.http.request import STEERING_PREFIX, Client, Request
 from edge.http.response import Response
 from edge.model import Address
-from edge.nginx import flags
-from edge.nginx.access_log import AccessLogReader
+from edge.nginx import flags, headers, seals
 from edge.nginx.auth_request import AUTHORIZE_PATH
 from edge.nginx.cache_files import volume_usage
 from edge.nginx.cache_index import EVERYTHING, NginxCacheIndex
 from edge.nginx.cache_state import NginxCacheState
 from edge.nginx.fill_responder import FillResponder
-from edge.nginx.headers import CACHE_FILL, VIEWER_ADDRESS
 from edge.nginx.heartbeat import Heartbeat, neighbour_url
 from edge.nginx.prefetch import Prefetcher, as_local
 from edge.nginx.purger import Purger
+from edge.nginx.routes import RouteCache
 from edge.nginx.scanner import Scanner
-from edge.nginx.services import NO_SERVICE, ServicesFile
+from edge.nginx.services import ServicesFile
 from edge.nginx.shared_folder import SharedFolder, open_folder, touch_alive_file
 from edge.nginx.status import StubStatus
-from edge.nginx.steering import SteeringManifestCache
+from edge.nginx.strain import StrainMeter
+from edge.nginx.workers.grants import Grants
+from edge.nginx.workers.messages import State
+from edge.nginx.workers.pool import WorkerPool
+from edge.nginx.workers.totals import Totals
 from edge.nginx.write_limit import WriteLimiter
 from edge.public.audience import Audience
 from edge.public.front import Forwarding, Send
-from edge.public.proxies import Proxies
-from edge.state.traffic import Batch, Traffic
-from edge.state.view import ClusterView
+from edge.public.node_urls import NodeUrls
+from edge.state.traffic import Traffic
+
+if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
+    from edge.public.signing.guard import TokenGuard
 
 log = logging.getLogger(__name__)
 
@@ -61,15 +68,14 @@ class NginxBackend:
         cache: EdgeCache,
         traffic: Traffic,
         audience: Audience,
-        proxies: Proxies,
-        view: Callable[[], ClusterView],
-        authorize: Callable[[Request], Response] | None,  # None: no path needs a token
+        gossip: GossipNode,
+        node_urls: NodeUrls,
+        guard: "TokenGuard | None",  # None: no path needs a token
     ) -> None:
         config, clock, public = node_config.nginx, time.monotonic, node_config.public
         self._cache = cache
-        self._traffic = traffic
         self._audience = audience
-        self._authorize = authorize
+        self._gossip, self._node_urls, self._guard = gossip, node_urls, guard
         self._clock = clock
         self._config = config
         self._folder = SharedFolder(Path(config.folder))
@@ -78,26 +84,31 @@ class NginxBackend:
         self._purger = Purger(self._nginx)
         self._scanner = Scanner(self._nginx)
         url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
-        self._prefetcher = Prefetcher(url, self.user_agent, self._nginx.index)
-        self._access_log = AccessLogReader(
-            self._folder.access_log,
-            self.user_agent,
-            self._on_requests,
-            audience.quality.on_log,
-            self._on_service_hits,
-            viewer_address=proxies.viewer_address,
+        self._prefetcher = Prefetcher(url, f"http://{config.status_bind}", self.user_agent, self._nginx.index)
+        self._grants = Grants(cache, node_config.node.name)
+        self.totals = Totals(cache, traffic, audience.quality, self._grants, guard)
+        self.workers = WorkerPool(
+            node_config, self.user_agent, gossip.member.public, self._state, self.totals.add
         )
         self._flags = flags.FlagFiles(self._folder)
-        self._heartbeat = Heartbeat(self._folder, lambda: neighbour_url(view()))
+        self._heartbeat = Heartbeat(self._folder, lambda: neighbour_url(gossip.view()))
         self.services = ServicesFile(self._folder)
-        self.status = StubStatus(config.status_bind)
+        self.secrets = seals.SecretsFile(self._folder)
+        self._written_secrets: object = ()  # unlike any, so that flags of earlier processes are removed
+        self.status = StubStatus(node_config)
+        self._strain = StrainMeter(self._folder, self.status, self.workers)
         self._write_limiter = WriteLimiter(config, clock)
         # nginx would serve each stale object of a restarted stream once more, so it forgets them.
-        cache.subscribe_restarts(lambda purge: self._purger.start(replace(purge, soft=False)))
+        cache.subscribe_restarts(self._on_restart)
         self.fill_responder = FillResponder(
-            cache, self._nginx, self._prefetcher, self._write_limiter, self.services
+            cache,
+            self._nginx,
+            prefetcher=self._prefetcher,
+            write_limiter=self._write_limiter,
+            services=self.services,
+            purger=self._purger,
         )
-        self.manifest_cache = SteeringManifestCache(self._nginx, self._purger.start)
+        self.route_cache = RouteCache(self._nginx, self._purger.start)
         self._was_volume_full = False
         self._lock_fd = -1
         self._may_have_missed_purges = False
@@ -109,7 +120,6 @@ class NginxBackend:
         return {
             "nginx-scan": self._scan_regularly,
             "nginx-purge": self._purger.run,
-            "nginx-log": self._access_log.run,
             "nginx-status": self.status.run,
             "nginx-disk": self._maintain_folder,
             "nginx-heartbeat": self._heartbeat.run,
@@ -123,7 +133,9 @@ class NginxBackend:
     @property
     def trouble(self) -> str:
         """Why this node cannot serve viewers; empty if it can."""
-        return "" if self.status.is_up else "nginx does not answer"
+        if not self.status.is_up:
+            return "nginx does not answer"
+        return "" if self.workers.is_ready else "a worker process is starting"
 
     async def start(self) -> None:
         """Open the shared folder. The scan of nginx's cache continues in the background.
@@ -133,9 +145,10 @@ class NginxBackend:
         """
         self._lock_fd, missed_purges = await asyncio.to_thread(open_folder, self._folder)
         await self._check_volume()
-        self._access_log.open()
+        self._update_files()  # so that an nginx that starts after this process needs no reload
         await self._cache.start()
         self._prefetcher.start()
+        self.workers.start()
         if missed_purges:
             log.warning(
                 "%s is emptied, because it may have missed purges: %s", self._folder.cache, missed_purges
@@ -146,11 +159,11 @@ class NginxBackend:
 
     async def close(self) -> None:
         """Stop. nginx continues to serve what it has stored."""
+        await self.workers.close()
         await self._prefetcher.close()
         await self._purger.close()
         self._scanner.close()
         await self._cache.close()
-        self._access_log.close()
         if self._lock_fd >= 0:
             os.close(self._lock_fd)
 
@@ -158,6 +171,7 @@ class NginxBackend:
         """Purge this process's cache at once, and start to purge nginx's. Return how many objects match."""
         if purge.what == "url":
             purge = replace(purge, value=self._cache.services.key_of(purge.value).target)
+        self.workers.end_reuse()
         own = self._cache.purge(purge, ident, issued_s)
         return max(own, self._purger.start(purge, issued_s))  # most objects are in both caches
 
@@ -167,6 +181,7 @@ class NginxBackend:
         self.services.update(protection)
         if self._lock_fd < 0:  # at start, nginx has the services of the last run
             return
+        self.workers.inform()
         for prefix in protection.closed_since(former):
             self._purger.start(Purge("prefix", prefix))
 
@@ -185,7 +200,7 @@ class NginxBackend:
 
     def figures(self) -> Figures:
         """Sizes and counters of both caches."""
-        index, access_log, fills = self._nginx.index, self._access_log, self.fill_responder
+        index, fills = self._nginx.index, self.fill_responder
         tier = Tier("nginx", index.size_bytes, self._config.max_bytes, len(index), self._evicted_files)
         return Figures(
             tiers=[*self._cache.store.tiers, tier],
@@ -193,59 +208,73 @@ class NginxBackend:
                 "nginx_answers_stored": fills.stored,
                 "nginx_halves_removed": self._partial_files,
                 "nginx_landings_lost": self._nginx.pending_writes.forgotten,
-                "nginx_log_junk": access_log.malformed_lines,
-                "nginx_log_lines": access_log.lines,
-                "nginx_log_skipped_bytes": access_log.skipped_bytes,
+                **self.totals.totals,
+                "nginx_dropped_connections": self.status.dropped,
+                "worker_restarts": self.workers.restarts,
                 "nginx_purge_errors": self._purger.failed_files,
                 "nginx_warmed": self._prefetcher.fetched,
                 "nginx_warm_errors": self._prefetcher.failed,
                 "nginx_purged_files": self._purger.removed_files + self._purger.expired_files,
-                "nginx_steering_stored": self.manifest_cache.stored,
-                "nginx_steering_purges": self.manifest_cache.purges,
+                "nginx_steering_stored": self.route_cache.stored,
+                "nginx_steering_purges": self.route_cache.purges,
             },
-            reasons={"nginx_answers_passed": fills.not_stored, "nginx_served": access_log.cache_statuses},
+            reasons={"nginx_answers_passed": fills.not_stored, **self.totals.reasons},
             gauges={
                 **self._cache.figures().gauges,
+                "worker_processes": len(self.workers.reports),
                 "nginx_up": float(self.status.is_up),
                 "nginx_connections": self.status.connections,
                 "nginx_disk_full": float(self._write_limiter.is_volume_full),
             },
         )
 
-    def identify(self, headers: Mapping[str, str]) -> Forwarding:
-        """Read the headers that nginx adds to requests."""
-        is_prefetch = headers.get("User-Agent") == self.user_agent
-        return Forwarding(headers.get(VIEWER_ADDRESS, ""), CACHE_FILL in headers, is_prefetch)
+    def identify(self, fields: Mapping[str, str]) -> Forwarding:
+        """Read the headers that nginx and a worker add to requests."""
+        return headers.identify(fields, self.user_agent)._replace(relay=self.workers.relay(fields))
 
     def answer(self, request: Request) -> Response | None:
-        """The response to an `auth_request`; None for other requests."""
-        return self._authorize(request) if self._authorize and request.raw_path == AUTHORIZE_PATH else None
+        """The response to an `auth_request`, which comes here if an earlier version has configured nginx."""
+        if self._guard is None or request.raw_path != AUTHORIZE_PATH:
+            return None
+        from edge.nginx.authorize import authorize  # noqa: PLC0415
+
+        return authorize(self._guard, self._cache.services, request)
+
+    def strain(self) -> Strain:
+        """How near nginx and the processes of this node are to their limits."""
+        return self._strain.measure()
 
     def accepted_encodings(self, request: Request) -> str:
         """What nginx can decompress. As earlier versions configured it, it cannot, and sends no `?`."""
-        return "gzip" if "?" in request.headers[CACHE_FILL] else ""
+        return "gzip" if "?" in request.headers[headers.CACHE_FILL] else ""
 
     async def deliver(self, request: Request, response: Response, send: Send) -> None:
-        """Send a response that nginx may store."""
-        is_manifest = response.status == 200 and request.raw_path.startswith(STEERING_PREFIX)
-        await (self.manifest_cache if is_manifest else self.fill_responder).deliver(request, response, send)
+        """Send a response that nginx may store, or a worker may give to other viewers."""
+        if request.relay:
+            send = self._grants.sender(request, send, may_share=request.relay.is_current)
+        if request.client is not Client.FRONT:
+            await send(response)
+        elif request.shard is not None or request.raw_path.startswith(STEERING_PREFIX):
+            await self.route_cache.deliver(request, response, send)
+        else:
+            await self.fill_responder.deliver(request, response, send)
 
-    def drop_manifests(self) -> None:
-        """Remove the steering manifests that nginx stores."""
-        self.manifest_cache.purge()
+    def drop_routes(self) -> None:
+        """Remove the steering manifests and redirects that nginx stores."""
+        self.workers.end_reuse()
+        self.route_cache.purge()
 
-    def _on_requests(self, batch: Batch) -> None:
-        self._traffic.record_batch(batch, self._clock())
-        for target in batch.segments:
-            self._cache.live.on_viewer_request(path_of(target))
+    def end_reuse(self) -> None:
+        """Make workers ask again for every response."""
+        self.workers.end_reuse()
 
-    def _on_service_hits(self, name: str, hits: int, size_bytes: int) -> None:
-        """Count what this process has not seen."""
-        services = self._cache.services
-        if counters := services.others if name == NO_SERVICE else services.counters.get(name):
-            counters.requests += hits
-            counters.hits += hits
-            counters.served_bytes += size_bytes
+    def _state(self) -> State:
+        keys, node_urls = (self._guard.verifiers.contents, self._node_urls()) if self._guard else ({}, {})
+        return State(0, 0, self.services.protection, keys, self._gossip.keys.ring, node_urls)
+
+    def _on_restart(self, purge: Purge) -> None:
+        self.workers.end_reuse()
+        self._purger.start(replace(purge, soft=False))
 
     async def _scan_regularly(self) -> None:
         """Scan nginx's cache at start, then regularly. An error does not end this."""
@@ -271,15 +300,12 @@ class NginxBackend:
         self._nginx.was_scanned.set()
 
     async def _maintain_folder(self) -> None:
-        """Update the files that nginx reads, check the volume, and remove files without index entries."""
+        """Update the workers and nginx's files, check the volume, and remove files without index entries."""
         alive_at = float("-inf")
         while True:
             try:
-                self._flags.set(flags.RECORDED, self._audience.policy.shed_recorded)
-                self._flags.set(flags.CACHED_ONLY, False)
-                self.services.write(self._clock())
-                if self.status.is_up:
-                    self.services.warn_if_unread(self.status.services, self._clock())
+                self.workers.resize(self.status.sizing.workers if self.status.sizing else 1)
+                self._update_files()
                 await self._check_volume()
                 await self._purger.remove_files(self._nginx.index.take_evicted_files())
                 now = self._clock()
@@ -291,6 +317,24 @@ class NginxBackend:
             except BusyError:
                 return
             await asyncio.sleep(POLL_INTERVAL_S)
+
+    def _update_files(self) -> None:
+        """Write what nginx reads, as far as it has changed."""
+        now, status = self._clock(), self.status
+        try:
+            current = self._guard.seals.secrets if self._guard else None
+            if current is not self._written_secrets:
+                self._flags.set_only(seals.FLAG_PREFIX, current or ())
+                self.secrets.update(current.values() if current else ())
+                self._written_secrets = current
+            self._flags.set(flags.RECORDED, self._audience.policy.shed_recorded)
+            self._flags.set(flags.CACHED_ONLY, False)
+            for file, version in ((self.services, status.services), (self.secrets, status.secrets)):
+                file.write(now)
+                if status.is_up:
+                    file.warn_if_unread(version, now)
+        except OSError as error:
+            log.warning("%s cannot be used: %s", self._folder.root, error.strerror)
 
     async def _check_volume(self) -> None:
         self._write_limiter.update_volume(await asyncio.to_thread(volume_usage, self._folder))

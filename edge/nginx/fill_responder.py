@@ -3,24 +3,31 @@
 import time
 
 from edge.cache.cache import EdgeCache
+from edge.cache.purge import Purge
+from edge.http.body import LargeBody
 from edge.http.keys import Kind, path_of
 from edge.http.request import Request
 from edge.http.response import Response, StoredResponse
+from edge.nginx import large_files
 from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState
 from edge.nginx.headers import (
     ASK_NODE,
     CACHE_FILL,
+    FILE_VERSION,
     NO_STORE,
     REPLACED_BY_STALE,
     Now,
     reason_not_storable,
     storable_headers,
 )
-from edge.nginx.keys import Fill
+from edge.nginx.keys import POINTER, Fill, with_variant
 from edge.nginx.prefetch import Prefetcher
+from edge.nginx.purger import Purger
 from edge.nginx.services import ServicesFile
 from edge.nginx.write_limit import WriteLimiter
 from edge.public.front import Send
+
+_PURGE_WAIT_S = 2.0
 
 
 class FillResponder:
@@ -29,41 +36,90 @@ class FillResponder:
     Args:
         cache: this process's cache.
         nginx: state of nginx's cache.
-        prefetcher: makes nginx fetch the newest segment before viewers request it.
+        prefetcher: makes nginx fetch objects before viewers request them.
         write_limiter: limits how much nginx stores.
         services: that nginx should know.
+        purger: of nginx's cache.
     """
 
     def __init__(
         self,
         cache: EdgeCache,
         nginx: NginxCacheState,
+        *,
         prefetcher: Prefetcher,
         write_limiter: WriteLimiter,
         services: ServicesFile,
+        purger: Purger,
     ) -> None:
         self._cache = cache
         self._nginx = nginx
         self._prefetcher = prefetcher
         self._write_limiter = write_limiter
         self._services = services
+        self._purger = purger
         self.stored = 0  # responses that nginx may store
         self.not_stored: dict[str, int] = {}  # other responses, by reason
 
     async def deliver(self, request: Request, response: Response, send: Send) -> None:
         """`FrontCache.deliver`. It returns when the response is sent, so that a purge until then matches it."""
-        stored, live = response.stored, self._cache.live
-        if response.status in REPLACED_BY_STALE and self._may_be_stale(request):
+        stored, fill = response.stored, Fill.parse(request.headers[CACHE_FILL], request)
+        if fill.version:
+            await self._deliver_slice(request, response, fill, send)
+            return
+        key = with_variant(request.key.target, fill.variant)
+        if response.status in REPLACED_BY_STALE and self._may_be_stale(key):
             if stored:  # the origin has deleted the object
-                self._nginx.index.drop(stored.key)  # also removes the file, soon
+                self._nginx.index.drop(key)  # also removes the file, soon
             # Some versions serve stale objects only if there is no response at all. If this process or the origin
             # refuses the viewer, nginx must not do so, and asks again without its cache.
             await send(None if response.is_failure else Response(200, dict(ASK_NODE)))
             return
-        newest = live.newest(request.key.target) if stored and stored.format else ""
-        if newest and live.is_watched(newest) and not live.is_growing(newest):
-            await self._prefetcher.prefetch(newest)
-        reason = self._reason_not_stored(request, response, stored) if stored else "status"
+        if stored and stored.format:
+            await self._prefetch_newest(request)
+        if (
+            stored
+            and large_files.file_version(stored)
+            and not self._reason(request, fill, Response(200, {}), stored)
+        ):
+            response = large_files.pointer(stored)
+            if fill.part != POINTER:
+                await self._prefetcher.store_pointer(stored.key)
+                response.headers |= NO_STORE
+                await send(response)
+                return
+        reason = self._reason(request, fill, response, stored) if stored else "status"
+        if stored and isinstance(stored.body, LargeBody) != (FILE_VERSION in response.headers):
+            reason = "large"  # this process has its slices
+        if fill.part == POINTER and FILE_VERSION not in response.headers:
+            reason = "status"  # nginx has not asked for the body
+        await self._send(request, response, key, reason, send)
+
+    async def _deliver_slice(self, request: Request, response: Response, fill: Fill, send: Send) -> None:
+        stored = response.stored
+        variant = large_files.slice_variant(request, fill.version)
+        key = with_variant(request.key.target, variant)
+        if response.is_failure and self._may_be_stale(key):
+            await send(None)
+        elif stored and large_files.file_version(stored) != fill.version:
+            self._purger.start(Purge("url", request.key.target))
+            await self._purger.wait_until_idle(_PURGE_WAIT_S)
+            await self._send(request, large_files.ask_again(request), key, "status", send)
+        elif stored and variant and response.status == 206:
+            await self._send(
+                request, response, key, self._reason(request, fill, Response(200, {}), stored), send
+            )
+        else:
+            await self._send(request, response, key, "status", send)
+
+    async def _send(self, request: Request, response: Response, key: str, reason: str, send: Send) -> None:
+        """Send a response; nginx stores it under a key, unless there is a reason against that."""
+        stored, size_bytes = response.stored, len(response.body) + HEADER_BYTES
+        reason = reason or self._write_limiter.reason_not_stored(
+            size_bytes,
+            self._nginx.index.size_bytes,
+            urgent=request.is_prefetch or request.key.kind is Kind.PLAYLIST,
+        )
         if stored is None or reason:
             if stored or response.is_failure:  # refusals have counters of their own
                 self.not_stored[reason] = self.not_stored.get(reason, 0) + 1
@@ -71,7 +127,7 @@ class FillResponder:
             await send(response)
             return
         self.stored += 1
-        write = self._nginx.expect_write(stored.key, len(stored.body) + HEADER_BYTES, stored)
+        write = self._nginx.expect_write(key, size_bytes, stored)
         if request.key.kind is not Kind.PLAYLIST:  # the bitrate cap would outlast its reason
             response.headers.pop("CMSD-Dynamic", None)
         response.headers = storable_headers(
@@ -81,17 +137,23 @@ class FillResponder:
             await send(response)
         finally:
             write.sent_at = self._nginx.clock()
-            more_bytes = len(stored.body) + HEADER_BYTES - write.size_bytes  # of a streamed body
+            more_bytes = len(response.body) + HEADER_BYTES - write.size_bytes  # of a streamed body
             self._write_limiter.count_write(max(0, more_bytes), self._nginx.index.size_bytes)
 
-    def _may_be_stale(self, request: Request) -> bool:
-        """Whether nginx may have the requested object, and serve it stale."""
-        entry = self._nginx.index.peek(request.key.target)
+    async def _prefetch_newest(self, request: Request) -> None:
+        live = self._cache.live
+        newest = live.newest(request.key.target)
+        if newest and live.is_watched(newest) and not live.is_growing(newest):
+            await self._prefetcher.prefetch(newest)
+
+    def _may_be_stale(self, key: str) -> bool:
+        """Whether nginx may have an object, and serve it stale."""
+        entry = self._nginx.index.peek(key)
         return entry.may_be_stale if entry else not self._nginx.was_scanned.is_set()
 
-    def _reason_not_stored(self, request: Request, response: Response, stored: StoredResponse) -> str:
-        """Why nginx must not store a response; empty if it may."""
-        fill, live = Fill.parse(request.headers[CACHE_FILL], request.raw_path), self._cache.live
+    def _reason(self, request: Request, fill: Fill, response: Response, stored: StoredResponse) -> str:
+        """Why nginx must not store a response, whatever its size; empty if it may."""
+        live = self._cache.live
         reason = reason_not_storable(response, stored, fill.key, self._nginx.clock())
         if reason in ("", "key") and fill.services != self._services.version:
             return "services"  # nginx knows former ones, with which other requests may lead to the same key
@@ -103,10 +165,6 @@ class FillResponder:
             return "growing"  # nginx would not notice that a range exists by now
         if stored.status != 200 and live.expected(request.key):
             return "expected"  # nginx would say for up to a second more that the segment is missing
-        if self._cache.purges.purged_since(stored.key, stored.tags, request.received_at):
-            return "purged"
-        return self._write_limiter.reason_not_stored(
-            len(stored.body) + HEADER_BYTES,
-            self._nginx.index.size_bytes,
-            urgent=request.is_prefetch or request.key.kind is Kind.PLAYLIST,
+        return (
+            "purged" if self._cache.purges.purged_since(stored.key, stored.tags, request.received_at) else ""
         )

@@ -1,4 +1,6 @@
-"""Flag files, through which nginx learns of degraded service: its configuration checks whether they exist."""
+"""Flag files, through which nginx learns of changes without a reload: its configuration checks whether they exist."""
+
+from collections.abc import Collection
 
 from edge.nginx.shared_folder import SharedFolder
 
@@ -31,3 +33,15 @@ class FlagFiles:
         else:
             path.unlink(missing_ok=True)
         self._flags[name] = enabled
+
+    def set_only(self, prefix: str, names: Collection[str]) -> None:
+        """Let these be the only flags that begin with a prefix, also among those of earlier processes.
+
+        Raises:
+            OSError: the folder is not writable.
+        """
+        for path in self._folder.glob(f"{prefix}*"):
+            if path.name.removeprefix(prefix) not in names:
+                path.unlink(missing_ok=True)
+        for name in names:
+            (self._folder / f"{prefix}{name}").touch(mode=0o600)

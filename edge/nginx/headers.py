@@ -9,12 +9,12 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from edge.cache.lifetime import is_playlist
-from edge.http.body import LargeBody
 from edge.http.keys import MEDIA, kind_of, path_of
 from edge.http.response import Response, StoredResponse
 from edge.nginx.cache_file_header import ResponseId
-from edge.nginx.keys import is_unambiguous
+from edge.nginx.keys import Fill, is_unambiguous
 from edge.playlists.parse import PLAYLISTS, Format
+from edge.public.front import Forwarding
 from edge.public.steering import STEERING_HEADER
 
 # In responses that nginx stores; it does not forward them to viewers.
@@ -22,6 +22,8 @@ RESPONSE_ID = "Edge-Fill"
 VIEWER_CACHE_CONTROL = "Edge-Control"  # nginx sends it to viewers as Cache-Control
 CACHE_STATUS_DETAIL = "Edge-Detail"  # nginx appends it to Cache-Status
 TAGS = "Surrogate-Key"
+NODE_URL = "Edge-Node"  # nginx makes a Location of it
+FILE_VERSION = "Edge-Version"  # of a large file, see `edge.nginx.large_files`
 # In requests from nginx.
 VIEWER_ADDRESS = "Edge-Viewer"
 CACHE_FILL = "Edge-Asked"  # nginx may store the response; the value is `FILL`
@@ -35,6 +37,7 @@ _NO_CACHE_CONTROL = "-"  # value of `VIEWER_CACHE_CONTROL`
 _STORABLE_STATUSES = frozenset({200, 301, 404, 410})
 # Of a stored response: nginx's cache files have less than 64 KB before the body.
 _HEADERS_MAX_BYTES = 32 * 1024
+_PLAYLIST_STALE_S = 1  # while one viewer's request fetches the next version, the others get this one
 _UNLIMITED_S = 30 * 86_400
 # Their lengths differ between responses with the same playlist. Together, they seldom have more bytes than this.
 _VARYING = frozenset({"Age", "Cache-Status", CACHE_STATUS_DETAIL, RESPONSE_ID})
@@ -49,6 +52,13 @@ class Now(NamedTuple):
     unix: float  # since 1970
 
 
+def identify(headers: Mapping[str, str], own_user_agent: str) -> Forwarding:
+    """Read the headers that nginx adds to requests."""
+    fill = headers.get(CACHE_FILL, "")
+    is_prefetch = headers.get("User-Agent", "") == own_user_agent
+    return Forwarding(headers.get(VIEWER_ADDRESS, ""), fill != "", is_prefetch, Fill.shard_in(fill))
+
+
 def reason_not_storable(response: Response, stored: StoredResponse, key: str, now: float) -> str:
     """Why nginx must not store a response; empty if it may.
 
@@ -60,13 +70,11 @@ def reason_not_storable(response: Response, stored: StoredResponse, key: str, no
     """
     if response.status not in _STORABLE_STATUSES or response.status != stored.status:
         return "status"
-    if isinstance(stored.body, LargeBody):
-        return "large"  # this process has its slices
     if STEERING_HEADER in response.headers:
         return "steered"  # valid for one viewer only
     if stored.personal or response.is_personal:
         return "personal"
-    if stored.key != key or not is_unambiguous(path_of(key)):
+    if stored.key != key or not is_unambiguous(path_of(key)) or key.startswith("/v1/"):
         return "key"
     if stored.varies or stored.digest:
         return "vary"
@@ -100,6 +108,8 @@ def storable_headers(
     }
     if stored.tags:
         headers[TAGS] = " ".join(stored.tags)
+    if FILE_VERSION in headers:  # nginx would pass it on with the slices
+        del headers["Cache-Control"]
     if ttl_s <= 0:
         headers[CACHE_STATUS_DETAIL] = "; detail=stale"
     if isinstance(response.body, bytes) and _is_playlist(stored):
@@ -129,7 +139,8 @@ def _nginx_cache_control(stored: StoredResponse) -> str:
     """
     lifetime = stored.lifetime
     if _is_playlist(stored):
-        return f"stale-if-error={int(lifetime.stale_if_error_s)}"
+        while_fetching_s = _PLAYLIST_STALE_S if lifetime.stale_if_error_s > 0 else 0
+        return f"stale-while-revalidate={while_fetching_s}, stale-if-error={int(lifetime.stale_if_error_s)}"
     while_revalidate_s, if_error_s = lifetime.stale_while_revalidate_s, lifetime.stale_if_error_s
     control = stored.headers.get("Cache-Control", "")
     if kind_of(stored.key) in MEDIA and control:

@@ -11,6 +11,7 @@ import re
 from collections.abc import Callable
 
 from edge.decide.rendezvous import rank_nodes
+from edge.nginx.included_file import include
 from edge.nginx.shared_folder import SharedFolder
 from edge.state.view import ClusterView
 
@@ -23,7 +24,7 @@ _SAFE_URL = re.compile(r"https?://[A-Za-z0-9._:\[\]-]+(/[A-Za-z0-9._~/-]*)?")
 
 def http_directives(folder: SharedFolder) -> list[str]:
     """The directives in the `http` block: the variable is empty, unless the script has written the file."""
-    return ['map "" $edge_elsewhere { default ""; }', f"include {folder.root}/elsewhere.con[f];"]
+    return ['map "" $edge_elsewhere { default ""; }', include(folder.root / "elsewhere.conf")]
 
 
 class Heartbeat:

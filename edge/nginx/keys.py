@@ -3,20 +3,31 @@
 nginx's key is `$uri`, which is the decoded path, and the fields of the query that name the object (`edge.http.keys`).
 The content encoding is not part of it, because the origin is asked for `identity` only: there is one representation of
 each object.
+
+Before a variant, nginx's key has its name and a tab. In this process's key it follows a `#`, so purges match it. Slices
+are variants, and so are playlists at paths with marks, because their URIs differ.
 """
 
 import hashlib
 import re
+from contextlib import suppress
 from typing import NamedTuple
 from urllib.parse import quote, unquote_to_bytes
 
 from edge.config.services import QueryRule
-from edge.http.keys import IGNORED_FIELD, BadTargetError, normal_path, normal_target
+from edge.http.keys import IGNORED_FIELD, BadTargetError, Kind, normal_path, normal_target, target_of
+from edge.http.marks import Marks
+from edge.http.request import Request
 
 CACHE_KEY = "$edge_scope$uri$edge_key_end"
 CHECKED = "!"  # value of $edge_checked once nginx has asked this process about the token
-FILL = "$edge_checked$edge_services$edge_scope?$edge_query"  # never empty, because nginx does not send empty headers
-_WITHOUT_QUERY = b"|||"
+PLAYLIST_KEY = f"$edge_variant{CACHE_KEY}"
+PLAYLIST_NAMES = r"\.(m3u8|mpd)$"
+# What nginx wants, if it is not the object: a pointer, the node of a shard, or a slice of a version.
+POINTER, _SHARD, _VERSION = "pointer", "shard=", "version="
+SHARD, SLICE = f"{_SHARD}$edge_shard", f"{_VERSION}$edge_file_version"
+WITHOUT_QUERY = "|||"
+_WITHOUT_QUERY = WITHOUT_QUERY.encode()
 _EARLIER_FILL = "||"  # from nginx as earlier versions configured it, for an object without a query
 _BEFORE_QUERY = b"\t"  # no stored path contains a tab
 _EXPRESSION_MAX = 4000  # characters; nginx reads no longer ones
@@ -59,7 +70,15 @@ KEY_MAPS = (
     *query_map("edge_query", QueryRule.parse("all")),
     "map $edge_query $edge_key_end {",
     r'    default "\t$edge_query";',
-    f'    "" "{_WITHOUT_QUERY.decode()}";',
+    f'    "" "{WITHOUT_QUERY}";',
+    "}",
+    'map "$edge_route $edge_token_secret_id" $edge_marks {',
+    '    default " $edge_route $edge_token_secret_id";',
+    '    " " "";',
+    "}",
+    'map "$edge_entry:$edge_token_folder" $edge_variant {',
+    r'    default "$edge_entry:$edge_token_folder\t";',
+    '    ":" "";',
     "}",
     "map $request_uri $edge_empty_segment {",  # $uri has none, so it would name another object
     '    default "";',
@@ -74,31 +93,64 @@ KEY_MAPS = (
 _UNESCAPED = "/:@!$&'()*+,;=~"
 
 
+def fill_header(part: str = "") -> str:
+    """What nginx says of its key in a request. It is never empty, because nginx does not send empty headers."""
+    key = "$edge_checked$edge_services$edge_scope?$edge_query"
+    return f"{key} $edge_route $edge_token_secret_id {part}" if part else f"{key}$edge_marks"
+
+
 class Fill(NamedTuple):
     """What nginx would store as the response to its request."""
 
     services: str  # version of the services that nginx knows
-    key: str  # this process's key; empty if no object has such a key
+    key: str  # this process's key of the object; empty if no object has such a key
     checked: bool = False  # whether nginx checks the tokens of requests for it
+    variant: str = ""  # of a playlist
+    part: str = ""  # see `POINTER`
 
     @classmethod
-    def parse(cls, value: str, path: str) -> "Fill":
-        """Parse what nginx sends as `FILL` with its request for a raw path."""
-        if value == _EARLIER_FILL:
-            value = "?"
+    def parse(cls, value: str, request: Request) -> "Fill":
+        """Parse the `fill_header` of a request."""
+        value, route, secret_id, part, *_ = [
+            *("?" if value == _EARLIER_FILL else value).split(" "),
+            "",
+            "",
+            "",
+        ]
         selected, _, query = value.removeprefix(CHECKED).partition("?")
         services, slash, scope = selected.partition("/")
-        try:
-            key = normal_path(slash + scope + path) + (f"?{query}" if query else "")
-        except BadTargetError:
-            key = ""
-        return cls(services, key, value.startswith(CHECKED))
+        marks, key, variant = request.marks or Marks(request.raw_path), "", ""
+        # If nginx has removed other marks than this process, they mean different objects.
+        if (route, secret_id) == (marks.route, marks.token.secret_id if marks.token else ""):
+            with suppress(BadTargetError):
+                key = normal_path(slash + scope + marks.path) + (f"?{query}" if query else "")
+        if key and request.marks and request.key.kind is Kind.PLAYLIST:
+            entry = "node" if marks.node else "route" if marks.route else ""
+            variant = f"{entry}:{marks.folder and normal_path(marks.folder)}"
+        return cls(services, key, value.startswith(CHECKED) or part == POINTER, variant, part)
+
+    @staticmethod
+    def shard_in(value: str) -> int | None:
+        """The shard in a `fill_header`, if nginx asks for its node."""
+        _, mark, shard = value.partition(f" {_SHARD}")
+        return int(shard) if mark and shard.isascii() and shard.isdigit() else None
+
+    @property
+    def version(self) -> str:
+        """Of the large file whose slice nginx wants; empty if it wants none."""
+        return self.part.removeprefix(_VERSION) if self.part.startswith(_VERSION) else ""
+
+
+def with_variant(target: str, variant: str) -> str:
+    """This process's key of a variant in nginx's cache."""
+    return f"{target}{'' if '?' in target else '?'}#{variant}" if variant else target
 
 
 def nginx_key(key: str) -> bytes:
-    """nginx's key of the object that this process stores under `key`."""
-    path, _, query = key.partition("?")
-    return unquote_to_bytes(path) + (_BEFORE_QUERY + query.encode() if query else _WITHOUT_QUERY)
+    """nginx's key of the object that this process knows under `key`."""
+    path, _, query = target_of(key).partition("?")
+    own = unquote_to_bytes(path) + (_BEFORE_QUERY + query.encode() if query else _WITHOUT_QUERY)
+    return unquote_to_bytes(key.partition("#")[2]) + _BEFORE_QUERY + own if "#" in key else own
 
 
 def cache_file_name(key: str) -> str:
@@ -108,13 +160,18 @@ def cache_file_name(key: str) -> str:
 
 def node_key(key: bytes) -> str:
     """This process's key of the object that nginx stores under `key`; empty if no object has such a key."""
+    variant = b""
+    if not key.startswith(b"/"):
+        variant, _, key = key.partition(_BEFORE_QUERY)
     path, tab, query = key.partition(_BEFORE_QUERY)
     if not tab:
         path = key.removesuffix(_WITHOUT_QUERY)
         if path == key:
             return ""
     try:
-        return normal_target(f"{encode_path(path)}?{query.decode('latin-1')}")
+        return with_variant(
+            normal_target(f"{encode_path(path)}?{query.decode('latin-1')}"), encode_path(variant)
+        )
     except BadTargetError:
         return ""
 

@@ -6,6 +6,9 @@ nginx reports who has sent a request, and this process reads the headers of prox
 from edge.config import Config
 from edge.decide.networks import parse_network
 
+VIEWER_ADDRESS = "$edge_viewer_address"  # the same in all requests of a viewer, but not to be trusted
+_ADDRESS = r"\d+\.\d+\.\d+\.\d+|[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:]*"
+
 
 def sender(config: Config) -> str:
     """The variable with the address that a request comes from, or that a trusted proxy names by the PROXY protocol."""
@@ -20,16 +23,21 @@ def forwarded(config: Config) -> str:
 
 def http_directives(config: Config) -> list[str]:
     """The directives in the `http` block."""
-    if not config.public.proxy_protocol_bind:
-        return []
-    networks = {parse_network(one, "routing.trusted_proxies"): None for one in config.routing.trusted_proxies}
+    routing = config.routing
+    networks = {parse_network(one, "routing.trusted_proxies"): None for one in routing.trusted_proxies}
+    lines = ["geo $edge_is_proxy {", "    default 0;", *(f"    {network} 1;" for network in networks), "}"]
+    if config.public.proxy_protocol_bind:
+        lines += [
+            "map $edge_is_proxy$proxy_protocol_addr $edge_sender {",
+            "    default $remote_addr;",
+            '    "~^1." $proxy_protocol_addr;',
+            "}",
+        ]
+    before = ".*?for=" if routing.address_header == "Forwarded" else ""
     return [
-        "geo $edge_is_proxy {",
-        "    default 0;",
-        *(f"    {network} 1;" for network in networks),
-        "}",
-        "map $edge_is_proxy$proxy_protocol_addr $edge_sender {",
-        "    default $remote_addr;",
-        '    "~^1." $proxy_protocol_addr;',
+        *lines,
+        f'map "$edge_is_proxy {forwarded(config)}" {VIEWER_ADDRESS} {{',
+        f"    default {sender(config)};",
+        f'    "~*^1 {before}.{{0,2}}?(?<edge_first_address>{_ADDRESS})" $edge_first_address;',
         "}",
     ]

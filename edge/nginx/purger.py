@@ -10,10 +10,12 @@ import logging
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from edge.cache.disk.workers import BusyError, Workers
 from edge.cache.purge import Purge
+from edge.http.keys import target_of
 from edge.nginx import cache_files
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_index import EVERYTHING, PurgeScope
@@ -102,7 +104,7 @@ class Purger:
         self._queue.append(QueuedPurge(self._last_number, purge, scope, pending))
         self._incomplete[self._last_number] = None
         self._has_queued.set()
-        return len(self._cache.index.find(purge))
+        return len({target_of(key) if "#" in key else key for key in self._cache.index.find(purge)})
 
     def call_when_idle(self, callback: Callback) -> None:
         """Call `callback` once all purges so far are complete; at once if they are."""
@@ -110,6 +112,13 @@ class Purger:
             callback()
         else:
             self._callbacks.append((self._last_number, callback))
+
+    async def wait_until_idle(self, timeout_s: float) -> None:
+        """Wait until all purges so far are complete, or the time is over."""
+        idle = asyncio.Event()
+        self.call_when_idle(idle.set)
+        with suppress(TimeoutError):
+            await asyncio.wait_for(idle.wait(), timeout_s)
 
     async def run(self) -> None:
         """Apply purges until cancelled or closed."""

@@ -8,19 +8,15 @@ If a variable has several maps, nginx uses the last one. So these replace those 
 """
 
 import hashlib
-import logging
-import math
 import re
 from collections.abc import Iterator, Mapping
 
 from edge.config.protection import Protection
 from edge.config.services import QueryRule, ServiceTable
+from edge.nginx.included_file import IncludedFile, include
 from edge.nginx.keys import query_map
 from edge.nginx.shared_folder import SharedFolder
 
-log = logging.getLogger(__name__)
-
-_RELOAD_MAX_S = 15.0
 NO_SERVICE = "-"  # in nginx's log, for requests that belong to none of the services
 _ALL = "all"  # the query rule without services
 _HOST_MAX = 253
@@ -30,22 +26,14 @@ _RESERVED = frozenset({"default", "hostnames", "include", "volatile"})  # nginx'
 def http_directives(folder: SharedFolder) -> list[str]:
     """The directives in the `http` block: the maps without services, and the file, which may be missing."""
     variables = ("edge_services", "edge_service", "edge_scope", "edge_signed", "edge_forwards_origin")
-    pattern = f"{folder.services.with_suffix('')}.con[f]"  # unlike a name, it may match nothing
-    return [*(f'map "" ${name} {{ default ""; }}' for name in variables), f"include {pattern};"]
+    return [*(f'map "" ${name} {{ default ""; }}' for name in variables), include(folder.services)]
 
 
-class ServicesFile:
-    """The file.
-
-    Args:
-        folder: that nginx and this process share.
-    """
+class ServicesFile(IncludedFile):
+    """The maps. Their version is empty without services."""
 
     def __init__(self, folder: SharedFolder) -> None:
-        self._path = folder.services
-        self._text = self._written = ""
-        self._warn_at = math.inf
-        self.version = ""  # of the maps; empty without services
+        super().__init__(folder.services, "$edge_services", "stores nothing")
         self.update(Protection(ServiceTable()))
 
     def update(self, protection: Protection) -> None:
@@ -54,31 +42,8 @@ class ServicesFile:
         maps = (
             [*_service_maps(table), *_rule_maps(table), *_signed_maps(protection)] if table.services else []
         )
-        self.version = (
-            hashlib.md5("\n".join(maps).encode(), usedforsecurity=False).hexdigest() if maps else ""
-        )
-        version = _map('""', "$edge_services", self.version, {})
-        self._text = "\n".join(["# Written by the node; changes will be overwritten.", *version, *maps, ""])
-
-    def write(self, now: float) -> None:
-        """Replace the file if its text has changed; `now` is the time in seconds, monotonic.
-
-        Raises:
-            OSError: the folder is not writable.
-        """
-        if self._text == self._written or not (self.version or self._path.exists()):
-            return
-        new = self._path.with_suffix(".new")
-        new.write_text(self._text, encoding="utf-8")
-        new.replace(self._path)  # nginx never reads half a file
-        self._written, self._warn_at = self._text, now + _RELOAD_MAX_S
-
-    def warn_if_unread(self, version: str, now: float) -> None:
-        """Log a warning if nginx still has another version of the services after some time."""
-        if version == self.version or now < self._warn_at:
-            return
-        self._warn_at = math.inf
-        log.warning("nginx has not read %s and stores nothing: run `nginx -s reload`", self._path)
+        version = hashlib.md5("\n".join(maps).encode(), usedforsecurity=False).hexdigest()
+        self.set_lines(version if maps else "", maps)
 
 
 def _service_maps(table: ServiceTable) -> Iterator[str]:

@@ -26,10 +26,28 @@ class SharedFolder(NamedTuple):
         """The folder of nginx's cache. nginx deletes files there that it does not know."""
         return self.root / "cache"
 
+    def access_log_of(self, worker: int) -> Path:
+        """The log that nginx writes and a worker process reads."""
+        return self.root / (f"access-{worker}.log" if worker else "access.log")
+
+    def worker_socket(self, worker: int) -> str:
+        """The name of the socket at which a worker process answers nginx."""
+        return f"worker-{worker}.sock"
+
     @property
-    def access_log(self) -> Path:
-        """The log that nginx writes and this process reads."""
-        return self.root / "access.log"
+    def lock(self) -> Path:
+        """The file that the main process locks."""
+        return self.root / "lock"
+
+    @property
+    def pid(self) -> Path:
+        """The file with the process id of nginx."""
+        return self.root / "nginx.pid"
+
+    @property
+    def processor(self) -> Path:
+        """The file in which `nginx.sh` says how busy nginx is."""
+        return self.root / "processor"
 
     @property
     def flags(self) -> Path:
@@ -38,8 +56,13 @@ class SharedFolder(NamedTuple):
 
     @property
     def services(self) -> Path:
-        """The part of nginx's configuration that this process writes."""
+        """The part of nginx's configuration that selects services."""
         return self.root / "services.conf"
+
+    @property
+    def secrets(self) -> Path:
+        """The part of nginx's configuration with the secrets of seals."""
+        return self.root / "secrets.conf"
 
     def cache_file(self, name: str) -> Path:
         """The path of a cache file (levels=1:2)."""
@@ -61,8 +84,8 @@ def open_folder(folder: SharedFolder) -> OpenedFolder:
     """
     try:
         folder.flags.mkdir(parents=True, exist_ok=True)
-        lock_fd = os.open(folder.root / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        folder.access_log.touch(mode=0o600)
+        lock_fd = os.open(folder.lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        folder.access_log_of(0).touch(mode=0o600)
     except OSError as error:
         hint = "choose a folder that this user may write"
         raise ConfigError(FIELD, f"{folder.root} cannot be used: {error.strerror}", hint) from None

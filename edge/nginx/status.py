@@ -1,31 +1,75 @@
-"""Checks once a second whether nginx answers, and reads its number of connections (`stub_status`) and its services."""
+"""Asks nginx once a second how it is: whether and how soon it answers, its connections, and how it is configured."""
 
 import asyncio
+import logging
+import math
 import re
+import time
+from collections.abc import Mapping
 
 import aiohttp
 
+from edge.config import Config
+from edge.decide.sizing import WORKERS_MAX, NginxSizing
 from edge.http_client import create_client
+from edge.nginx import modules
+
+log = logging.getLogger(__name__)
 
 PATH = "/status"
-SERVICES_HEADER = "Edge-Services"
+SERVICES_HEADER, _SECRETS_HEADER = "Edge-Services", "Edge-Secrets"
+_SIZING_HEADER, _WARNING_HEADER = "Edge-Sizing", "Edge-Warning"
 POLL_INTERVAL_S = 1.0
 _TIMEOUT_S = 1.0
-_CONNECTIONS = re.compile(r"Active connections:\s*(\d+)")
+_CONNECTIONS_HIGH = 0.9  # share of its limit from which on nginx closes idle connections of viewers
+_DROPPED_FOR_S = 5.0
+_COUNTS = re.compile(r"Active connections:\s*(\d+)\D+(\d+) (\d+)")
+_SIZING = re.compile(r"(\d{1,9}) (\d{1,9}) (\d{1,9}) (\d{1,9})", re.ASCII)
+
+
+def directives(config: Config, sizing: NginxSizing, warning: str) -> list[str]:
+    """The directives in the location `PATH`."""
+    fields = {
+        SERVICES_HEADER: "$edge_services",
+        _SIZING_HEADER: f"{sizing.nginx_workers} {sizing.workers} {sizing.connections} {sizing.open_files}",
+        _WARNING_HEADER: warning,
+        _SECRETS_HEADER: "$edge_secrets" if config.may_need_tokens else "",
+    }
+    return [
+        "stub_status;",
+        *(f'add_header {name} "{value}";' for name, value in fields.items() if value),
+        *(modules.needing(one, [f"add_header {modules.status_header(one)} 1;"])[0] for one in modules.SLOWER),
+    ]
 
 
 class StubStatus:
     """The latest status of nginx.
 
     Args:
-        address: host:port of nginx's status server.
+        config: the settings of the node.
     """
 
-    def __init__(self, address: str) -> None:
-        self._url = f"http://{address}{PATH}"
+    def __init__(self, config: Config) -> None:
+        self._url = f"http://{config.nginx.status_bind}{PATH}"
+        self._modules = [one for one in modules.SLOWER if one != modules.SEAL or config.may_need_tokens]
         self.is_up = False
         self.connections = 0  # open ones, including the one of this request
-        self.services = ""  # version of the services that nginx knows
+        self.dropped = 0  # connections, since nginx started
+        self.services = self.secrets = ""  # the versions that nginx knows
+        self.sizing: NginxSizing | None = None  # None: not known, or an earlier version has configured nginx
+        self.delay_s = 0.0  # of the faster one of its last two answers
+        self._last_delay_s = 0.0
+        self._dropped_at = -math.inf
+        self._warnings: set[str] = set()
+
+    @property
+    def lacks_connections(self) -> bool:
+        """Whether nginx is at its limit of connections."""
+        limit = self.sizing.nginx_workers * self.sizing.connections if self.sizing else math.inf
+        return (
+            self.connections >= _CONNECTIONS_HIGH * limit
+            or time.monotonic() < self._dropped_at + _DROPPED_FOR_S
+        )
 
     async def run(self) -> None:
         """Update the status until cancelled."""
@@ -36,11 +80,37 @@ class StubStatus:
                 await asyncio.sleep(POLL_INTERVAL_S)
 
     async def _update(self, http: aiohttp.ClientSession) -> None:
+        started_at = time.monotonic()
         try:
             async with http.get(self._url) as response:
-                connections = _CONNECTIONS.search(await response.text(errors="replace"))
-                self.services = response.headers.get(SERVICES_HEADER, "")
+                counts = _COUNTS.search(await response.text(errors="replace"))
+                if counts:
+                    self._read_fields(response.headers)
         except (aiohttp.ClientError, TimeoutError):
-            connections = None
-        self.is_up = connections is not None
-        self.connections = int(connections[1]) if connections else 0
+            counts = None
+        delay_s = time.monotonic() - started_at
+        self.delay_s, self._last_delay_s = min(delay_s, self._last_delay_s), delay_s
+        self.is_up = counts is not None
+        self.connections = int(counts[1]) if counts else 0
+        if counts:
+            if (dropped := int(counts[2]) - int(counts[3])) > self.dropped:
+                self._dropped_at = started_at
+            self.dropped = dropped
+
+    def _read_fields(self, fields: Mapping[str, str]) -> None:
+        self.services, self.secrets = fields.get(SERVICES_HEADER, ""), fields.get(_SECRETS_HEADER, "")
+        found = _SIZING.fullmatch(fields.get(_SIZING_HEADER, ""))
+        self.sizing = (
+            NginxSizing(*map(int, found.groups())) if found and 0 < int(found[2]) <= WORKERS_MAX else None
+        )
+        warnings = {
+            f"nginx lacks the module {one}, so {modules.SLOWER[one]}; use a build with --with-http_{one}_module"
+            for one in self._modules
+            if modules.status_header(one) not in fields
+        }
+        if self.sizing is None:
+            warnings = {"nginx has an outdated configuration, which is slower: run `edge nginx-config` again"}
+        warnings |= {fields.get(_WARNING_HEADER, "")} - {""}
+        for warning in sorted(warnings - self._warnings):
+            log.warning("%s", warning)
+        self._warnings = warnings

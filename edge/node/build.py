@@ -1,5 +1,6 @@
 """Creates the parts of a node that serve viewers. Each part gets all that it needs when it is created."""
 
+import asyncio
 import random
 import time
 from collections.abc import Callable
@@ -18,14 +19,13 @@ from edge.decide import cdn_changes, origin_changes
 from edge.decide.popularity import Popularity
 from edge.gossip import GossipNode
 from edge.http.observer import Observer
-from edge.http.request import Request
-from edge.http.response import Response
 from edge.http.services import ServiceIndex
 from edge.http_client import ClientTls
 from edge.model import GossipEvent
+from edge.net.machine import memory_limit_bytes
 from edge.nginx.backend import NginxBackend
 from edge.node.cdns import Cdns
-from edge.node.memory import in_flight_bytes, memory_limit_bytes
+from edge.node.memory import in_flight_bytes
 from edge.node.operator_changes import stored_changes
 from edge.node.services import Services
 from edge.public.audience import Audience
@@ -41,6 +41,7 @@ from edge.public.quality import QualityMonitor, ViewerPlace
 from edge.public.redirects import Routes
 from edge.public.server import PublicFeatures, PublicServer, Purge
 from edge.public.sessions import Sessions
+from edge.public.shards import steering_policy
 from edge.public.steering import SteeringApi
 from edge.state.traffic import Traffic
 
@@ -48,6 +49,8 @@ from edge.state.traffic import Traffic
 if TYPE_CHECKING:
     from edge.public.signing.guard import TokenGuard
     from edge.public.signing.verifier import Verifiers
+
+ROUTES_EVERY_S = 0.1
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +92,15 @@ class Serving:
         cdns = CdnRedirects(
             self.cdns.selector, view, lambda: self.cdns.services, lambda: self.cdns.signers, self.signing
         )
-        self.routes = Routes(view, config.routing, self._index, rng, cdns=cdns, observer=node.observer)
+        self.routes = Routes(
+            view,
+            config.routing,
+            self._index,
+            rng,
+            steering=steering_policy(config),
+            cdns=cdns,
+            observer=node.observer,
+        )
         self.routes.subscribe(gossip.trust.on_redirect)
         locator, live = self.routes.locator, self.cache.live
         place = ViewerPlace(config.node.zone, config.node.isp)
@@ -97,14 +108,14 @@ class Serving:
             config.quality, node=gossip, locator=locator, own_place=place, on_event=node.on_event
         )
         audience = self.audience = Audience(config, quality)
-        self.front = self._create_nginx() if config.cache.backend == "nginx" else None
+        self.front = self._create_nginx(node_urls) if config.cache.backend == "nginx" else None
         self.backend = self.front or self.cache
         self.sessions = Sessions(
             config.admission,
             rng,
             audience=audience,
             traffic=self.traffic,
-            router=self.routes.router,
+            routes=self.routes,
             live=live,
             cdns=cdns,
         )
@@ -118,7 +129,7 @@ class Serving:
             traffic=self.traffic,
             cdns=cdns,
         )
-        self.steering = SteeringApi(view, config, locator, self.front, rng, cdns=cdns)
+        self.steering = SteeringApi(view, config.steering, locator, self.routes.shards, rng, cdns=cdns)
         self._editor = Editor(self.sessions, self.steering, gossip.member.public, node_urls)
         self._update_services()
         self.services.subscribe(self._update_services)
@@ -126,7 +137,11 @@ class Serving:
     def create_server(self, purge: Purge) -> PublicServer:
         """Create the public port. `purge` answers PURGE requests."""
         parser = RequestParser(
-            self._index, self.proxies, self._node.config.public.scheme, self.peer_auth.is_peer, self.front
+            self._index,
+            self.proxies,
+            self._node.config.public.scheme,
+            self.peer_auth.is_peer,
+            self.front.identify if self.front else None,
         )
         features = PublicFeatures(
             front=self.front,
@@ -140,6 +155,22 @@ class Serving:
             observer=self._node.observer,
         )
         return PublicServer(parser, self.cache, self.traffic, self.routes, features)
+
+    async def watch_routes(self) -> None:
+        """Keep the routes in the cache in front current until cancelled. Changes of load are not events."""
+        while True:
+            await asyncio.sleep(ROUTES_EVERY_S)
+            self._update_routes()
+
+    def on_event(self) -> None:
+        """Something has changed that decisions about viewers may depend on."""
+        if self.front:
+            self.front.end_reuse()
+            self._update_routes()
+
+    def _update_routes(self) -> None:
+        if self.front and self.routes.update():
+            self.front.drop_routes()
 
     def _update_services(self) -> None:
         self.cache.update_services(self.services.table)
@@ -175,26 +206,21 @@ class Serving:
 
         config, public_url = self._node.config, self._node.gossip.member.public
         uris = SignedUris(config.signing, config.public.scheme, public_url, node_urls, self._index)
-        return TokenGuard(verifiers, uris, self.services.protection)
+        return TokenGuard(verifiers, uris, self.services.protection, lambda: self._node.gossip.keys.ring)
 
-    def _create_nginx(self) -> FrontCache:
-        authorize: Callable[[Request], Response] | None = None
-        if self.signing:
-            from edge.nginx import authorize as module  # noqa: PLC0415
-
-            authorize = partial(module.authorize, self.signing, self._index)
+    def _create_nginx(self, node_urls: NodeUrls) -> FrontCache:
         return NginxBackend(
             self._node.config,
             cache=self.cache,
             traffic=self.traffic,
             audience=self.audience,
-            proxies=self.proxies,
-            view=self._node.gossip.view,
-            authorize=authorize,
+            gossip=self._node.gossip,
+            node_urls=node_urls,
+            guard=self.signing,
         )
 
 
 def _create_verifiers(config: Config) -> "Verifiers":
     from edge.public.signing.verifier import Verifiers  # noqa: PLC0415
 
-    return Verifiers(config.signing, time.time)
+    return Verifiers(config.signing, time.time, config.node.capacity)

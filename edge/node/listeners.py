@@ -6,7 +6,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 
 from edge.config import Config
-from edge.model import PEER_URL_TAG, Address, Member, Status, first_incarnation
+from edge.model import MARKS_TAG, PEER_URL_TAG, TAGS_MAX, Address, Member, Status, first_incarnation
 from edge.net.sockets import bind, local_address, resolve
 
 
@@ -61,6 +61,7 @@ def create_member(config: Config, sockets: Sockets) -> Member:
         local_address(sockets.public) if is_embedded else Address.parse(config.public.bind, "public.bind")
     )
     peer_url = {PEER_URL_TAG: config.public.peer_advertise} if config.public.peer_advertise else {}
+    tags = node.tags | peer_url
     return Member(
         name=node.name,
         incarnation=first_incarnation(time.time()),
@@ -72,7 +73,7 @@ def create_member(config: Config, sockets: Sockets) -> Member:
         region=node.region,
         zone=node.zone,
         isp=node.isp,
-        tags=node.tags | peer_url,
+        tags=tags | {MARKS_TAG: "1"} if len(tags) < TAGS_MAX else tags,
         backup_host=backup.host,
         backup_port=backup.port,
     )

@@ -24,8 +24,8 @@ from edge.gossip import GossipNode
 from edge.kubernetes.events import EventType
 from edge.kubernetes.platform import Kubernetes
 from edge.model import ConfigError, Durable, EventKind, GossipEvent
+from edge.net.lag import LagMeter
 from edge.node.events import DurableEvents
-from edge.node.lag import LagMeter
 from edge.node.origin_health import OriginHealth
 from edge.public.load_shedding import LoadShedder
 from edge.public.peers import FillSources

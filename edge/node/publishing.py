@@ -1,17 +1,22 @@
 """Sends this node's load and its most requested segments to the cluster."""
 
 import asyncio
+import os
 import time
 from collections.abc import Callable
 
+from edge.decide.safe_load import Strain
 from edge.gossip import GossipNode
-from edge.node.lag import LagMeter
+from edge.net.lag import LagMeter
+from edge.net.machine import cores_limit
+from edge.net.processor import ProcessorMeter, read_processes
 from edge.node.monsoon import MonsoonRunner
 from edge.public.audience import Audience
 from edge.public.front import FrontCache
 from edge.state.traffic import Traffic, Vitals
 
 PUBLISH_EVERY_S = 0.1  # the gossip core sends the load only if it has changed
+MEASURE_EVERY_S = 1.0
 
 
 class LoadPublisher:
@@ -41,6 +46,7 @@ class LoadPublisher:
         self._audience = audience
         self._pump = pump
         self._capacity = capacity
+        self._processor, self._cores = ProcessorMeter(), cores_limit()
         self.draining = False  # True: other nodes send no viewers here
 
     async def run(self) -> None:
@@ -48,6 +54,17 @@ class LoadPublisher:
         while True:
             self.publish()
             await asyncio.sleep(PUBLISH_EVERY_S)
+
+    async def measure(self) -> None:
+        """Measure the strain every `MEASURE_EVERY_S` until cancelled."""
+        while True:
+            strain = self._front.strain() if self._front else self._own_strain()
+            self._audience.on_strain(strain, self._traffic.viewer_count(time.monotonic()))
+            await asyncio.sleep(MEASURE_EVERY_S)
+
+    def _own_strain(self) -> Strain:
+        usage = self._processor.update(read_processes([os.getpid()]))
+        return Strain(max([usage.cores / self._cores, *usage.busy.values()]))
 
     def publish(self) -> None:
         """Publish the current load."""

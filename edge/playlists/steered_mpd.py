@@ -129,6 +129,24 @@ def add_mpd_steering(
     )
 
 
+def with_base_and_location(body: bytes, name: str) -> bytes | None:
+    """An MPD that states what players assume: its folder as BaseURL and, if it is live, its own name as Location.
+
+    Returns:
+        None if it is malformed, or has steering.
+    """
+    try:
+        layout = _parse(body)
+    except (_CannotSteerError, expat.ExpatError):
+        return None
+    base_url, location = (f"{layout.prefix}{element}" for element in ("BaseURL", "Location"))
+    added = "" if layout.base_urls else f"\n  <{base_url}>./</{base_url}>"
+    if layout.live and not layout.has_location:
+        added += f"\n  <{location}>{escape(name)}</{location}>"
+    at = layout.base_urls[-1][1] if layout.base_urls else layout.base_url_at
+    return _replace(body, [(at, at, added)])
+
+
 def _parse(body: bytes) -> _Layout:
     """Find the elements of an MPD.
 

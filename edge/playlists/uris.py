@@ -20,6 +20,7 @@ Change = Callable[[bytes], bytes]  # gets and returns a URI as it is written; in
 _DEFAULT_PORTS = {"http": ":80", "https": ":443"}
 _AUTHORITY = re.compile(r"[a-z][a-z0-9+.-]{0,32}:(?://[^/?#]*)?|//[^/?#]*")
 _MAY_HAVE_HOST = re.compile(rb"[:\\{&\t\r\n]|//")
+_STAYS_BELOW = re.compile(rb"(?!/|.*\.\.)[^:?&\\]*(?:\?.*)?", re.DOTALL)
 _AS_BROWSERS_READ = str.maketrans("\\", "/", "\t\r\n")
 # URI, and names that end with it, such as X-ASSET-URI. Each begins with fixed text, which Python finds fast.
 _HLS_ATTRIBUTES = (re.compile(rb'(URI=")([^"\r\n]+)'), re.compile(rb'(X-ASSET-LIST=")([^"\r\n]+)'))
@@ -88,11 +89,27 @@ def map_uris(body: bytes, form: Format, hosts: Hosts, change: Change) -> bytes:
         return _map_hls(body, lambda uri: change(uri) if hosts.has(uri) else uri)
     if form is Format.JSON:
         return _JSON_URI.sub(lambda match: match[1] + _map_string(match[2], hosts, change), body)
-    pieces, copied_to = [], 0
-    for uri in _own_mpd_uris(body, hosts, is_patch=form is Format.PATCH):
-        pieces += [body[copied_to : uri.start(1)], change(uri[1])]
-        copied_to = uri.end(1)
-    return b"".join([*pieces, body[copied_to:]])
+    return _replace(body, _own_mpd_uris(body, hosts, is_patch=form is Format.PATCH), change)
+
+
+def follows_its_base(mpd: bytes, hosts: Hosts) -> bool:
+    """Whether all URIs of an MPD that lead to `hosts` stay below the BaseURLs of its root, and these below its folder.
+
+    Then `map_mpd_bases` can move all of them.
+    """
+    if b"ContentSteering" in mpd or b"serviceLocation" in mpd:
+        return False
+    return all(
+        name in (b"BaseURL", *_SEGMENTS) and _STAYS_BELOW.fullmatch(uri[1])
+        for uri, name, _ in _own_mpd_uris(mpd, hosts, is_patch=False)
+    )
+
+
+def map_mpd_bases(mpd: bytes, hosts: Hosts, change: Change) -> bytes:
+    """As `map_uris`, only for the Locations of an MPD and the BaseURLs of its root."""
+    uris = _own_mpd_uris(mpd, hosts, is_patch=False)
+    bases = [one for one in uris if one[1] in (b"BaseURL", b"Location") and one[2].parent is None]
+    return _replace(mpd, bases, change)
 
 
 def has_absolute_uris(body: bytes, form: Format) -> bool:
@@ -146,8 +163,8 @@ class _Level:
 _Found = list[tuple[re.Match[bytes], bytes, _Level]]  # URIs as group 1, each with its element and level
 
 
-def _own_mpd_uris(body: bytes, hosts: Hosts, *, is_patch: bool) -> list[re.Match[bytes]]:
-    """The URIs in an MPD that lead to `hosts`, whichever BaseURL a player chooses; each is group 1."""
+def _own_mpd_uris(body: bytes, hosts: Hosts, *, is_patch: bool) -> _Found:
+    """The URIs in an MPD that lead to `hosts`, whichever BaseURL a player chooses."""
 
     def has_base(name: bytes, level: _Level) -> bool:
         if name == b"BaseURL":
@@ -158,7 +175,15 @@ def _own_mpd_uris(body: bytes, hosts: Hosts, *, is_patch: bool) -> list[re.Match
         return is_patch or name in _WITH_TEXT or level.is_own
 
     _, uris = _read_mpd(body, hosts, is_patch=is_patch)
-    return [uri for uri, name, level in uris if hosts.has(uri[1], has_base=has_base(name, level))]
+    return [one for one in uris if hosts.has(one[0][1], has_base=has_base(*one[1:]))]
+
+
+def _replace(body: bytes, uris: _Found, change: Change) -> bytes:
+    pieces, copied_to = [], 0
+    for uri, _, _ in uris:
+        pieces += [body[copied_to : uri.start(1)], change(uri[1])]
+        copied_to = uri.end(1)
+    return b"".join([*pieces, body[copied_to:]])
 
 
 def _read_mpd(body: bytes, hosts: Hosts, *, is_patch: bool) -> tuple[_Level, _Found]:

@@ -1,13 +1,27 @@
 """What one node can offer its viewers now: for how many it has room, and which bitrates they may play."""
 
+import logging
+import time
+
 from msgspec.structs import replace
 
 from edge.config import Config
 from edge.decide.degradation import DegradationPolicy
-from edge.decide.safe_load import NodeLimits, SafeLoad, compute_safe_load
+from edge.decide.safe_load import MeasuredCapacity, NodeLimits, SafeLoad, Strain, compute_safe_load
 from edge.http.request import Request
 from edge.model import Load
 from edge.public.quality import QualityMonitor
+
+log = logging.getLogger(__name__)
+
+_WARN_EVERY_S = 60.0
+_SHORT_OF = {
+    "bandwidth": "they use admission.kbps",
+    "lag": "its event loop is late",
+    "processor": "they use the processor time that it has",
+    "queue": "requests wait in nginx or a worker process",
+    "connections": "nginx has no connections left",
+}
 
 
 class Audience:
@@ -20,11 +34,28 @@ class Audience:
         self._limits = NodeLimits(
             viewers=config.node.capacity, kbps=config.admission.kbps, lag_s=config.admission.lag_s
         )
+        self._capacity = MeasuredCapacity(config.admission.lag_s)
+        self._measured: SafeLoad | None = None
+        self._warn_at = 0.0
+
+    def on_strain(self, strain: Strain, viewers: int) -> None:
+        """Take the strain of the last second into account."""
+        self._measured = self._capacity.update(strain, viewers, time.monotonic())
 
     def with_safe_capacity(self, load: Load, lag_s: float) -> Load:
         """Update the safe load, and return `load` with it as the capacity."""
-        self.safe_load = compute_safe_load(load, lag_s, self._limits)
-        return replace(load, capacity=self.safe_load.capacity)
+        safe = self.safe_load = compute_safe_load(load, lag_s, self._limits, self._measured)
+        if (
+            load.streams >= safe.capacity
+            and safe.limited_by in _SHORT_OF
+            and time.monotonic() >= self._warn_at
+        ):
+            self._warn_at = time.monotonic() + _WARN_EVERY_S
+            log.warning(
+                "this node is full with %d viewers, although node.capacity is %d: %s",
+                load.streams, self._limits.viewers, _SHORT_OF[safe.limited_by],
+            )  # fmt: skip
+        return replace(load, capacity=safe.capacity)
 
     def cap_kbps(self, request: Request) -> int | None:
         """The highest bitrate that a viewer may play, kbit/s; None without a cap."""

@@ -11,6 +11,7 @@ from edge.config.cdns import Cdn
 from edge.config.services import ServiceTable
 from edge.decide.cdns import CdnQuery, CdnSelector, Membership, Need
 from edge.http.keys import BadTargetError, normal_path
+from edge.http.marks import split_marks
 from edge.http.request import Request
 from edge.net.text import printable
 from edge.playlists.steered_hls import Pathway
@@ -90,15 +91,18 @@ class CdnRedirects:
         Args:
             need: why the viewer does not use a node.
             request: of the viewer.
-            target: raw path inside the cluster, and query; empty: those of the request.
+            target: raw path inside the cluster, and query, as nodes get them; empty: those of the request.
         """
         if not self.selector.states:
             return None
-        path, _, query = target.partition("?") if target else (request.path, "", request.query)
+        path, _, query = target.partition("?") if target else (request.path_at_nodes, "", request.query)
         try:
-            path = normal_path(path)
+            marks = split_marks(path)
+            path = normal_path(marks.path if marks else path)
         except BadTargetError:
             return None
+        if marks and marks.token:
+            query = f"{_TOKEN.sub('', query)}&{TOKEN_FIELD}={marks.token.jwt}"
         service = self._services().of_path(path)
         allowed_until: dict[str, float] = {}  # by name of the CDN
 
@@ -112,6 +116,11 @@ class CdnRedirects:
             return None
         path = path.removeprefix(service.scope) if service else path
         return CdnAnswer(cdn.name, self._url(cdn, path, query, allowed_until[cdn.name]), REASONS[need])
+
+    @property
+    def have_share(self) -> bool:
+        """Whether one of them gets a fixed share of the viewers. Then equal requests may get different answers."""
+        return any(state.cdn.role == "share" for state in self.selector.states)
 
     def fallbacks(self, shard: str, path: str = "") -> tuple[Pathway, ...]:
         """The CDNs that players of a shard may use when their nodes fail; with a raw path, only those that have it."""

@@ -67,6 +67,11 @@ class PlaylistCompressor:
         return kept.result
 
 
+async def compressed(encoding: str, body: bytes) -> bytes | None:
+    """A playlist for a single viewer in an encoding of `choose_encoding`; None if that would not pay."""
+    return await _start(encoding, body) if encoding and len(body) >= _SIZE_MIN_BYTES else None
+
+
 def _start(encoding: str, body: bytes) -> asyncio.Future[bytes]:
     if len(body) > _IN_LOOP_BYTES:
         return asyncio.ensure_future(asyncio.to_thread(_ENCODINGS[encoding], body))

@@ -1,27 +1,27 @@
 """The connections of viewers to the public port."""
 
-import resource
 import ssl
 from collections import Counter
 from collections.abc import Awaitable, Callable
-from contextlib import AsyncExitStack, suppress
+from contextlib import AsyncExitStack
 from functools import partial
 from socket import socket
 
 from aiohttp import web
 
+from edge.decide.sizing import embedded_connections
 from edge.net.connections import LINGER_S, ConnectionLimiter, Limits
+from edge.net.machine import allow_open_files, read_machine
 from edge.net.tasks import Job
 
 IDLE_S = 65.0  # between requests; longer than players wait between two segments
 KEEP_S = 40.0  # longer than a blocking playlist reload takes
-CONNECTIONS_MAX = 65_536
 
 Handler = Callable[[web.BaseRequest, str], Awaitable[web.StreamResponse]]  # with the client's address
 
 
 class ViewerConnections:
-    """Accepts connections. At least half of the process's open files remain for other uses, such as the admin port.
+    """Accepts connections. Their number has a limit.
 
     Args:
         tls: the TLS settings for the next connection; None: no TLS.
@@ -29,7 +29,8 @@ class ViewerConnections:
     """
 
     def __init__(self, tls: Callable[[], ssl.SSLContext | None], is_proxy: Callable[[str], bool]) -> None:
-        limit = min(CONNECTIONS_MAX, open_files_max() // 2)
+        allow_open_files()
+        limit = embedded_connections(read_machine())
         self.closed = Counter[str]()  # connections that were closed because of a limit, by reason
         self.connections = ConnectionLimiter(
             "public", Limits(limit, limit // 2, KEEP_S), tls, self._on_refused, is_proxy
@@ -64,12 +65,3 @@ class ViewerConnections:
 
     def _on_refused(self, reason: str, _: str) -> None:
         self.closed[reason] += 1
-
-
-def open_files_max() -> int:
-    """How many files and sockets this process may open. This raises the limit as far as the system allows."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    with suppress(ValueError, OSError):  # macOS refuses some values
-        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-        soft = hard
-    return soft if soft != resource.RLIM_INFINITY else 2 * CONNECTIONS_MAX

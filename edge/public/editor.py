@@ -1,16 +1,16 @@
 """The phase `edit`: adapts a whole playlist, or the Location of a redirect, to its viewer."""
 
-import re
-from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
-from edge.config import TOKEN_FIELD
-from edge.http.keys import Kind
-from edge.http.request import STEERING_PREFIX, Request
+from edge.http.keys import Kind, object_target
+from edge.http.marks import route_of
+from edge.http.request import Request
 from edge.http.response import NO_STORE, Response
 from edge.playlists.parse import Format
-from edge.playlists.uris import Hosts, has_absolute_uris, has_own_base, map_uris
-from edge.public.node_urls import split_url
+from edge.playlists.steered_mpd import with_base_and_location
+from edge.playlists.uris import Hosts, follows_its_base, has_absolute_uris, map_mpd_bases, map_uris
+from edge.public.links import MarkedLinks, add_token, with_query_token
+from edge.public.node_urls import NodeUrls, split_url
 from edge.public.sessions import Sessions
 from edge.public.steering import SteeringApi
 
@@ -19,19 +19,17 @@ if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs n
 
 EDITED_MAX_BYTES = 4 * 1024 * 1024  # a longer playlist stays as it is: it would block the event loop
 _OF_ORIGINAL = ("ETag", "Last-Modified", "Accept-Ranges")  # fields that do not fit a changed playlist
-_TOKEN = f"{TOKEN_FIELD}=".encode()
-_STEERING = STEERING_PREFIX.encode()
-_PATCH_LOCATION = re.compile(rb"<((?:[\w.-]+:)?PatchLocation)\b[^<]*</\1\s*>")
+_BEGIN_SESSIONS = (Format.MULTIVARIANT, Format.MPD)
 
 
 class Editor:
-    """Removes capped bitrates, and adds steering, the path prefix of a proxy and the token, in this order.
+    """Removes capped bitrates, and adds steering, the viewer's node and token, and the path prefix of a proxy.
 
     Args:
         sessions: know the bitrate caps.
         steering: knows the order of nodes.
         public_url: where viewers reach this node.
-        node_urls: returns scheme and host of all nodes, in normal form.
+        node_urls: of all nodes.
     """
 
     def __init__(
@@ -39,7 +37,7 @@ class Editor:
         sessions: Sessions,
         steering: SteeringApi,
         public_url: str,
-        node_urls: Callable[[], Collection[str]],
+        node_urls: NodeUrls,
     ) -> None:
         self._sessions = sessions
         self._steering = steering
@@ -47,47 +45,107 @@ class Editor:
         # Behind a proxy that removes a prefix, an absolute path leads here only with that prefix, and at its host.
         self._root = public_url.rstrip("/").encode() if split_url(public_url)[1] else b""
 
-    def edit(self, request: Request, response: Response, token: "AcceptedToken | None") -> None:
-        """Change a response of the cache in place; `token` is that of the request, if its path needs one."""
-        stored, original = response.stored, response.body
-        if stored is None:
-            return
-        if "Location" in response.headers:
-            self._edit_location(request, response, token)
-        form = stored.format
-        if (
-            response.status != 200
-            or not form
-            or not isinstance(original, bytes)
-            or len(original) > EDITED_MAX_BYTES
+    def can_mark(self, request: Request, response: Response) -> bool:
+        """Whether the playlist that begins a session can lead its player to paths with marks."""
+        stored = response.stored
+        if stored is None or stored.format not in _BEGIN_SESSIONS or not _is_editable(response):
+            return False
+        if not (
+            self._node_urls.all_know_marks and request.path == request.key.path and "//" not in request.path
         ):
+            return False
+        assert isinstance(response.body, bytes)
+        return stored.format is not Format.MPD or (
+            request.key.kind is Kind.PLAYLIST
+            and follows_its_base(response.body, self._own_hosts(request))
+            and with_base_and_location(response.body, "") is not None
+        )
+
+    def edit(self, request: Request, response: Response, token: "AcceptedToken | None", node: str) -> None:
+        """Change a response of the cache in place.
+
+        Args:
+            request: the viewer's.
+            response: for it.
+            token: that of the request, if its path needs one.
+            node: that the viewer is to stay with; empty unless `can_mark`.
+        """
+        stored, original = response.stored, response.body
+        if stored and "Location" in response.headers:
+            self._edit_location(request, response, token)
+        if stored is None or not (form := stored.format) or not _is_editable(response):
             return
-        body = self._sessions.without_capped(request, original) if form is Format.MULTIVARIANT else original
+        assert isinstance(original, bytes)
+        folder = self._token_folder(request, response, token)
+        body = self._sessions.without_capped(request, response) if form is Format.MULTIVARIANT else original
         is_capped = body is not original
         if form is Format.MPD:  # below the BaseURLs of several nodes, no one prefix would be right
             body = self._rooted(body, form)
-        steered = self._steering.add(request, form, body, response.headers)
-        if is_capped or steered is not body:
+        steered = self._steering.add(request, form, body, response)
+        if is_capped or node or steered is not body:
             response.headers |= NO_STORE
             response.is_personal = True
+        if node or folder:
+            links = self._links(request, token, node, folder)
+            steered = self._marked(request, steered, form, links, is_steered=steered is not body)
         body = self._rooted(steered, form)
         if token:
-            # The cache in front looks for tokens in the query only if the name is that of a playlist.
-            response.is_personal |= request.key.kind is not Kind.PLAYLIST
             is_covered = form is Format.MEDIA and body == steered and token.has_cookie_for_segments(request)
-            if not is_covered and (value := token.for_uris()):
-                body = add_token(body, form, value, self._own_hosts(request))
-                response.is_personal = True
+            jwt = token.for_uris(request)
+            if jwt and not (folder or is_covered):
+                body = add_token(body, form, jwt, self._own_hosts(request))
+            # The cache in front looks for tokens only if the name is that of a playlist.
+            response.is_personal |= request.key.kind is not Kind.PLAYLIST
+            response.has_token = jwt.encode() in body if jwt else False
+            response.is_personal |= response.has_token or (not jwt and request.has_path_token)
         if body != original:
             response.body = body
             for name in _OF_ORIGINAL:
                 response.headers.pop(name, None)
 
+    def _token_folder(self, request: Request, response: Response, token: "AcceptedToken | None") -> str:
+        """After which folder the URIs of a document get the token; empty if they need it in their queries."""
+        if token is None or response.stored is None or (form := response.stored.format) is Format.PATCH:
+            return ""
+        if request.marks and request.marks.token:
+            assert isinstance(response.body, bytes)
+            follows = form is not Format.MPD or follows_its_base(response.body, self._own_hosts(request))
+            return request.marks.folder if follows else ""
+        # Only nginx gains by the exchange: this process checks a known token as fast as a seal.
+        return token.folder_for_path(request) if request.relay and self.can_mark(request, response) else ""
+
+    def _links(self, request: Request, token: "AcceptedToken | None", node: str, folder: str) -> MarkedLinks:
+        route = route_of(node) if node else request.marks.route if request.marks else ""
+        return MarkedLinks(
+            request,
+            route,
+            folder,
+            token=token.for_path(request) if token and folder else "",
+            query_token=token.for_uris(request) if token and folder else "",
+            node_urls=self._node_urls(),
+        )
+
+    def _marked(
+        self, request: Request, body: bytes, form: Format, links: MarkedLinks, *, is_steered: bool
+    ) -> bytes:
+        hosts = self._own_hosts(request)
+        if form is not Format.MPD:
+            is_right = not (links.base or b".." in body or has_absolute_uris(body, form))
+            return body if is_right else map_uris(body, form, hosts, links.link)
+        if links.base and not is_steered:
+            name = object_target(request.path.rpartition("/")[2], request.query)
+            body = with_base_and_location(body, name) or body
+        return map_mpd_bases(body, hosts, links.link)
+
     def _edit_location(self, request: Request, response: Response, token: "AcceptedToken | None") -> None:
-        location = self._with_root(response.headers["Location"].encode(errors="surrogateescape"))
-        if token and (value := token.for_uris()) and self._own_hosts(request).has(location):
-            location = _with_token(location, _TOKEN + value.encode(), b"&")
-        response.headers["Location"] = location.decode(errors="surrogateescape")
+        location = response.headers["Location"].encode(errors="surrogateescape")
+        jwt = token.for_uris(request) if token and self._own_hosts(request).has(location) else ""
+        if jwt and request.marks and request.marks.token:
+            location = self._links(request, token, "", request.marks.folder).link(location)
+        elif jwt:
+            location = with_query_token(location, jwt.encode(), b"&")
+        response.headers["Location"] = self._with_root(location).decode(errors="surrogateescape")
+        response.has_token = bool(jwt)
         response.is_personal |= token is not None
 
     def _rooted(self, body: bytes, form: Format) -> bytes:
@@ -105,27 +163,7 @@ class Editor:
         return Hosts(self._node_urls(), (request.host.lower(), *request.key.service.hosts))
 
 
-def add_token(body: bytes, form: Format, token: str, hosts: Hosts) -> bytes:
-    """A document whose URIs have a token in their query, if they lead to `hosts`. It is a secret of this cluster.
-
-    Cookies are not enough: they do not reach other nodes, other sites do not send them, and many apps keep none.
-    """
-    field, is_xml = _TOKEN + token.encode(), form in (Format.MPD, Format.PATCH)
-    alone, separator = b"?" + field, b"&amp;" if is_xml else b"&"
-    if form is Format.MPD and b"PatchLocation" in body and not has_own_base(body, hosts):
-        body = _PATCH_LOCATION.sub(b"", body)  # its patches would not tell that their URIs lead elsewhere
-
-    def signed(uri: bytes) -> bytes:
-        # Relative URIs do not get the query of a BaseURL.
-        if _STEERING in uri or (is_xml and uri.endswith(b"/")):
-            return uri
-        return _with_token(uri, field, separator) if b"?" in uri or b"#" in uri else uri + alone
-
-    return map_uris(body, form, hosts, signed)
-
-
-def _with_token(uri: bytes, field: bytes, separator: bytes) -> bytes:
-    if _TOKEN in uri:
-        return uri
-    uri, mark, fragment = uri.partition(b"#")
-    return uri + (separator if b"?" in uri else b"?") + field + mark + fragment
+def _is_editable(response: Response) -> bool:
+    return (
+        response.status == 200 and isinstance(response.body, bytes) and len(response.body) <= EDITED_MAX_BYTES
+    )

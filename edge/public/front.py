@@ -5,7 +5,8 @@ from typing import NamedTuple, Protocol
 
 from edge.cache.backend import Backend
 from edge.config.protection import Protection
-from edge.http.request import Request
+from edge.decide.safe_load import Strain
+from edge.http.request import Relay, Request
 from edge.http.response import Response
 
 Send = Callable[
@@ -19,6 +20,8 @@ class Forwarding(NamedTuple):
     address: str  # from which it has received it
     is_fill: bool  # it may store the response, and counts the request itself
     is_prefetch: bool  # this process has sent it
+    shard: int | None = None  # see `Request`
+    relay: Relay | None = None
 
 
 class FrontCache(Backend, Protocol):
@@ -32,17 +35,20 @@ class FrontCache(Backend, Protocol):
     def jobs(self) -> Mapping[str, Callable[[], Awaitable[None]]]:
         """Background tasks, by name; they run from after `start` until before `close`."""
 
-    def identify(self, headers: Mapping[str, str]) -> Forwarding:
+    def identify(self, fields: Mapping[str, str]) -> Forwarding:
         """Read the headers that it adds to requests."""
 
     def answer(self, request: Request) -> Response | None:
         """The response if the request is a question of its own, such as whether a token is valid."""
 
+    def strain(self) -> Strain:
+        """How near it, and the processes that work for it, are to their limits."""
+
     def accepted_encodings(self, request: Request) -> str:
         """What it can decompress for viewers, as Accept-Encoding."""
 
     async def deliver(self, request: Request, response: Response, send: Send) -> None:
-        """Send the response to a fill, with headers that say whether and for how long it may be stored."""
+        """Send a response, with headers that say whether and for how long it may be stored or given to others."""
 
     async def warm(self, target: str) -> None:
         """Copy the object with this normal target from the cache of this process."""
@@ -50,5 +56,8 @@ class FrontCache(Backend, Protocol):
     def update_services(self, protection: Protection) -> None:
         """Select these services, and require these tokens, for viewers' requests from now on."""
 
-    def drop_manifests(self) -> None:
-        """Remove stored steering manifests."""
+    def drop_routes(self) -> None:
+        """Remove what it has stored about the nodes of viewers: steering manifests and redirects."""
+
+    def end_reuse(self) -> None:
+        """Give no decision to further viewers that was made before now."""

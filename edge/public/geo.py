@@ -21,16 +21,17 @@ class PlacesFile:
 
     Args:
         name: path of the file; empty: the table has no entries.
+        must_exist: False: the table stays empty while the file cannot be used.
 
     Raises:
         ConfigError: the file cannot be used.
     """
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, *, must_exist: bool = True) -> None:
         self.table = PrefixTable[Place]()
         self.files = FileWatcher()
         self._path = pathlib.Path(name)
-        self.files.add((name,), self._read)
+        self.files.add((name,), self._read, must_exist=must_exist)
 
     def _read(self) -> None:
         path = self._path
@@ -56,14 +57,20 @@ class Locator:
 
     Args:
         config: the headers of trusted proxies, and the table of networks.
+        must_exist: see `PlacesFile`.
 
     Raises:
         ConfigError: the table cannot be used.
     """
 
-    def __init__(self, config: RoutingConfig) -> None:
-        self.places = PlacesFile(config.places_file)
+    def __init__(self, config: RoutingConfig, *, must_exist: bool = True) -> None:
+        self.places = PlacesFile(config.places_file, must_exist=must_exist)
         self._place_headers = (config.zone_header, config.region_header, config.isp_header)
+
+    @property
+    def knows_places(self) -> bool:
+        """Whether viewers can have different places, although their requests do not say so themselves."""
+        return any(self._place_headers) or bool(self.places.table)
 
     def place(self, request: Request, given: Place = UNKNOWN_PLACE) -> Place:
         """The place of the viewer who sent a request.

@@ -3,6 +3,7 @@
 import random
 import time
 from collections.abc import Callable
+from functools import partial
 
 from edge.cache.live import Content, LiveStreams
 from edge.decide.admission import retry_after_s
@@ -10,7 +11,7 @@ from edge.decide.cdns import Need
 from edge.decide.degradation import REFUSALS, RequestInfo, refusal_reason
 from edge.http.keys import Kind, without_directives
 from edge.http.request import Request
-from edge.http.response import NO_STORE, Response, text_response
+from edge.http.response import NO_STORE, Response, Reuse, add_to, count, text_response
 from edge.public.audience import Audience
 from edge.public.cdns import CdnRedirects
 from edge.public.sessions import Sessions
@@ -69,16 +70,19 @@ class LoadShedder:
             cached=self._holds(key.target),
             # Whole folders count, because a viewer may have a newer playlist from another node.
             running=policy.cached_only and (live.has_live_folder(key.path) or live.is_watched(key.path)),
-            watching=self._traffic.is_watching(request.viewer, now),
+            watching=self._sessions.is_watching(request),
             load=self._traffic.viewer_count(now) / capacity if capacity else 0.0,
         )
         if not (reason := refusal_reason(policy, info)):
             return None
         if info.playlist and (found := self._cdns.find(Need.OVERFLOW, request)):
             return text_response(302, "", found.headers)
-        self.refused[reason] += 1
         headers = {
             "Retry-After": str(retry_after_s(policy.retry_after_s, self._rng)),
             "Cache-Status": f'"{self._name}"; detail=degraded_{reason}',
         }
-        return text_response(503, f"{REFUSALS[reason]}\n", headers | NO_STORE)
+        response = text_response(503, f"{REFUSALS[reason]}\n", headers | NO_STORE)
+        if not (info.playlist and self._cdns.selector.states):
+            response.reuse = Reuse(retry_after_s=policy.retry_after_s)
+        count(response, partial(add_to, self.refused, reason))
+        return response

@@ -2,20 +2,22 @@
 
 import time
 from collections.abc import Callable, Mapping
-
-from aiohttp import HttpVersion11, web
+from typing import TYPE_CHECKING
 
 from edge.http.cmcd import cmcd_argument, session_id
 from edge.http.fields import joined_field
 from edge.http.keys import BadTargetError, object_query
-from edge.http.request import READ_METHODS, ROUTE_PATH, Client, Forwarded, Request, client_name
+from edge.http.marks import ROUTE_PATH, split_marks
+from edge.http.request import READ_METHODS, Client, Forwarded, Request, client_name
 from edge.http.services import ServiceIndex
-from edge.public.front import FrontCache
+from edge.public.front import Forwarding
 from edge.public.proxies import Proxies
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
+if TYPE_CHECKING:  # worker processes do not need it
+    from aiohttp import web
+
 NOT_UTF8 = "the request target must be ASCII; percent-encode other characters"
-_ROUTED = f"{ROUTE_PATH}/"
 _NOTHING: Forwarded = {}
 
 
@@ -27,7 +29,7 @@ class RequestParser:
         proxies: whose headers are trusted.
         scheme: of the public port.
         is_peer: whether a request with these headers was sent by another node.
-        front: the cache in front of this process, if there is one.
+        identify: reads the headers of the cache in front of this process, if there is one.
     """
 
     def __init__(
@@ -36,33 +38,48 @@ class RequestParser:
         proxies: Proxies,
         scheme: str = "http",
         is_peer: Callable[[Mapping[str, str]], bool] = lambda _: False,
-        front: FrontCache | None = None,
+        identify: Callable[[Mapping[str, str]], Forwarding] | None = None,
     ) -> None:
         self._services = services
         self._proxies = proxies
         self._scheme = scheme
         self._is_peer = is_peer
-        self._front = front
+        self._identify = identify
 
-    def parse(self, received: web.BaseRequest, address: str) -> Request:
+    def parse(self, received: "web.BaseRequest", address: str) -> Request:
         """Parse a request from the connection with an address.
 
         Raises:
             BadTargetError: its target is invalid.
         """
-        method, headers, url = received.method, received.headers, received.rel_url
-        raw_path, query = url.raw_path, url.raw_query_string
+        url = received.rel_url
+        return self.parse_head(
+            received.method, url.raw_path, url.raw_query_string, received.headers, address,
+            accepts_chunks=received.version >= (1, 1),
+        )  # fmt: skip
+
+    def parse_head(
+        self,
+        method: str,
+        raw_path: str,
+        query: str,
+        headers: Mapping[str, str],
+        address: str = "",
+        *,
+        accepts_chunks: bool = True,
+    ) -> Request:
+        """As `parse`, from the parts of a request."""
         if not (query.isascii() or is_utf8(query)):
             raise BadTargetError(400, NOT_UTF8)
-        is_routed = raw_path.startswith(_ROUTED) and method in READ_METHODS
+        marks = split_marks(raw_path) if method in READ_METHODS else None
         path, key, is_published = self._services.locate(
             headers.get("Host", ""),
-            raw_path.removeprefix(ROUTE_PATH) if is_routed else raw_path,
+            marks.path if marks else raw_path,
             "" if raw_path == ROUTE_PATH else object_query(query),
         )
-        client, scheme, is_prefetch = Client.VIEWER, self._scheme, False
-        if self._front:
-            address, is_fill, is_prefetch = self._front.identify(headers)
+        client, scheme, is_prefetch, shard, relay = Client.VIEWER, self._scheme, False, None, None
+        if self._identify:
+            address, is_fill, is_prefetch, shard, relay = self._identify(headers)
             client = Client.FRONT if is_fill else client
         if PEER_HEADER in headers and self._is_peer(headers):
             client = Client.PEER
@@ -73,10 +90,10 @@ class RequestParser:
         session = session_id(cmcd, session_field) if cmcd or session_field else ""
         viewer = session or client_name(address, headers.get("User-Agent", ""))
         forwarded = _forwarded(names, headers) if (names := key.service.forward_headers) else _NOTHING
-        accepts_chunks, received_at = received.version >= HttpVersion11, time.monotonic()
+        is_routed = marks is not None and marks.route != ""
         return Request(  # by position, which takes a third of the time
             method, key, path, raw_path, query, headers, forwarded, client, address, scheme, viewer, session, cmcd,
-            is_proxied, is_prefetch, is_routed, is_published, accepts_chunks, received_at,
+            is_proxied, is_prefetch, is_routed, is_published, accepts_chunks, time.monotonic(), marks, shard, relay,
         )  # fmt: skip
 
 

@@ -39,7 +39,7 @@ class Sampler:
     """
 
     def __init__(self, per_s: int) -> None:
-        self._per_s = per_s
+        self.per_s = per_s
         self._second = 0
         self._count = 0  # in this second
         self.stride = 1
@@ -47,7 +47,7 @@ class Sampler:
     def selects_next(self, now: float) -> bool:
         """Whether the next item is selected."""
         if (second := int(now)) != self._second:
-            self.stride = max(1, -(-self._count // self._per_s))
+            self.stride = max(1, -(-self._count // self.per_s))
             self._second, self._count = second, 0
         self._count += 1
         return self._count % self.stride == 0
@@ -99,14 +99,16 @@ class QualityMonitor:
         headers = request.headers
         if (request.cmcd or "CMCD-Session" in headers) and self._is_sampled():
             data = parse(request.cmcd, [headers.get(name, "") for name in FIELDS])
-            self._add(data, self.place(request), request.address)
+            if sample := sample_of(data, request.address):
+                self.add(self._locator.place(request), sample)
 
-    def on_log(self, argument: str, fields: tuple[str, ...], address: str) -> None:
-        """Evaluate the CMCD argument, or the values of `FIELDS`, in a line of an access log."""
-        if self._is_sampled():
-            self._add(
-                parse(argument, fields), self._with_defaults(self._locator.place_of_address(address)), address
-            )
+    def add(self, place: RoutingPlace, sample: Sample) -> None:
+        """Evaluate a sample of a viewer at a place."""
+        now = time.monotonic()
+        if self.limiter.accepts(
+            sample.session or sample.address, sample.address, now, stalled=sample.stalled
+        ):
+            self.meter.add(*self._with_defaults(place), sample, now)
 
     async def run(self) -> None:
         """Update caps every `UPDATE_EVERY_S` until cancelled."""
@@ -155,9 +157,9 @@ class QualityMonitor:
     def _with_defaults(self, place: RoutingPlace) -> ViewerPlace:
         return ViewerPlace(place.zone or self._own_place.zone, place.isp or self._own_place.isp)
 
-    def _add(self, cmcd: Cmcd, place: ViewerPlace, address: str) -> None:
-        if cmcd.ot not in _MEDIA or not (cmcd.br or cmcd.mtp or cmcd.bs or cmcd.sid):
-            return
-        now = time.monotonic()
-        if self.limiter.accepts(cmcd.sid or address, address, now, stalled=cmcd.bs):
-            self.meter.add(*place, Sample(cmcd.sid, cmcd.br, cmcd.mtp, cmcd.bs, address), now)
+
+def sample_of(cmcd: Cmcd, address: str) -> Sample | None:
+    """What the CMCD data of a request say about video; None if they say nothing."""
+    if cmcd.ot not in _MEDIA or not (cmcd.br or cmcd.mtp or cmcd.bs or cmcd.sid):
+        return None
+    return Sample(cmcd.sid, cmcd.br, cmcd.mtp, cmcd.bs, address)

@@ -7,30 +7,35 @@ viewers. `node` names the viewer's current node, which is kept unless another on
 the query, such as tokens and CMCD, are passed on to the node.
 """
 
-import functools
 import random
 import re
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from functools import lru_cache, partial
 from typing import Any, NamedTuple
 from urllib.parse import quote, unquote_plus
 
 import orjson
 
 from edge.config import RoutingConfig
+from edge.decide.admission import followers_max
 from edge.decide.cdns import Need
 from edge.decide.routing import Place, RouteAnswer, RouteQuery, Router, policy_from_config
 from edge.decide.routing.explain import NO_NODE_AVAILABLE
+from edge.decide.steering import SteeringPolicy
 from edge.http.keys import Kind, kind_of
+from edge.http.marks import ROUTE_PATH
 from edge.http.observer import NO_OBSERVER, Observer
-from edge.http.request import ROUTE_PATH, Request
-from edge.http.response import Response, text_response
+from edge.http.request import Request
+from edge.http.response import Response, Reuse, Vary, text_response
 from edge.http.services import ServiceIndex
 from edge.net.text import printable
 from edge.public.cdns import CdnAnswer, CdnRedirects
 from edge.public.geo import Locator
 from edge.public.node_urls import is_host_of
+from edge.public.shards import STORED_S, Shards
+from edge.public.sticky import StickyNodes
 from edge.state.histogram import Histogram
 from edge.state.view import ClusterView
 
@@ -80,6 +85,7 @@ class Routes:
         config: how to distribute viewers, and how to find their places.
         services: the current ones.
         rng: spreads the retries of refused viewers over time.
+        steering: how to distribute shards of viewers.
         cdns: other CDNs, for viewers that no node takes.
         observer: of the choices.
 
@@ -94,11 +100,14 @@ class Routes:
         services: ServiceIndex,
         rng: random.Random,
         *,
+        steering: SteeringPolicy | None = None,
         cdns: CdnRedirects | None = None,
         observer: Observer = NO_OBSERVER,
     ) -> None:
         self.router = Router(view, policy_from_config(config))
         self.locator = Locator(config)
+        self.shards = Shards(view, steering or SteeringPolicy())
+        self._sticky = StickyNodes(self.shards, self.locator)
         self._services = services
         self._cdns = cdns
         self._observer = observer
@@ -123,19 +132,59 @@ class Routes:
         except BadRouteRequestError as error:
             response = text_response(400, f"{error}\n", _CORS)
         else:
-            path, mark, query = fields.path.partition("?")
-            path = self._services.inside(request.host, path) + mark + query
+            path = _inside(self._services, request.host, fields.path)
             route = _route_query(path, self.locator.place(request, fields.place), fields.node, request.viewer)
-            json = fields.format == "json" or "application/json" in request.headers.get("Accept", "")
-            found = self._find(request, route, _with_query(path, fields.rest), admit)
-            response = self._json(found) if json else self._redirect(found)
+            target = _with_query(path, fields.rest)
+            found = self._find(request, route, target, admit)
+            response = (
+                self._json(found, target)
+                if wants_json(request, fields)
+                else self._redirect(request, found, target)
+            )
         self.answer_seconds.observe(time.perf_counter() - started_at)
         return response
 
-    def redirect_object(self, request: Request) -> Response:
-        """A redirect to the node chosen for the object of a request, with the viewer's query."""
-        route = _route_query(request.path, self.locator.place(request), "", request.viewer)
-        return self._redirect(self._find(request, route, _with_query(request.path, request.query)))
+    def begin_session(self, request: Request, admit: Admit | None) -> RouteAnswer | Response | None:
+        """Choose the node for a viewer at `ROUTE_PATH`/<path>; else a redirect to another CDN, or a refusal."""
+        route = RouteQuery(
+            request.path, new=True, viewer=request.viewer, **self.locator.place(request)._asdict()
+        )
+        found = self._find(request, route, _with_query(request.path_at_nodes, request.query), admit)
+        return text_response(302, "", found.headers) if isinstance(found, CdnAnswer) else found
+
+    def redirect_object(self, request: Request) -> Response | None:
+        """A redirect to the viewer's node, for an object at `ROUTE_PATH`/<path>; None if the path names this node."""
+        chosen, by_place = self._sticky.find(request)
+        target = _with_query(request.path_at_nodes, request.query)
+        if chosen is None:
+            return self._redirect(request, self._find_cdn(request, target, Need.FAILOVER), target)
+        is_named = request.marks is not None and request.marks.node == chosen.node
+        if is_named and request.shard is None and chosen.node == self.shards.table.view.self_name:
+            return None
+        response = _redirect_response(chosen.node, chosen.url + target, chosen.reason)
+        if is_named or request.shard is not None:
+            vary = Vary.PLACE if by_place else Vary.NOTHING
+            response.reuse = Reuse(vary=vary, for_s=STORED_S, node_url=chosen.url)
+        return response
+
+    def allow_reuse(self, chosen: RouteAnswer, *, node_url: str = "") -> Reuse | None:
+        """For how many more viewers the choice of a node holds. They are counted as being on their way there."""
+        if self._cdns and self._cdns.have_share:
+            return None
+        table = self.router.table(time.monotonic())
+        node = table.view.node(chosen.node)
+        if node is None or node.load is None:
+            return None
+        load = node.load.value
+        viewers = load.streams + table.pending.get(chosen.node, 0)
+        viewers_max = followers_max(viewers, load.capacity, self.router.policy.full_load)
+        return Reuse(
+            viewers_max=viewers_max, node_url=node_url, counters=(partial(self._add_followers, chosen.node),)
+        )
+
+    def update(self) -> bool:
+        """Whether the node of a shard, or of the viewers who stay with one, has changed since the last call."""
+        return bool(len(self.shards) and self.shards.update()) | self._sticky.update()
 
     def redirect_when_draining(self, request: Request) -> Response | None:
         """A redirect away from this draining node; None if there is no other one, or the viewer was just moved.
@@ -149,8 +198,9 @@ class Routes:
             return None
         place = Place(node.member.zone, node.member.region, node.member.isp)
         route = _route_query(request.path, place, "", request.viewer)
-        found = self._find(request, route, _with_query(request.path, query))
-        return self._redirect(found) if found else None
+        target = _with_query(request.path_at_nodes, query)
+        found = self._find(request, route, target)
+        return self._redirect(request, found, target) if found else None
 
     def explain(self, raw_query: str) -> dict[str, Any]:
         """How a request would be answered, and why; no viewer is sent. `address` may replace the place.
@@ -172,60 +222,100 @@ class Routes:
 
     def _find(
         self, request: Request, route: RouteQuery, target: str, admit: Admit | None = None
-    ) -> RouteAnswer | Response | None:
-        """The URL of a target at a node or another CDN, or the refusal of `admit`; None if nobody takes viewers."""
+    ) -> RouteAnswer | CdnAnswer | Response | None:
+        """A node, the URL of a target at another CDN, or the refusal of `admit`; None if nobody takes viewers."""
         now = time.monotonic()
         is_followed = request.method != "HEAD"  # HEAD adds no viewer to a node's load
         with self._observer.route(route.zone) as on_chosen:
             chosen = self.router.route(route, now) if is_followed else self.router.table(now).route(route)
             on_chosen(chosen)
-
-        def find_cdn(need: Need) -> CdnAnswer | None:
-            return self._cdns.find(need, request, target) if self._cdns else None
-
+        find_cdn = partial(self._find_cdn, request, target)
         found = (
             find_cdn(Need.FAILOVER) if chosen is None else admit(route, chosen, find_cdn) if admit else chosen
         )
-        if not isinstance(found, RouteAnswer):
-            return RouteAnswer(*found) if isinstance(found, CdnAnswer) else found
-        if is_followed:
+        if is_followed and isinstance(found, RouteAnswer):
             self.redirects[found.node] = self.redirects.get(found.node, 0) + 1
             self.last_paths[found.node] = route.path
             for on_redirect in self._subscribers:
                 on_redirect(found.node, route.viewer, now)
-        return RouteAnswer(found.node, found.url + target, found.reason)
+        return found
 
-    def _redirect(self, found: RouteAnswer | Response | None) -> Response:
+    def _find_cdn(self, request: Request, target: str, need: Need) -> CdnAnswer | None:
+        return self._cdns.find(need, request, target) if self._cdns else None
+
+    def _add_followers(self, node: str, viewers: int) -> None:
+        self.redirects[node] = self.redirects.get(node, 0) + viewers
+        self.router.add(node, time.monotonic(), viewers)
+
+    def _redirect(
+        self, request: Request, found: RouteAnswer | CdnAnswer | Response | None, target: str
+    ) -> Response:
+        if isinstance(found, CdnAnswer):
+            return _redirect_response(*found)
         if not isinstance(found, RouteAnswer):
-            return found or text_response(503, f"{NO_NODE_AVAILABLE}\n", self._refusal_headers())
-        headers = {
-            "Location": found.url,
-            "Edge-Route": printable(f"{found.node}; {found.reason}"),
-            "Cache-Control": "no-store",
-            "Access-Control-Allow-Origin": "*",  # scripts cannot read the headers of a redirect, so none is exposed
-        }
-        return Response(302, headers)
+            return found or self._refusal()
+        response = _redirect_response(found.node, found.url + target, found.reason)
+        if request.relay and request.method == "GET":
+            response.reuse = self.allow_reuse(found, node_url=found.url)
+        return response
 
-    def _json(self, found: RouteAnswer | Response | None) -> Response:
+    def _json(self, found: RouteAnswer | CdnAnswer | Response | None, target: str) -> Response:
         answer: dict[str, Any]
-        if isinstance(found, RouteAnswer):
+        if isinstance(found, RouteAnswer | CdnAnswer):
             expires = datetime.now(UTC) + timedelta(seconds=self._ttl_s)
             response = Response(200, dict(_NO_STORE))
-            answer = {"node": found.node, "url": found.url, "reason": found.reason, "ttl_s": self._ttl_s}
+            node, url, reason = found
+            url += target if isinstance(found, RouteAnswer) else ""
+            answer = {"node": node, "url": url, "reason": reason, "ttl_s": self._ttl_s}
             answer["expires"] = expires.isoformat(timespec="seconds").replace("+00:00", "Z")
         else:
-            response = self._redirect(found)
+            response = found or self._refusal()
             assert isinstance(response.body, bytes)
             answer = {
                 "reason": response.body.decode().strip(),
                 "retry_after_s": int(response.headers["Retry-After"]),
             }
         response.headers["Content-Type"], response.body = "application/json", orjson.dumps(answer)
+        response.reuse = None
         return response
 
-    def _refusal_headers(self) -> dict[str, str]:
+    def _refusal(self) -> Response:
         self.unroutable += 1
-        return {"Retry-After": str(self._rng.randint(*RETRY_AFTER_S)), **_NO_STORE}
+        headers = {"Retry-After": str(self._rng.randint(*RETRY_AFTER_S)), **_NO_STORE}
+        return text_response(503, f"{NO_NODE_AVAILABLE}\n", headers)
+
+
+def redirect_target(request: Request, services: ServiceIndex) -> str:
+    """The path and query that a request is redirected to at another node.
+
+    Raises:
+        BadRouteRequestError: it is for `ROUTE_PATH`, and cannot be answered.
+    """
+    if request.raw_path == ROUTE_PATH:
+        fields = parse_route_request(request.query)
+        return _with_query(_inside(services, request.host, fields.path), fields.rest)
+    query = request.query if request.is_routed else mark_as_moved(request.query) or request.query
+    return _with_query(request.path_at_nodes, query)
+
+
+def wants_json(request: Request, fields: RouteRequest) -> bool:
+    """Whether a request for `ROUTE_PATH` is answered in JSON."""
+    return fields.format == "json" or "application/json" in request.headers.get("Accept", "")
+
+
+def _redirect_response(name: str, url: str, reason: str) -> Response:
+    headers = {
+        "Location": url,
+        "Edge-Route": printable(f"{name}; {reason}"),
+        "Cache-Control": "no-store",
+        "Access-Control-Allow-Origin": "*",  # scripts cannot read the headers of a redirect, so none is exposed
+    }
+    return Response(302, headers)
+
+
+def _inside(services: ServiceIndex, host: str, target: str) -> str:
+    path, mark, query = target.partition("?")
+    return services.inside(host, path) + mark + query
 
 
 def parse_route_request(raw_query: str) -> RouteRequest:
@@ -261,7 +351,7 @@ def _parse(raw_query: str) -> RouteRequest:
     return RouteRequest(path, place, fields["node"], fields["format"], "&".join(rest))
 
 
-_parse_cached = functools.lru_cache(maxsize=_CACHED_QUERIES)(_parse)
+_parse_cached = lru_cache(maxsize=_CACHED_QUERIES)(_parse)
 
 
 def _route_query(path: str, place: Place, node: str, viewer: str = "") -> RouteQuery:
@@ -269,7 +359,7 @@ def _route_query(path: str, place: Place, node: str, viewer: str = "") -> RouteQ
     return RouteQuery(name, place.zone, starts_session, place.region, place.isp, node, viewer)
 
 
-@functools.lru_cache(maxsize=_CACHED_QUERIES)
+@lru_cache(maxsize=_CACHED_QUERIES)
 def _path_info(path: str) -> tuple[str, bool]:
     """The path without its query, and whether it starts a session, as playlists do."""
     return path.partition("?")[0], kind_of(path) is Kind.PLAYLIST

@@ -1,7 +1,7 @@
 """The public port, and the phases of a request.
 
 GET /v1/route?path=/live/main.m3u8[&zone=Z]   302 to the best node for the viewer, or JSON (`edge.public.redirects`)
-GET /v1/route/<path>                          a playlist itself; a 302 to the best node for every other object
+GET /v1/route/<path>                          a playlist itself; a 302 to the viewer's node for every other object
 GET /v1/steering/…                            the order of nodes, for players (`edge.public.steering`)
 GET /<path>                                   the object
 PURGE /<path>                                 purges the object on every node; needs a token of the admin port
@@ -20,9 +20,10 @@ from edge.cache.cache import EdgeCache
 from edge.http import cors, ranges
 from edge.http.body import Body
 from edge.http.keys import BadTargetError, Kind
+from edge.http.marks import ROUTE_PATH
 from edge.http.observer import NO_OBSERVER, Observer
-from edge.http.request import READ_METHODS, ROUTE_PATH, STEERING_PREFIX, Client, Request, client_name
-from edge.http.response import Response, text_response
+from edge.http.request import READ_METHODS, STEERING_PREFIX, Client, Request, client_name
+from edge.http.response import Response, Vary, text_response
 from edge.net.connections import SERVER
 from edge.public.compression import PlaylistCompressor
 from edge.public.editor import Editor
@@ -98,7 +99,7 @@ class PublicServer:
             # Without the query, which may have a token.
             log.debug("%s %s: %d", request.method, request.raw_path, response.status)
         on_sent = partial(self._count_bytes, request)
-        if not (features.front and request.client is Client.FRONT):
+        if not (features.front and (request.client is Client.FRONT or request.relay)):
             return self._finish(to_web_response(response, on_sent))
         sent: web.StreamResponse = web.Response(status=response.status)
 
@@ -130,18 +131,24 @@ class PublicServer:
             response = cache.lookup(request) or await cache.fill(request)
             on_found(response)
         has_uris = response.stored is not None and response.stored.format is not None
-        if is_for_viewer and (has_uris or "Location" in response.headers):
+        if (
+            is_for_viewer
+            and (has_uris or "Location" in response.headers)
+            and features.sessions
+            and features.editor
+        ):
             # Phase `admit`
-            if features.sessions and (elsewhere := features.sessions.admit(request, response)):
+            admitted = features.sessions.admit(request, response, features.editor.can_mark)
+            if isinstance(admitted, Response):
                 self._count_request(request)
-                return _allow_credentials(request, elsewhere)
+                return _allow_credentials(request, admitted)
             # Phase `edit`
-            if features.editor:
-                features.editor.edit(request, response, token)
+            features.editor.edit(request, response, token, admitted)
         # Phase `deliver`
-        ranges.select(request, response)
-        if is_for_viewer and (has_uris or request.key.kind is Kind.PLAYLIST):
-            await self._compressor.compress(self._accepted_encodings(request), response)
+        if not (response.has_token and request.relay):  # the worker has yet to replace the placeholder
+            ranges.select(request, response)
+            if is_for_viewer and (has_uris or request.key.kind is Kind.PLAYLIST):
+                await self._compressor.compress(self._accepted_encodings(request), response)
         if is_for_viewer and features.load_shedder:
             features.load_shedder.add_bitrate_hint(response)
         if token and request.client is Client.VIEWER:  # a cache in front sets the cookie itself
@@ -160,8 +167,9 @@ class PublicServer:
             return Response(204, cors.preflight_fields(request.headers))
         if path == ROUTE_PATH:
             return self.routes.answer(request, features.sessions.place if features.sessions else None)
-        if request.is_routed and request.key.kind is not Kind.PLAYLIST:
-            return self.routes.redirect_object(request)
+        is_routed_object = request.is_routed and request.key.kind is not Kind.PLAYLIST
+        if is_routed_object and (response := self.routes.redirect_object(request)):
+            return response
         if features.steering and path.startswith(STEERING_PREFIX):
             return features.steering.answer(request)
         if features.front and (response := features.front.answer(request)):
@@ -196,8 +204,15 @@ class PublicServer:
         segment = key.target if key.kind is Kind.SEGMENT and response.status in (200, 206) else None
         has_query = segment and "?" in segment
         client = client_name(request.address, request.headers.get("User-Agent", "")) if has_query else ""
+        is_guest = request.is_routed and key.kind is Kind.PLAYLIST
         self._traffic.record(
-            request.viewer, segment, size_bytes, time.monotonic(), request.address, client=client
+            request.viewer,
+            segment,
+            size_bytes,
+            time.monotonic(),
+            request.address,
+            client=client,
+            is_guest=is_guest,
         )
         if segment and self.features.on_media:  # reports without media cost nothing to invent
             self.features.on_media(request)
@@ -230,4 +245,6 @@ def _allow_credentials(request: Request, response: Response) -> Response:
     """Let a page with credentials pass a preflight or follow a redirect. Only the origin can let it read anything."""
     if request.forwarded and response.status in (204, 302):
         response.headers |= cors.credentials_fields(request.forwarded)
+        if response.reuse:
+            response.reuse.vary |= Vary.FIELDS
     return response

@@ -17,6 +17,7 @@ from edge.decide.admission import (
     Priority,
     Session,
     admits,
+    followers_max,
     load_limit,
     node_has_capacity,
     others_with_capacity,
@@ -28,14 +29,14 @@ from edge.decide.routing import RouteAnswer, RouteQuery, Router
 from edge.http.cors import CORS, EXPOSE_HEADERS
 from edge.http.keys import without_directives
 from edge.http.request import Request
-from edge.http.response import NO_STORE, Response, text_response
+from edge.http.response import NO_STORE, Response, Reuse, add_to, count, text_response
 from edge.net.text import printable
 from edge.playlists.multivariant import allowed_uris, parse_variants, remove_variants
 from edge.playlists.parse import Format
 from edge.public.audience import Audience
 from edge.public.cdns import CdnAnswer, CdnRedirects
 from edge.public.ladders import VariantIndex
-from edge.public.redirects import FindCdn, mark_as_moved
+from edge.public.redirects import FindCdn, Routes, mark_as_moved
 from edge.state.traffic import Traffic
 from edge.state.view import ClusterView
 
@@ -45,6 +46,7 @@ REFUSALS = {
 }
 _PRIORITIES = {Content.LIVE: Priority.LIVE, Content.DVR: Priority.DVR, Content.VOD: Priority.VOD}
 
+CanMark = Callable[[Request, Response], bool]  # see `Editor.can_mark`
 Room = TypeVar("Room")  # where a session can start
 
 
@@ -63,13 +65,13 @@ class Sessions:
         *,
         audience: Audience,
         traffic: Traffic,
-        router: Router,
+        routes: Routes,
         live: LiveStreams,
         cdns: CdnRedirects,
     ) -> None:
         self.audience = audience
         self._traffic = traffic
-        self._router = router
+        self._routes = routes
         self._live = live
         self._cdns = cdns
         self._config = config
@@ -81,35 +83,49 @@ class Sessions:
         self.redirected = 0  # new sessions that this full node sent to another one
         self.filtered = 0  # multivariant playlists served without some bitrates
 
-    def admit(self, request: Request, response: Response) -> Response | None:
+    def admit(self, request: Request, response: Response, can_mark: CanMark) -> Response | str:
         """A redirect or refusal if a response would start a session that this node does not admit.
 
         That holds for conditional requests, too: the player has the playlist from an earlier session.
+
+        Returns:
+            Otherwise the node that a viewer at `/v1/route/<path>` is to stay with, or "".
         """
         form = response.stored.format if response.stored and response.status == 200 else None
         if form not in (Format.MULTIVARIANT, Format.MPD):
-            return None
-        target, now = without_directives(request.key.target), time.monotonic()
+            return ""
+        target = without_directives(request.key.target)
         if form is Format.MULTIVARIANT and isinstance(response.body, bytes):
             self.ladders.learn(target, response.body)
         if request.method != "GET":
-            return None
-        session = Session(
-            watching=self._traffic.is_watching(request.viewer, now), priority=self._priority(target)
-        )
-        if session.watching:
-            self._traffic.add_viewer(request.viewer, request.address, now)
-            return None
+            return ""
+        is_watching = self.is_watching(request)
+        response.reuse = Reuse()
+        if request.is_routed:
+            return self._admit_routed(request, response, can_mark, is_watching=is_watching)
+        if is_watching:
+            if not request.relay:
+                self._traffic.add_viewer(request.viewer, request.address, time.monotonic())
+            return ""
         find_cdn = partial(self._cdns.find, request=request)
         found: Response | CdnAnswer | None = find_cdn(Need.SHARE)
         if found is None and self._config.enabled:
+            session = Session(watching=False, priority=self._priority(target))
             limit = load_limit(session.priority, self._config.safe_load, self.audience.policy.level)
             found = self._find_room(
                 limit, partial(self._here_or_redirect, request, session, response), find_cdn
             )
         if isinstance(found, CdnAnswer):
             return text_response(302, "", found.headers)
-        return None if found is response else found
+        if self._cdns.have_share:
+            (found or response).reuse = None
+        return "" if found is None or found is response else found
+
+    def is_watching(self, request: Request) -> bool:
+        """Whether the viewer of a request has a session here."""
+        if request.relay and request.relay.is_watching:
+            return True
+        return self._traffic.is_watching(request.viewer, time.monotonic())
 
     def place(
         self, query: RouteQuery, chosen: RouteAnswer, find_cdn: FindCdn
@@ -131,18 +147,22 @@ class Sessions:
         cap_kbps = self.audience.cap_kbps(request) if step and not step.lowest else None
         if step is None or cap_kbps is None or step.kbps <= cap_kbps:
             return None
-        self.refused["capped"] += 1
-        return text_response(404, f"{REFUSALS['capped']}\n", NO_STORE)
+        response = text_response(404, f"{REFUSALS['capped']}\n", NO_STORE)
+        response.reuse = Reuse()
+        count(response, partial(add_to, self.refused, "capped"))
+        return response
 
-    def without_capped(self, request: Request, body: bytes) -> bytes:
-        """A multivariant playlist without the bitrates above the viewer's cap; `body` itself if there are none."""
+    def without_capped(self, request: Request, response: Response) -> bytes:
+        """A multivariant playlist without the bitrates above the viewer's cap; the body itself if there are none."""
+        body = response.body
+        assert isinstance(body, bytes)
         if (cap_kbps := self.audience.cap_kbps(request)) is None:
             return body
         text = body.decode(errors="surrogateescape")
         shortened = remove_variants(text, allowed_uris(parse_variants(text), cap_kbps))
         if shortened == text:
             return body
-        self.filtered += 1
+        count(response, self._count_filtered)
         return shortened.encode(errors="surrogateescape")
 
     def status(self) -> dict[str, Any]:
@@ -166,16 +186,40 @@ class Sessions:
         selector.on_room(limit, found=node is not None)
         if found := node or find_cdn(Need.OVERFLOW) or (node_below(limit) if spare_limit < limit else None):
             return found
-        self.refused["full"] += 1
         headers = {
             EXPOSE_HEADERS: f"{CORS[EXPOSE_HEADERS]}, Retry-After",
             "Retry-After": str(retry_after_s(self._config.retry_after_s, self._rng)),
         }
-        return text_response(503, f"{REFUSALS['full']}\n", headers | NO_STORE)
+        response = text_response(503, f"{REFUSALS['full']}\n", headers | NO_STORE)
+        if not selector.states:  # whether another CDN takes a viewer depends on the viewer's token
+            response.reuse = Reuse(retry_after_s=self._config.retry_after_s)
+        count(response, partial(add_to, self.refused, "full"))
+        return response
+
+    def _admit_routed(
+        self, request: Request, response: Response, can_mark: CanMark, *, is_watching: bool
+    ) -> Response | str:
+        """`admit` at `/v1/route/<path>`. It is the load of the chosen node that counts, not that of this one."""
+        if request.marks and request.marks.node:
+            return ""
+        is_markable = can_mark(request, response)
+        if is_watching and not is_markable:
+            return ""
+        found = self._routes.begin_session(request, None if is_watching else self.place)
+        if not isinstance(found, RouteAnswer):
+            return found or ""
+        response.reuse = self._routes.allow_reuse(found)
+        return found.node if is_markable else ""
+
+    def _count_filtered(self, number: int) -> None:
+        self.filtered += number
+
+    def _count_redirected(self, number: int) -> None:
+        self.redirected += number
 
     def _chosen_or_other(self, query: RouteQuery, chosen: RouteAnswer, limit: float) -> RouteAnswer | None:
         """The chosen node if its load is below a limit, or else another one."""
-        table = self._router.table(time.monotonic())
+        table = self._routes.router.table(time.monotonic())
         node = table.view.node(chosen.node)
         if node is None or node_has_capacity(node, table.pending.get(chosen.node, 0), limit):
             return chosen
@@ -185,24 +229,27 @@ class Sessions:
         self, request: Request, session: Session, response: Response, limit: float
     ) -> Response | None:
         """`response` if this node is below a load limit, and counts the viewer; else a redirect to one that is."""
-        now = time.monotonic()
-        if admits(session, self._traffic.viewer_count(now), self.audience.safe_load.capacity, limit):
+        now, capacity = time.monotonic(), self.audience.safe_load.capacity
+        if admits(session, viewers := self._traffic.viewer_count(now), capacity, limit):
             self._traffic.add_viewer(request.viewer, request.address, now)
+            response.reuse = Reuse(viewers_max=followers_max(viewers, capacity, limit), starts_session=True)
             return response
         query = mark_as_moved(request.query)
         route = RouteQuery(request.path, self.audience.quality.place(request).zone, viewer=request.viewer)
         if query is None or (chosen := self._find_node(route, limit, or_this=False)) is None:
             return None
-        self.redirected += 1
         headers = {
-            "Location": f"{chosen.url}{request.path}?{query}",
+            "Location": f"{chosen.url}{request.path_at_nodes}?{query}",
             "Edge-Route": printable(f"{chosen.node}; this node is full; {chosen.reason}"),
         }
-        return text_response(302, "", headers | NO_STORE)
+        redirect = text_response(302, "", headers | NO_STORE)
+        redirect.reuse = self._routes.allow_reuse(chosen, node_url=chosen.url)
+        count(redirect, self._count_redirected)
+        return redirect
 
     def _find_node(self, query: RouteQuery, limit: float, *, or_this: bool) -> RouteAnswer | None:
         """A node below the load limit; this node only if `or_this`."""
-        router, select = self._router, with_capacity if or_this else others_with_capacity
+        router, select = self._routes.router, with_capacity if or_this else others_with_capacity
 
         def select_nodes(view: ClusterView) -> ClusterView:
             return select(view, router.table(time.monotonic()).pending, limit)

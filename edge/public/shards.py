@@ -6,6 +6,7 @@ import re
 import time
 from collections.abc import Callable
 
+from edge.config import Config
 from edge.decide.shards import Shard
 from edge.decide.steering import SteeringAnswer, SteeringPolicy, SteeringTable
 from edge.http.request import Request
@@ -13,6 +14,7 @@ from edge.state.view import ClusterView
 
 QUERY = "edge-shard"  # query field that keeps the viewer of a live MPD in its shard
 WATCHED_S = 5.0  # players and caches keep an order for less than this
+STORED_S = WATCHED_S - 1  # by a cache in front, which forgets it when it changes
 SHARDS_MAX = 16_384
 _NUMBER = re.compile(rf"(?:^|&){QUERY}=(\d{{1,3}})(?=&|$)")
 
@@ -111,14 +113,33 @@ class Shards:
         return True
 
 
+def steering_policy(config: Config) -> SteeringPolicy:
+    """The policy that the settings describe."""
+    steering, routing = config.steering, config.routing
+    return SteeringPolicy(
+        shards=steering.shards,
+        pathways=steering.pathways,
+        ttl_s=steering.ttl_s,
+        ttl_max_s=steering.ttl_max_s,
+        load_bound=routing.load_bound,
+        full_load=routing.full_load,
+        hysteresis=routing.hysteresis,
+    )
+
+
 def shard_number(request: Request, shards: int, rng: random.Random) -> int:
     """The shard of a viewer, below `shards`: from the query, else from the hash of its CMCD session id, else random.
 
     The viewer's address is not used, because thousands of viewers may share one.
     """
+    if request.relay:
+        return request.relay.shard
     if (number := _NUMBER.search(request.query)) and int(number[1]) < shards:
         return int(number[1])
-    if request.session:
-        digest = hashlib.blake2b(request.session.encode(errors="surrogateescape"), digest_size=8).digest()
-        return int.from_bytes(digest, "big") % shards
-    return rng.randrange(shards)
+    return hashed_shard(request.session, shards) if request.session else rng.randrange(shards)
+
+
+def hashed_shard(name: str, shards: int) -> int:
+    """The shard of the viewer with a name."""
+    digest = hashlib.blake2b(name.encode(errors="surrogateescape"), digest_size=8).digest()
+    return int.from_bytes(digest, "big") % shards

@@ -7,33 +7,31 @@ The manifest depends only on the path, so nginx may cache it. The fields that pl
 playlist or the MPD.
 """
 
-import asyncio
 import random
 from collections.abc import Callable
+from functools import partial
 from typing import Any, NamedTuple
 from urllib.parse import quote, unquote, urlsplit
 
 import orjson
 
-from edge.config import TOKEN_FIELD, Config
+from edge.config import TOKEN_FIELD, SteeringConfig
 from edge.decide.shards import Shard
-from edge.decide.steering import SteeringAnswer, SteeringPolicy
+from edge.decide.steering import SteeringAnswer
 from edge.http.cors import CORS, EXPOSE_HEADERS
 from edge.http.keys import object_target
 from edge.http.request import STEERING_PREFIX, Request
-from edge.http.response import NO_STORE, Response, text_response
+from edge.http.response import NO_STORE, Response, Reuse, Vary, add_to, count, text_response
 from edge.playlists.parse import Format
 from edge.playlists.steered_hls import DEFAULT_PATHWAY, Pathway, SteeringInfo, add_hls_steering, clone_base_id
 from edge.playlists.steered_mpd import add_mpd_steering
 from edge.public.cdns import CdnRedirects
-from edge.public.front import FrontCache
 from edge.public.geo import Locator
-from edge.public.shards import QUERY, Shards, shard_number
+from edge.public.shards import QUERY, STORED_S, Shards, shard_number
 from edge.state.bounded import BoundedDict
 from edge.state.view import ClusterView, NodeView
 
 STEERING_HEADER = "Edge-Steering"  # explains the order of the nodes
-UPDATE_EVERY_S = 0.1
 CACHED_MAX = 1024  # manifests
 FORMATS = ("hls", "dash")
 _NO_ZONE = "-"
@@ -65,9 +63,9 @@ class SteeringApi:
 
     Args:
         view: the current state of the cluster.
-        config: all settings of the node.
+        config: the settings of steering.
         locator: finds the zones of viewers.
-        front: a cache in front, which may store manifests.
+        shards: have the order of nodes.
         rng: assigns shards to viewers without a session id.
         cdns: other CDNs, which players use when the nodes fail.
     """
@@ -75,46 +73,24 @@ class SteeringApi:
     def __init__(
         self,
         view: Callable[[], ClusterView],
-        config: Config,
+        config: SteeringConfig,
         locator: Locator,
-        front: FrontCache | None,
+        shards: Shards,
         rng: random.Random,
         *,
         cdns: CdnRedirects,
     ) -> None:
-        steering, routing = config.steering, config.routing
-        self.enabled = steering.enabled
+        self.enabled = config.enabled
         self.manifests = dict.fromkeys(FORMATS, 0)  # sent by this process
         self.playlists = dict.fromkeys(FORMATS, 0)  # to which steering was added
         self.refused = dict.fromkeys(_REFUSALS, 0)
-        policy = SteeringPolicy(
-            shards=steering.shards,
-            pathways=steering.pathways,
-            ttl_s=steering.ttl_s,
-            ttl_max_s=steering.ttl_max_s,
-            load_bound=routing.load_bound,
-            full_load=routing.full_load,
-            hysteresis=routing.hysteresis,
-        )
-        self.shards = Shards(view, policy)
+        self.shards = shards
         self._cdns = cdns
         self._view = view
-        self._server = steering.server
+        self._server = config.server
         self._locator = locator
-        self._front = front
         self._rng = rng
         self._cache = BoundedDict[ManifestId, tuple[SteeringAnswer, tuple[str, ...], bytes, str]](CACHED_MAX)
-
-    async def run(self) -> None:
-        """Call `update` regularly until cancelled, for changes of load, which are not events."""
-        while True:
-            await asyncio.sleep(UPDATE_EVERY_S)
-            self.update()
-
-    def update(self) -> None:
-        """Remove manifests from the cache in front if the order of nodes has changed."""
-        if self.enabled and self._front and self.shards.update():
-            self._front.drop_manifests()
 
     def answer(self, request: Request) -> Response:
         """The response to a request for a path below `STEERING_PREFIX`."""
@@ -130,11 +106,13 @@ class SteeringApi:
         self.manifests[manifest_id.format] += 1
         body, reason = self._manifest(manifest_id, steering)
         headers = _HEADERS | {"Content-Type": "application/json", STEERING_HEADER: reason}
+        # Of the players' reports about other CDNs, this process sees only those that come with a miss.
+        reuse = Reuse(vary=Vary.NOTHING, for_s=1.0 if self._cdns.selector.states else STORED_S)
         # Only the normal path is stored by caches in front, so that all players share one copy.
-        return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path)
+        return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path, reuse=reuse)
 
-    def add(self, request: Request, form: Format, body: bytes, headers: dict[str, str]) -> bytes:
-        """A multivariant playlist or MPD with steering, which adds to `headers`; `body` itself if it gets none."""
+    def add(self, request: Request, form: Format, body: bytes, response: Response) -> bytes:
+        """A multivariant playlist or MPD with steering, for a response; `body` itself if it gets none."""
         if not (self.enabled and request.key.service.steering and form in (Format.MULTIVARIANT, Format.MPD)):
             return body
         if request.is_routed:  # its URIs lead to the router
@@ -148,13 +126,15 @@ class SteeringApi:
         if (steering := self.shards.order(shard)) is None:
             return body
         # All pathways of an MPD share its segment templates, so another CDN would get the token in them.
-        shares_token = form is Format.MPD and TOKEN_FIELD in request.query
+        shares_token = form is Format.MPD and (TOKEN_FIELD in request.query or request.has_path_token)
         fallbacks = () if shares_token else self._fallbacks(shard, request.path)
         target = object_target(request.path, request.query)
         if (steered := self._add_steering(manifest_id, target, body, steering, fallbacks)) is None:
             return body
-        self.playlists[manifest_id.format] += 1
-        headers[STEERING_HEADER] = _reason_header(manifest_id, steering)
+        count(response, partial(add_to, self.playlists, manifest_id.format))
+        if response.reuse:
+            response.reuse.vary |= Vary.SHARD
+        response.headers[STEERING_HEADER] = _reason_header(manifest_id, steering)
         return steered
 
     def _add_steering(

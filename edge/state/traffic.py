@@ -98,8 +98,6 @@ class Batch:
 
     requests: int = 0
     size_bytes: int = 0
-    viewers: dict[str, str] = field(default_factory=dict)  # addresses by name
-    received_bytes: dict[str, int] = field(default_factory=dict)  # by address
     segments: dict[str, int] = field(default_factory=dict)  # requests by path
     clients: dict[str, set[str]] = field(default_factory=dict)  # by path with a query
 
@@ -109,6 +107,8 @@ class Traffic:
 
     def __init__(self) -> None:
         self._viewers = Viewers()
+        self._guests = Viewers()  # get only their playlists here, and count where they get their media
+        self._counted_by: dict[int, int] = {}  # viewers that other processes count, by their numbers
         self._requests = DecayingSum()
         self._bits = DecayingSum()
         self._segments = HotSegments()
@@ -124,6 +124,7 @@ class Traffic:
         address: str = "",
         *,
         client: str = "",
+        is_guest: bool = False,
     ) -> None:
         """Count one answered request.
 
@@ -134,8 +135,9 @@ class Traffic:
             now: the time.
             address: of the viewer, if it is known.
             client: its address and User-Agent; needed if the segment has a query.
+            is_guest: whether the viewer gets its media from another node.
         """
-        self._viewers.record(viewer, now, address, size_bytes)
+        (self._guests if is_guest else self._viewers).record(viewer, now, address, size_bytes)
         self._requests.add(1, now)
         self._bits.add(8 * size_bytes, now)
         self.requests_total += 1
@@ -144,11 +146,7 @@ class Traffic:
             self._segments.add(segment, now, 1, (client,))
 
     def record_batch(self, batch: Batch, now: float) -> None:
-        """Count all requests of a batch."""
-        for viewer, address in batch.viewers.items():
-            self._viewers.record(viewer, now, address)
-        for address, size_bytes in batch.received_bytes.items():
-            self._viewers.add_bytes(address, size_bytes, now)
+        """Count all requests of a batch, but not their viewers."""
         self._requests.add(batch.requests, now)
         self._bits.add(8 * batch.size_bytes, now)
         self.requests_total += batch.requests
@@ -156,6 +154,12 @@ class Traffic:
         for segment, count in batch.segments.items():
             if len(segment.encode()) <= PATH_MAX_BYTES:
                 self._segments.add(segment, now, count, batch.clients.get(segment, ()))
+
+    def set_viewers(self, process: int, count: int, arrived: Iterable[str] = ()) -> None:
+        """Set how many viewers another process counts. Those who have `arrived` there count here no longer."""
+        self._counted_by[process] = count
+        for viewer in arrived:
+            self._viewers.remove(viewer)
 
     def add_bytes(self, size_bytes: int, now: float, address: str = "") -> None:
         """Count bytes that `record` does not: sent to another node, or a part of a body that is still streaming.
@@ -173,7 +177,7 @@ class Traffic:
     def load(self, vitals: Vitals, now: float) -> Load:
         """Return the load report. Its numbers are rounded, so that noise causes no gossip."""
         return Load(
-            streams=self._viewers.count(now),
+            streams=self.viewer_count(now),
             kbps=round_to_two_digits(self._bits.rate(now) / 1000),
             rps=round_to_two_digits(self._requests.rate(now)),
             capacity=vitals.capacity,
@@ -183,8 +187,8 @@ class Traffic:
         )
 
     def is_watching(self, viewer: str, now: float) -> bool:
-        """Whether a viewer is active."""
-        return self._viewers.is_active(viewer, now)
+        """Whether a viewer is active, as far as this process counts it."""
+        return self._viewers.is_active(viewer, now) or self._guests.is_active(viewer, now)
 
     def add_viewer(self, viewer: str, address: str, now: float) -> None:
         """Count an admitted viewer at once, because its first request may be recorded later."""
@@ -192,7 +196,8 @@ class Traffic:
 
     def viewer_count(self, now: float) -> int:
         """Return the number of active viewers."""
-        return self._viewers.count(now)
+        self._guests.count(now)  # forgets those who have left
+        return self._viewers.count(now) + sum(self._counted_by.values())
 
     def was_requested(self, path: str) -> bool:
         """Whether viewers requested a segment lately."""

@@ -12,7 +12,7 @@ from edge.state.decaying_sum import DecayingSum
 
 # A live player sends a request per segment, so it has missed about three when it no longer counts.
 VIEWER_TTL_S = 10.0
-VIEWERS_MAX = 65_536
+VIEWERS_MAX = 1 << 20  # each takes some 300 bytes, and a request every `VIEWER_TTL_S`
 UNPROVEN_MAX = 16
 VIEWER_MIN_KBPS = 100  # less than the lowest bitrate of usual video
 PER_ADDRESS_MAX = 4096  # viewers kept of an address that receives too little data for them
@@ -33,8 +33,8 @@ class Viewers:
         self._updated_at = -math.inf
         self.overflowed = 0
 
-    def record(self, viewer: str, now: float, address: str = "", size_bytes: int = 0) -> None:
-        """Note a request.
+    def record(self, viewer: str, now: float, address: str = "", size_bytes: int = 0) -> bool:
+        """Note a request; return whether its viewer is new.
 
         Args:
             viewer: its name.
@@ -42,9 +42,10 @@ class Viewers:
             address: of the viewer; empty if it is not known, and then not limited.
             size_bytes: of the response, without what `add_bytes` counts.
         """
-        if viewer not in self._last and not self._add(viewer, address, now):
+        is_new = viewer not in self._last
+        if is_new and not self._add(viewer, address, now):
             self.overflowed += 1
-            return
+            return False
         self._last[viewer] = now
         self._last.move_to_end(viewer)
         if len(self._last) > VIEWERS_MAX:
@@ -52,11 +53,18 @@ class Viewers:
             self.overflowed += 1
         if self._crowds:
             self.add_bytes(address, size_bytes, now)
+        return is_new
 
     def add_bytes(self, address: str, size_bytes: int, now: float) -> None:
         """Count bytes that an address received."""
         if received := self._crowds.get(address):
             received.add(0.008 * size_bytes, now)
+
+    def remove(self, viewer: str) -> None:
+        """Forget a viewer, if it is known."""
+        if viewer in self._last:
+            self._last.move_to_end(viewer, last=False)
+            self._remove_oldest()
 
     def is_active(self, viewer: str, now: float) -> bool:
         """Whether a viewer sent a request in the last `VIEWER_TTL_S`."""

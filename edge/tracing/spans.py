@@ -15,7 +15,7 @@ from opentelemetry.semconv.attributes.url_attributes import URL_PATH, URL_SCHEME
 from opentelemetry.trace import Span, SpanKind, Status, StatusCode, Tracer
 
 from edge.decide.routing import RouteAnswer
-from edge.http.request import ROUTE_PATH as ROUTE
+from edge.http.marks import ROUTE_PATH as ROUTE
 from edge.http.request import STEERING_PREFIX, Client, Request
 from edge.http.response import Response
 from edge.public.server import PURGE

@@ -22,11 +22,11 @@ from edge.decide.degradation import DegradationPolicy
 from edge.decide.popularity import Popularity
 from edge.http.services import ServiceIndex
 from edge.net.bulk import BulkHandler
+from edge.net.lag import LagMeter
 from edge.node.cdn_registry import CdnRegistry
 from edge.node.cdns import Cdns
 from edge.node.events import DurableEvents
 from edge.node.keyring import KeyringManager
-from edge.node.lag import LagMeter
 from edge.node.monsoon import MonsoonRunner
 from edge.node.origin_registry import OriginRegistry
 from edge.node.origins import OriginMonitor
@@ -140,5 +140,5 @@ def _load_shedder(bench, cache):
         config.quality, node=bench.node, locator=locator, own_place=ViewerPlace(), on_event=lambda _: None
     )
     parts = {"audience": Audience(config, quality), "live": cache.live, "traffic": Traffic(), "cdns": None}
-    sessions = Sessions(config.admission, random.Random(1), router=None, **parts)
+    sessions = Sessions(config.admission, random.Random(1), routes=None, **parts)
     return LoadShedder("pune", random.Random(1), sessions=sessions, holds=cache.holds, **parts)

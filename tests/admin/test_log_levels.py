@@ -9,7 +9,7 @@ import pytest
 from cache.fake_origin import SEGMENT
 from edge.admin.log_levels import EDGE, RELEASED_NAMES
 from edge.config import LogConfig
-from edge.node.logs import configure_logging
+from edge.net.logs import configure_logging
 from http_client import fetch
 from programs import run_edge
 from wait import until

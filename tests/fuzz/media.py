@@ -40,8 +40,8 @@ from edge.playlists.parse import HLS, format_of, parse_playlist
 from edge.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
 from edge.playlists.steered_mpd import add_mpd_steering
 from edge.playlists.uris import Hosts, map_uris
-from edge.public.editor import add_token
 from edge.public.ladders import VariantIndex
+from edge.public.links import add_token
 from fuzz.target import SCRATCH, Target, check
 
 _SETTINGS = CacheSettings(origin="http://127.0.0.1:1")

@@ -16,6 +16,7 @@ from edge.cli.settings import load_settings
 from edge.demo.reserved_ports import reserve_ports
 from edge.nginx.backend import NginxBackend
 from edge.nginx.config import render
+from edge.nginx.workers.worker import Files, run_worker
 from http_client import Viewer
 from wait import PATIENCE_S, until
 
@@ -131,6 +132,16 @@ class Site:
                 return answer.status == 200
         except aiohttp.ClientError:
             return False
+
+
+@asynccontextmanager
+async def worker_task(files):
+    """In place of `worker_process`: the same worker with the same sockets, as a task."""
+    task = asyncio.create_task(run_worker(Files(*map(os.dup, files)), is_process=False))
+    try:
+        yield os.getpid()
+    finally:
+        await task
 
 
 def backend(node):

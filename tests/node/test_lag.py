@@ -2,7 +2,7 @@
 
 import asyncio
 
-from edge.node.lag import LagMeter
+from edge.net.lag import LagMeter
 from virtual_time import CLOCK
 from wait import until
 

@@ -5,7 +5,7 @@ import pytest
 from aiohttp.http_exceptions import BadHttpMessage
 
 from edge.config import LogConfig
-from edge.node.logs import configure_logging
+from edge.net.logs import configure_logging
 
 
 @pytest.fixture(autouse=True)

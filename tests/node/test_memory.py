@@ -3,7 +3,8 @@
 import pytest
 
 from edge.config import CacheConfig
-from edge.node.memory import IN_FLIGHT_MIN_BYTES, in_flight_bytes, memory_limit_bytes
+from edge.net.machine import memory_limit_bytes
+from edge.node.memory import IN_FLIGHT_MIN_BYTES, in_flight_bytes
 
 MIB = 1 << 20
 NO_LIMIT_V1 = str((1 << 63) - 4096)

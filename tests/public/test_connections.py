@@ -41,7 +41,7 @@ async def test_size_of_an_unfinished_request_is_limited(running, connect):
 
 
 async def test_idle_connections_of_one_address_keep_nobody_out(running, connect, http, monkeypatch):
-    monkeypatch.setattr(viewer_connections, "open_files_max", lambda: 64)
+    monkeypatch.setattr(viewer_connections, "embedded_connections", lambda _: 32)
     node = await running.start("pune")
     idle = [await connect(node.member.public) for _ in range(40)]
     assert len(node._viewer_connections.connections) <= 16

@@ -8,7 +8,7 @@ import pytest
 from cache.fake_origin import SEGMENT
 from cache.tap import Tap
 from edge.decide.placement import ORIGIN, fill_sources
-from edge.node.logs import JsonFormatter
+from edge.net.logs import JsonFormatter
 from wait import until
 
 SERVER, CLIENT = 2, 3

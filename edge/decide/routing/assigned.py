@@ -15,16 +15,16 @@ class PendingViewers:
     def __init__(self) -> None:
         self._sent: dict[str, deque[tuple[int, int]]] = {}  # by node: time step and number of viewers
 
-    def add(self, node: str, now: float) -> None:
-        """Count a viewer who was sent to `node`."""
+    def add(self, node: str, now: float, viewers: int = 1) -> None:
+        """Count viewers who were sent to `node`."""
         step = int(now / STEP_S)
         sent = self._sent.get(node)
         if sent is None:
-            self._sent[node] = deque([(step, 1)])
+            self._sent[node] = deque([(step, viewers)])
         elif sent[-1][0] == step:
-            sent[-1] = (step, sent[-1][1] + 1)
+            sent[-1] = (step, sent[-1][1] + viewers)
         else:
-            sent.append((step, 1))
+            sent.append((step, viewers))
             while sent[0][0] < step - EXPIRES_S / STEP_S:
                 sent.popleft()
 

@@ -68,6 +68,10 @@ class Router:
             choice.candidates.add(choice.node)
         return answer
 
+    def add(self, node: str, now: float, viewers: int) -> None:
+        """Count more viewers who have got an answer of `route`."""
+        self._pending.add(node, now, viewers)
+
     def explain(self, query: RouteQuery, now: float) -> Explanation:
         """Explain what `route` would answer, without counting a viewer."""
         return explain(self.table(now), query)

@@ -1,12 +1,13 @@
-"""A token that a request has passed with, and the cookies that it leads to."""
+"""A token that a request has passed with, and the cookies and URIs that it leads to."""
 
 import re
 from typing import NamedTuple
 
 from edge.config import TOKEN_FIELD
 from edge.http.keys import Kind
-from edge.http.request import ROUTE_PATH, Request
+from edge.http.request import Request
 from edge.http.response import Response
+from edge.public.signing.seals import Seals
 from edge.public.signing.token import Grant, has_compact_form
 from edge.public.signing.verifier import TokenVerifier
 
@@ -21,18 +22,50 @@ class AcceptedToken(NamedTuple):
     grant: Grant
     uri: str  # without query, as the token has it
     verifier: TokenVerifier
-    in_query: bool
+    in_uri: bool  # in the query or the path, not in a cookie
     prefix: str  # of a proxy, which viewers have in their paths, and so need in those of cookies
+    seals: Seals
 
     @property
     def covers_folder(self) -> bool:
         """Whether the token is valid for the whole folder."""
         return self.grant.container.covers(folder_of(self.uri))
 
-    def for_uris(self) -> str:
-        """The token to write into URIs, renewed if that is due; empty if it is from a cookie, which is secret."""
-        token = (self.verifier.renew(self.token, self.grant) or self.token) if self.in_query else ""
-        return token if has_compact_form(token) else ""
+    def for_uris(self, request: Request) -> str:
+        """The token to write into queries, renewed if that is due; empty if it is from a cookie, which is secret."""
+        token = (self.verifier.renew(self.token, self.grant) or self.token) if self.in_uri else ""
+        if not has_compact_form(token):
+            return ""
+        return request.relay.placeholder if request.relay else token
+
+    def for_path(self, request: Request) -> str:
+        """The token to write into paths, after the folder that `folder_for_path` gives."""
+        if request.relay:
+            return f"{request.relay.placeholder}-path"
+        if request.marks and request.marks.token:
+            return str(request.marks.token)
+        folder = request.scope + self.folder_for_path(request)
+        return str(self.seals.seal(self.token, self.grant, request.key.service.name, folder))
+
+    def folder_for_path(self, request: Request) -> str:
+        """The widest folder of a request's path that the token is valid for; empty if it cannot go into paths.
+
+        It has the first segment of the path, by which a proxy may choose this cluster. Tokens that are renewed stay in
+        queries and cookies, because players keep their paths.
+        """
+        if request.marks and request.marks.token:
+            return request.marks.folder
+        path, widest = request.viewer_path, ""
+        if not self.in_uri or self.grant.renewal or not has_compact_form(self.token) or "%2F" in path:
+            return ""
+        folder = folder_of(path)
+        while self.uri.endswith(rest := path[len(folder) :]):
+            if not self.grant.container.covers(self.uri.removesuffix(rest)):
+                break
+            widest, folder = folder, folder_of(folder[:-1])
+            if len(folder) <= 1:
+                break
+        return widest
 
     def has_cookie_for_segments(self, request: Request) -> bool:
         """Whether a player shows that it keeps cookies and sends them here. Then it can share media playlists."""
@@ -43,10 +76,10 @@ class AcceptedToken(NamedTuple):
 
     def add_cookie(self, request: Request, response: Response) -> None:
         """Return a renewed token, or else that of a playlist's query, as a cookie."""
-        is_playlist = self.in_query and request.key.kind is Kind.PLAYLIST
+        is_playlist = self.in_uri and not request.has_path_token and request.key.kind is Kind.PLAYLIST
         if not (is_playlist or self.grant.renewal) or response.status not in (200, 206):
             return
-        path = request.raw_path.removeprefix(ROUTE_PATH) if request.is_routed else request.raw_path
+        path = request.marks.path if request.marks else request.raw_path
         if cookie := self.renewed_cookie(path, request.scheme):
             response.cookies += (cookie,)
         elif is_playlist and (attributes := self.cookie_attributes(path, request.scheme)):

@@ -5,7 +5,7 @@ Each token is verified once and then remembered until it expires, so a cache hit
 
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -17,10 +17,12 @@ from edge.http.request import Request
 from edge.http.response import NO_STORE, Response, text_response
 from edge.public.signing.accepted import AcceptedToken, folder_of
 from edge.public.signing.container import Container
+from edge.public.signing.seals import Seals
 from edge.public.signing.token import REASONS, Grant, TokenError
 from edge.public.signing.uris import SignedUris
 from edge.public.signing.verifier import VALID_MAX, TokenVerifier, Verifiers
 from edge.state.bounded import BoundedDict
+from edge.wire.keys import KeyRing
 
 _TOKEN = f"{TOKEN_FIELD}="
 _NOT_SIGNED = re.compile(rf"(?:^|&)(?:{TOKEN_FIELD}|CMCD|edge-moved|edge-shard|_HLS_\w+|_DASH_\w+)=[^&]*")
@@ -49,11 +51,15 @@ class TokenGuard:
         verifiers: have the keys.
         uris: by which signers know objects.
         protection: which paths need a token.
+        ring: returns the cluster's keys.
     """
 
-    def __init__(self, verifiers: Verifiers, uris: SignedUris, protection: Protection) -> None:
+    def __init__(
+        self, verifiers: Verifiers, uris: SignedUris, protection: Protection, ring: Callable[[], KeyRing]
+    ) -> None:
         self.verifiers = verifiers
         self.protection = protection
+        self.seals = Seals(verifiers, lambda: self.protection, ring)
         self.rule = lru_cache(_REMEMBERED_PATHS)(self._find_rule)
         self.refused = dict.fromkeys(REASONS, 0)
         self._uris = uris
@@ -72,6 +78,8 @@ class TokenGuard:
         """The valid token of a request; a 403 if it has none; None if it needs none."""
         if (rule := self.rule(request.path)) is None or request.is_prefetch:
             return None
+        if request.marks and (sealed := self._sealed(request, rule)):
+            return sealed
         tokens, generation = _tokens(request), rule.verifier.generation  # the keys may change meanwhile
         key = (
             tokens[0] or tokens[-1],
@@ -144,15 +152,24 @@ class TokenGuard:
                 if refused is None or refused.reason == "missing":
                     refused = error
                 continue
-            return AcceptedToken(
-                token, grant, uri, rule.verifier, number == 0, self._uris.prefix_at(request.host)
-            )
+            prefix = self._uris.prefix_at(request.host)
+            return AcceptedToken(token, grant, uri, rule.verifier, number == 0, prefix, self.seals)
         raise refused or TokenError("missing")
 
     def refuse(self, error: TokenError) -> Response:
         """The response to a request without a valid token."""
         self.refused[error.reason] += 1
         return text_response(403, f"signed URL: {error.reason}: the token {error}\n", NO_STORE)
+
+    def _sealed(self, request: Request, rule: Rule) -> AcceptedToken | None:
+        """The token in the path of a request, if it has a valid seal."""
+        if not (request.marks and (token := request.marks.token)):
+            return None
+        folder = request.scope + request.marks.folder
+        if not self.seals.is_valid(token, request.key.service.name, folder, rule.verifier.wall()):
+            return None
+        grant = Grant(Container(prefix=folder), 0, int(token.expires) + 1, int(token.expires))
+        return AcceptedToken(token.jwt, grant, request.path, rule.verifier, True, "", self.seals)
 
     def _find_rule(self, path: str) -> Rule | None:
         """What a raw path inside the cluster needs; None: no token."""
@@ -181,9 +198,10 @@ def _allows(container: Container, uri: str, query: str = "") -> bool:
 
 
 def _tokens(request: Request) -> tuple[str, ...]:
-    """The tokens in the query and in a cookie, in this order; empty ones are missing."""
-    in_query, cookie = _find_token(request.query, "&"), request.headers.get("Cookie")
-    return (in_query, _find_token(cookie, ";").strip('"')) if cookie else (in_query,)
+    """The tokens in the path or else the query, and in a cookie, in this order; empty ones are missing."""
+    marks, cookie = request.marks, request.headers.get("Cookie")
+    in_uri = marks.token.jwt if marks and marks.token else _find_token(request.query, "&")
+    return (in_uri, _find_token(cookie, ";").strip('"')) if cookie else (in_uri,)
 
 
 def _find_token(text: str, separator: str) -> str:

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from jwt import PyJWK
 from jwt.algorithms import ECAlgorithm, HMACAlgorithm, OKPAlgorithm
 from jwt.exceptions import PyJWTError
@@ -40,6 +41,16 @@ class Key(NamedTuple):
     verify_key: Any
     sign_key: Any  # None if the file has only the public key
 
+    @property
+    def material(self) -> bytes:
+        """The bytes of `verify_key`, which are the same in every file that has the key."""
+        key = self.verify_key
+        return (
+            key
+            if isinstance(key, bytes)
+            else key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+        )
+
 
 def read_keys(path: str, field: str = FIELD) -> tuple[Key, ...]:
     """Read the keys in a file; `field` is the setting that names it.
@@ -47,10 +58,29 @@ def read_keys(path: str, field: str = FIELD) -> tuple[Key, ...]:
     Raises:
         ConfigError: the file cannot be read, or has an invalid or unsupported key.
     """
+    return parse_keys(read_keys_file(path, field), path, field)
+
+
+def read_keys_file(path: str, field: str) -> bytes:
+    """The contents of a keys file.
+
+    Raises:
+        ConfigError: it cannot be read.
+    """
     try:
-        found = msgspec.json.decode(decode_text(pathlib.Path(path).read_bytes()))
+        return pathlib.Path(path).read_bytes()
     except OSError as error:
         raise ConfigError(field, f"{path} cannot be read: {error.strerror}", "name a JWKS file") from None
+
+
+def parse_keys(content: bytes, path: str, field: str) -> tuple[Key, ...]:
+    """The keys in the contents of a file.
+
+    Raises:
+        ConfigError: one is invalid or unsupported.
+    """
+    try:
+        found = msgspec.json.decode(decode_text(content))
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise ConfigError(field, f"{path} is not JSON: {error}", _HINT) from None
     listed = found.get("keys") if isinstance(found, dict) else None

@@ -6,7 +6,7 @@ which cannot play a stream), and unknown claims that `cdnicrit` lists.
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Annotated, Any
 
 import msgspec
@@ -92,6 +92,7 @@ class Grant:
     valid_until: float
     expires: float  # without the leeway
     renewal: Renewal | None = None  # None: the token is not renewed
+    key: bytes = field(default=b"", repr=False)  # `Key.material` of the one that has verified it
 
 
 def has_compact_form(token: str) -> bool:
@@ -117,7 +118,7 @@ def verify_token(token: str, keys: Sequence[Key], config: SigningConfig) -> Gran
     fits = [key for key in keys if key.algorithm == known.alg and (not known.kid or key.kid == known.kid)]
     if not fits:
         raise TokenError("key")
-    return _check_claims(_verify_signature(token, fits), config)
+    return _check_claims(*_verify_signature(token, fits), config)
 
 
 def renew_token(renewal: Renewal, grant: Grant, key: Key, now: float) -> tuple[str, Grant]:
@@ -135,7 +136,7 @@ def create_token(claims: dict[str, Any], key: Key) -> str:
     return _jws.encode(msgspec.json.encode(claims), key.sign_key, key.algorithm, header)
 
 
-def _verify_signature(token: str, keys: Sequence[Key]) -> bytes:
+def _verify_signature(token: str, keys: Sequence[Key]) -> tuple[bytes, Key]:
     for key in keys:
         try:
             payload: bytes = _jws.decode(token, key.verify_key, [key.algorithm])
@@ -143,11 +144,11 @@ def _verify_signature(token: str, keys: Sequence[Key]) -> bytes:
             continue
         except (PyJWTError, ValueError):
             raise TokenError("malformed") from None
-        return payload
+        return payload, key
     raise TokenError("signature")
 
 
-def _check_claims(payload: bytes, config: SigningConfig) -> Grant:
+def _check_claims(payload: bytes, key: Key, config: SigningConfig) -> Grant:
     try:
         claims = msgspec.json.decode(payload, type=_Claims)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -168,4 +169,5 @@ def _check_claims(payload: bytes, config: SigningConfig) -> Grant:
     renewal = None
     if claims.cdnistt == RENEW_BY_COOKIE and claims.cdniets:
         renewal = Renewal(claims.cdniets, claims.cdnistd, payload)
-    return Grant(allowed, claims.nbf - config.leeway_s, claims.exp + config.leeway_s, claims.exp, renewal)
+    valid_from, valid_until = claims.nbf - config.leeway_s, claims.exp + config.leeway_s
+    return Grant(allowed, valid_from, valid_until, claims.exp, renewal, key.material)

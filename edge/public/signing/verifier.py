@@ -1,15 +1,15 @@
 """Verifies and renews the tokens of one keys file. Each token is verified once and remembered until it expires."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from edge.config import SigningConfig
 from edge.config.services import ServiceTable
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
-from edge.public.signing.keys import Key, read_keys
+from edge.public.signing.keys import Key, parse_keys, read_keys_file
 from edge.public.signing.token import Grant, TokenError, renew_token, verify_token
 
-VALID_MAX = 65_536  # valid tokens that are remembered
+VALID_MAX = 65_536  # valid tokens that are remembered, unless the node has capacity for more viewers
 INVALID_MAX = 4096
 _INVALID_MAX_CHARACTERS = 1024  # longer invalid tokens are not remembered
 
@@ -22,10 +22,15 @@ class TokenVerifier:
         field: the setting that names the file.
         config: which tokens are valid.
         wall: seconds since 1970.
+        viewers: whose tokens it remembers at least.
     """
 
-    def __init__(self, file: str, field: str, config: SigningConfig, wall: Callable[[], float]) -> None:
+    def __init__(
+        self, file: str, field: str, config: SigningConfig, wall: Callable[[], float], viewers: int = 0
+    ) -> None:
         self.file = file
+        self.content = b""  # of the file, as far as it is in use
+        self._valid_max = max(VALID_MAX, viewers)
         self.keys: tuple[Key, ...] = ()
         self.generation = 0  # counts the readings of the file
         self.verified = 0  # tokens whose signature was verified
@@ -42,7 +47,11 @@ class TokenVerifier:
         Raises:
             ConfigError: the file cannot be used; the former keys stay.
         """
-        self.keys = read_keys(self.file, self._field)
+        self.use_keys(read_keys_file(self.file, self._field))
+
+    def use_keys(self, content: bytes) -> None:
+        """As `read_keys`, with the contents of the file."""
+        self.keys, self.content = parse_keys(content, self.file, self._field), content
         self._valid, self._invalid, self._renewed = {}, {}, {}
         self.generation += 1
 
@@ -112,10 +121,11 @@ class TokenVerifier:
 
     def _remember(self, token: str, grant: Grant, valid: dict[str, Grant]) -> None:
         """Remember a valid token. If there are too many, forget expired ones, or the oldest eighth if these are few."""
-        if len(valid) >= VALID_MAX:
+        if len(valid) >= self._valid_max:
             now = self.wall()
             expired = [known for known, one in valid.items() if one.valid_until <= now]
-            for known in expired if len(expired) >= VALID_MAX // 8 else list(valid)[: VALID_MAX // 8]:
+            eighth = self._valid_max // 8
+            for known in expired if len(expired) >= eighth else list(valid)[:eighth]:
                 del valid[known]
         valid[token] = grant
 
@@ -126,18 +136,24 @@ class Verifiers:
     Args:
         config: may name a keys file, and says which tokens are valid.
         wall: seconds since 1970.
+        viewers: whose tokens each of them remembers at least.
+        reads_files: False: the keys come by `use_contents`.
 
     Raises:
         ConfigError: the keys file cannot be used.
     """
 
-    def __init__(self, config: SigningConfig, wall: Callable[[], float]) -> None:
-        self._config = config
+    def __init__(
+        self, config: SigningConfig, wall: Callable[[], float], viewers: int, *, reads_files: bool = True
+    ) -> None:
+        self.config = config
         self._wall = wall
+        self._viewers = viewers
+        self.verified_elsewhere = 0  # by worker processes
         self._by_file: dict[str, TokenVerifier] = {}  # of all services so far
         self._in_use: set[str] = set()
         self.files = FileWatcher()
-        if config.keys_file:
+        if config.keys_file and reads_files:
             self._add(config.keys_file, "signing.keys_file")
 
     @property
@@ -148,16 +164,34 @@ class Verifiers:
     @property
     def verified(self) -> int:
         """Number of tokens whose signature was verified."""
-        return sum(one.verified for one in self._by_file.values())
+        return self.verified_elsewhere + sum(one.verified for one in self._by_file.values())
 
     @property
     def rejected_files(self) -> set[str]:
         """Keys files in use whose present contents were rejected."""
         return self.files.rejected & self._in_use
 
+    @property
+    def generation(self) -> int:
+        """Changes whenever keys are read."""
+        return sum([one.generation for one in list(self._by_file.values())])
+
+    @property
+    def contents(self) -> dict[str, bytes]:
+        """Of each keys file, as far as they are in use."""
+        return {file: one.content for file, one in list(self._by_file.items())}
+
+    def use_contents(self, contents: Mapping[str, bytes]) -> None:
+        """Take over the `contents` of another process."""
+        for file, content in contents.items():
+            if file not in self._by_file:
+                self._by_file[file] = TokenVerifier(file, file, self.config, self._wall, self._viewers)
+            if self._by_file[file].content != content:
+                self._by_file[file].use_keys(content)
+
     def of(self, file: str) -> TokenVerifier:
         """The verifier of a keys file; "" stands for `signing.keys_file`."""
-        return self._by_file[file or self._config.keys_file]
+        return self._by_file[file or self.config.keys_file]
 
     def prepare(self, table: ServiceTable) -> None:
         """Read the keys files of services that will be used.
@@ -167,7 +201,7 @@ class Verifiers:
         """
         for service in (one for one in table.services if one.signing):
             field = f"services.{service.name}.signing_keys_file"
-            if not (file := service.signing_keys_file or self._config.keys_file):
+            if not (file := service.signing_keys_file or self.config.keys_file):
                 hint = "name a JWKS file, or set signing.keys_file"
                 raise ConfigError(field, "is needed with signing = true", hint)
             if file not in self._by_file:
@@ -176,11 +210,11 @@ class Verifiers:
     def use(self, table: ServiceTable) -> None:
         """These services are the current ones."""
         self._in_use = {
-            self._config.keys_file,
+            self.config.keys_file,
             *(one.signing_keys_file for one in table.services if one.signing),
         }
 
     def _add(self, file: str, field: str) -> None:
-        verifier = TokenVerifier(file, field, self._config, self._wall)
+        verifier = TokenVerifier(file, field, self.config, self._wall, self._viewers)
         self.files.add((file,), verifier.read_keys)
         self._by_file[file] = verifier

@@ -26,9 +26,15 @@ video/index.m3u8
 """
 _HEAD = f"#EXTM3U\n#EXT-X-VERSION:7\n#EXT-X-TARGETDURATION:{SEGMENT_S}\n"
 _LOW_LATENCY = (
-    f"#EXT-X-SERVER-CONTROL:CAN-BLOCK-RELOAD=YES,PART-HOLD-BACK={3 * PART_S}\n#EXT-X-PART-INF:PART-TARGET={PART_S}\n"
+    f"#EXT-X-SERVER-CONTROL:CAN-BLOCK-RELOAD=YES,PART-HOLD-BACK={3 * PART_S}\n"
+    f"#EXT-X-PART-INF:PART-TARGET={PART_S}\n"
 )
-_MEDIA = {"Content-Type": "video/mp4", "Cache-Control": "max-age=600", "ETag": '"0"', "Accept-Ranges": "bytes"}
+_MEDIA = {
+    "Content-Type": "video/mp4",
+    "Cache-Control": "max-age=600",
+    "ETag": '"0"',
+    "Accept-Ranges": "bytes",
+}
 
 
 def live_playlist(now: float, *, has_parts: bool) -> str:
@@ -98,6 +104,8 @@ def _playlist(text: str, max_age_s: int) -> web.Response:
 
 if __name__ == "__main__":
     app = web.Application()
-    app.router.add_get("/{kind}/{channel}/{rest:.+}", PacedOrigin(int(sys.argv[1]), float(sys.argv[2])).answer)
+    app.router.add_get(
+        "/{kind}/{channel}/{rest:.+}", PacedOrigin(int(sys.argv[1]), float(sys.argv[2])).answer
+    )
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as loop:
         loop.run(run_app(app))

@@ -1,4 +1,4 @@
-"""The HTTP client of one viewer. With aiohttp's, the viewers would need three times the processor time of the servers."""
+"""The HTTP client of one viewer. With aiohttp's, viewers would need far more processor time than the servers."""
 
 import asyncio
 import gzip
@@ -67,7 +67,9 @@ class _Connection(asyncio.BufferedProtocol):
             self._head, self._data = head + b"\r\n", rest
             self._missing_bytes = len(head) + len(found) + int(self._field(b"Content-Length") or 0) - size
             self._is_chunked = b"\nTransfer-Encoding: " in head
-        is_complete = _RECEIVED[:nbytes][-5:] == b"0\r\n\r\n" if self._is_chunked else self._missing_bytes <= 0
+        is_complete = (
+            bytes(_RECEIVED[:nbytes][-5:]) == b"0\r\n\r\n" if self._is_chunked else self._missing_bytes <= 0
+        )
         if is_complete and self._reply and not self._reply.done():
             body = self._data if self._keeps_body else b""
             if self._is_chunked:
@@ -116,9 +118,9 @@ class Client:
             if reply.status < 300:
                 return url, reply.body
             if not reply.location:
-                break
+                raise ConnectionError(f"status {reply.status}")
             url = urljoin(url, reply.location)
-        raise ConnectionError(f"status {reply.status}")
+        raise ConnectionError("too many redirects")
 
     def close(self) -> None:
         """Close all connections."""

@@ -93,7 +93,9 @@ def used_us(processes: Iterable[psutil.Process]) -> float:
 async def _measure(server: Server, audience: Audience) -> Cost:
     first_url = audience.url(server.url)
     few = Players(lambda: first_url, sends_cmcd=audience.sends_cmcd)
-    many = Players(lambda: audience.url(server.url), sends_cmcd=audience.sends_cmcd, leave_at_once=audience.joins)
+    many = Players(
+        lambda: audience.url(server.url), sends_cmcd=audience.sends_cmcd, leave_at_once=audience.joins
+    )
     async with aclosing(few), aclosing(many), asyncio.TaskGroup() as tasks:
         await few.add(_FEW, SEGMENT_S)
         await asyncio.sleep(_SETTLE_S)
@@ -107,7 +109,9 @@ async def _measure(server: Server, audience: Audience) -> Cost:
         many.results.part_delays_s.clear()
         during = await _rates(server, many, audience.seconds)
     units = during.sessions if audience.joins else during.played_s
-    main, workers, cache = (max(0.0, more - less) / units for more, less in zip(during.us, before.us, strict=True))
+    main, workers, cache = (
+        max(0.0, more - less) / units for more, less in zip(during.us, before.us, strict=True)
+    )
     return Cost(main, workers, cache, before.us[0], units, during.forwarded / during.requests, many.results)
 
 

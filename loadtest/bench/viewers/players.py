@@ -48,7 +48,9 @@ class Players:
         leave_at_once: they leave after their first segments.
     """
 
-    def __init__(self, url: Callable[[], str], *, sends_cmcd: bool = True, leave_at_once: bool = False) -> None:
+    def __init__(
+        self, url: Callable[[], str], *, sends_cmcd: bool = True, leave_at_once: bool = False
+    ) -> None:
         self.results = Results()
         self._url, self._sends_cmcd, self._leave_at_once = url, sends_cmcd, leave_at_once
         self._sessions: dict[asyncio.Task[None], Client] = {}
@@ -172,7 +174,9 @@ class _Session:
         began, start = time.monotonic(), random.randrange(FILM_SEGMENTS)
         for played in itertools.count():
             size, first, uri = ranges[(start + played) % len(ranges)]
-            await self._load(_resolve(url, uri), kind, f"Range: bytes={int(first)}-{int(first) + int(size) - 1}\r\n")
+            await self._load(
+                _resolve(url, uri), kind, f"Range: bytes={int(first)}-{int(first) + int(size) - 1}\r\n"
+            )
             self._results.played_s += SEGMENT_S / 2
             await asyncio.sleep(max(0.0, began + (played + 1) * SEGMENT_S - time.monotonic()))
 
@@ -181,4 +185,6 @@ def _resolve(base: str, uri: bytes) -> str:
     text = uri.decode()
     if "/" in text:
         return urljoin(base, text)
-    return f"{base.partition('?')[0].rpartition('/')[0]}/{text}"  # `urljoin` would take as long as the request
+    return (
+        f"{base.partition('?')[0].rpartition('/')[0]}/{text}"  # `urljoin` would take as long as the request
+    )

@@ -5,7 +5,6 @@ import sys
 from datetime import UTC, datetime
 
 import orjson
-from aiohttp.http_exceptions import HttpProcessingError
 
 from edge.config import LogConfig
 
@@ -33,8 +32,11 @@ class JsonFormatter(logging.Formatter):
 
 def is_worth_logging(record: logging.LogRecord) -> bool:
     """False for requests that are not HTTP: aiohttp responds with 400, but logs a traceback for each."""
-    error = record.exc_info[1] if record.exc_info else None
-    return not (record.name == "aiohttp.server" and isinstance(error, HttpProcessingError))
+    if record.name != "aiohttp.server" or not record.exc_info:
+        return True
+    from aiohttp.http_exceptions import HttpProcessingError  # noqa: PLC0415  (workers start sooner without aiohttp)
+
+    return not isinstance(record.exc_info[1], HttpProcessingError)
 
 
 def configure_logging(config: LogConfig) -> None:

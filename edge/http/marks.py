@@ -1,0 +1,80 @@
+"""Marks: segments of a path that say something about the viewer's session, and are not part of the object's name.
+
+    /v1/route/edge-node=pune-1/live/final/edge-token=…/video/7.m4s     is the object /live/final/video/7.m4s
+
+Players keep them when they resolve relative URIs. So the playlists below them can be the same for all viewers. nginx
+removes marks by the same expressions.
+"""
+
+import re
+from typing import NamedTuple
+from urllib.parse import unquote
+
+from edge.http.keys import BadTargetError
+
+ROUTE_PATH = "/v1/route"
+NODE_MARK, TOKEN_MARK = "edge-node=", "edge-token="
+NODE_NAME = "[A-Za-z0-9._-]{1,63}"
+TOKEN_FIELDS = {  # of `PathToken`, which are joined by dots
+    "ident": "[0-9a-f]{16}",
+    "secret_id": "[0-9a-f]{16}",
+    "expires": "[0-9]{1,16}",
+    "seal": "[A-Za-z0-9_-]{22}",
+    "jwt": r"[A-Za-z0-9_-]++\.[A-Za-z0-9_-]++\.[A-Za-z0-9_-]++",
+}
+SEALED = "{secret}|{ident}|{expires}|{jwt}|{folder}|{secret}"  # the text whose digest is the seal
+_ROUTED = f"{ROUTE_PATH}/"
+_ROUTE = re.compile(f"{ROUTE_PATH}(?:/{NODE_MARK}({NODE_NAME})(?=/))?")
+_TOKEN = re.compile(f"/{TOKEN_MARK}" + r"\.".join(f"({one})" for one in TOKEN_FIELDS.values()) + "/")
+
+
+class PathToken(NamedTuple):
+    """A viewer's token with a seal, which nginx can check (`edge.public.signing.seals`)."""
+
+    ident: str  # the same for all that are made from one token
+    secret_id: str
+    expires: str  # the last second in which the seal is valid, since 1970
+    seal: str
+    jwt: str  # counts if the seal does not
+
+    def __str__(self) -> str:
+        return ".".join(self)
+
+
+class Marks(NamedTuple):
+    """A raw path, divided into its marks and the rest."""
+
+    path: str
+    route: str = ""  # `ROUTE_PATH`, with the mark of a node
+    node: str = ""  # that the viewer stays with
+    folder: str = ""  # the part of `path` before the token
+    token: PathToken | None = None
+
+
+def route_of(node: str) -> str:
+    """What the paths of viewers begin with who stay with a node."""
+    return f"{ROUTE_PATH}/{NODE_MARK}{node}"
+
+
+def with_token(path: str, folder: str, token: str) -> str:
+    """A path in or below a folder, with a token after the folder."""
+    return f"{folder}{TOKEN_MARK}{token}/{path[len(folder) :]}"
+
+
+def split_marks(path: str) -> Marks | None:
+    """The marks in a raw path; None if it has none.
+
+    Raises:
+        BadTargetError: it has a malformed token, or several.
+    """
+    if not (path.startswith(_ROUTED) or TOKEN_MARK in path or "%" in path):  # most requests end here
+        return None
+    route, node, folder, token = "", "", "", None
+    if path.startswith(_ROUTED) and (found := _ROUTE.match(path)):
+        route, node, path = found[0], found[1] or "", path[found.end() :]
+    if found := _TOKEN.search(path):
+        folder, token = path[: found.start() + 1], PathToken(*found.groups())
+        path = folder + path[found.end() :]
+    if f"/{TOKEN_MARK}" in unquote(path):  # nginx decodes a path first, and would remove this as well
+        raise BadTargetError(400, f"the path may have one segment {TOKEN_MARK}, as a playlist gave it")
+    return Marks(path, route, node, folder, token) if route or token else None

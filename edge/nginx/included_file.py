@@ -1,0 +1,61 @@
+"""Parts of nginx's configuration that this process writes. nginx reads them when it starts or reloads."""
+
+import logging
+import math
+import os
+from pathlib import Path
+
+log = logging.getLogger(__name__)
+
+_RELOAD_MAX_S = 15.0
+
+
+def include(path: Path) -> str:
+    """The directive that reads a file, which may be missing."""
+    return f"include {path.with_suffix('')}.con[f];"  # unlike a name, a pattern may match nothing
+
+
+class IncludedFile:
+    """One such file. It has a version, which nginx's status repeats.
+
+    Args:
+        path: of the file.
+        variable: nginx's variable for the version.
+        meanwhile: what nginx does until it has read the file.
+    """
+
+    def __init__(self, path: Path, variable: str, meanwhile: str) -> None:
+        self._path, self._variable, self._meanwhile = path, variable, meanwhile
+        self._text = self._written = ""
+        self._warn_at = math.inf
+        self.version = ""  # empty: the file need not exist
+
+    def set_lines(self, version: str, lines: list[str]) -> None:
+        """Use these contents; `write` has to follow."""
+        self.version = version
+        head = [
+            "# Written by the node; changes will be overwritten.",
+            f'map "" {self._variable} {{ default "{version}"; }}',
+        ]
+        self._text = "\n".join([*head, *lines, ""])
+
+    def write(self, now: float) -> None:
+        """Replace the file if its text has changed; `now` is the time in seconds, monotonic.
+
+        Raises:
+            OSError: the folder is not writable.
+        """
+        if self._text == self._written or not (self.version or self._path.exists()):
+            return
+        new = self._path.with_suffix(".new")
+        with open(new, "w", encoding="utf-8", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
+            file.write(self._text)
+        new.replace(self._path)  # nginx never reads half a file
+        self._written, self._warn_at = self._text, now + _RELOAD_MAX_S
+
+    def warn_if_unread(self, version: str, now: float) -> None:
+        """Log a warning if nginx still has another version after some time."""
+        if version == self.version or now < self._warn_at:
+            return
+        self._warn_at = math.inf
+        log.warning("nginx has not read %s and %s: run `nginx -s reload`", self._path, self._meanwhile)

@@ -1,0 +1,136 @@
+"""Lets nginx say where viewers are to go: it stores steering manifests, and the nodes of `/v1/route/<path>`.
+
+Each is stored for a few seconds, and purged when it changes. The query is not part of the key. A stored redirect has
+only the URL of its node, to which nginx adds the path and the query of each request.
+"""
+
+import time
+from collections.abc import Callable, Mapping
+
+from edge.cache.purge import Purge
+from edge.http.keys import path_of
+from edge.http.marks import NODE_MARK, NODE_NAME, ROUTE_PATH
+from edge.http.request import STEERING_PREFIX, Request
+from edge.http.response import Response, Vary
+from edge.nginx.cache_file_header import ResponseId
+from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState
+from edge.nginx.headers import CACHE_FILL, NO_STORE, NODE_URL, RESPONSE_ID, VIEWER_CACHE_CONTROL
+from edge.nginx.keys import PLAYLIST_NAMES, WITHOUT_QUERY, Fill
+from edge.nginx.proxies import VIEWER_ADDRESS
+from edge.public.front import Send
+
+REDIRECT_KEY = f"$edge_route/$edge_shard{WITHOUT_QUERY}"
+_STORED_MAX_S = 10.0  # nothing of this stays in nginx's cache for longer
+# Paths below /v1/ have no service in nginx, so this process routes them.
+_ROUTE = f"{ROUTE_PATH}(?:/{NODE_MARK}(?<edge_node>{NODE_NAME})(?=/))?+(?!/v1/)"
+
+
+def http_directives(node_name: str, shards: int) -> list[str]:
+    """The directives in the `http` block."""
+    return [
+        'map "$edge_route $edge_node" $edge_entry { default node; " " ""; ' + f'"{ROUTE_PATH} " route; }}',
+        'map $edge_route $edge_redirects { default $edge_is_elsewhere; "" ""; }',
+        'map "=$edge_node= $uri" $edge_is_elsewhere {',
+        "    default 1;",
+        f'    "~^=\\Q{node_name}\\E= " "";',
+        f'    "~*{PLAYLIST_NAMES}" "";',
+        "}",
+        'map "$arg_CMCD$http_cmcd_session" $edge_viewer {',
+        f'    default "{VIEWER_ADDRESS} $http_user_agent";',
+        r'    "~sid(?:%3D|=)(?:%22|\")?(?<edge_session>[\w-]+)" $edge_session;',
+        "}",
+        "split_clients $edge_viewer $edge_shard {",
+        *(f"    {10_000 // shards / 100:.2f}% {number};" for number in range(1, shards)),
+        "    * 0;",
+        "}",
+        "map $request_uri $edge_routed_target {",
+        f'    "~^{ROUTE_PATH}(?:/{NODE_MARK}{NODE_NAME}(?=/))?(?<edge_after_route>/.*)" $edge_after_route;',
+        "}",
+        "map $upstream_http_edge_node $edge_location {",
+        "    default $upstream_http_edge_node$edge_scope$edge_routed_target;",
+        '    "" $upstream_http_location;',
+        "}",
+    ]
+
+
+def server_directives() -> list[str]:
+    """The directive that removes `ROUTE_PATH` and the mark of a node from the path."""
+    return [rf'rewrite "^(?<edge_route>{_ROUTE})(?<edge_routed_path>/.*)\z" $edge_routed_path;']
+
+
+class RouteCache:
+    """Sends steering manifests and redirects to nginx.
+
+    Args:
+        cache: state of nginx's cache.
+        purge: starts a purge of nginx's cache.
+    """
+
+    def __init__(self, cache: NginxCacheState, purge: Callable[[Purge], int]) -> None:
+        self._cache = cache
+        self._start_purge = purge
+        self._last_stored_at = float("-inf")
+        self._second = 0
+        self._stored_keys: set[str] = set()  # in this second
+        self.stored = 0
+        self.purges = 0
+
+    def purge(self) -> None:
+        """Remove all that nginx has stored, or is about to store."""
+        self._stored_keys.clear()
+        if self._cache.clock() < self._last_stored_at + _STORED_MAX_S:
+            self.purges += 1
+            self._start_purge(Purge("prefix", "/v1/"))
+
+    async def deliver(self, request: Request, response: Response, send: Send) -> None:
+        """Send a response. Return when it is sent, so that a purge until then matches it."""
+        key, reuse = _key(request, response), response.reuse
+        if key and reuse and reuse.node_url:
+            del response.headers["Location"]  # it may have a token
+            response.headers[NODE_URL], reuse.node_url = reuse.node_url, ""
+        if not (key and reuse and reuse.vary is Vary.NOTHING and self._is_first_in_second(key)):
+            response.headers |= NO_STORE
+            await send(response)
+            return
+        write = self._cache.expect_write(key, len(response.body) + HEADER_BYTES)
+        self._last_stored_at = self._cache.clock()
+        self.stored += 1
+        response.headers = _storable_headers(response.headers, write.response_id, reuse.for_s)
+        try:
+            if not await send(response):
+                self._stored_keys.discard(key)
+        finally:
+            write.sent_at = self._cache.clock()
+
+    def _is_first_in_second(self, key: str) -> bool:
+        """Whether nginx has not received this answer in this second. It need not store one for each request."""
+        second = int(time.time())
+        if second != self._second:
+            self._second = second
+            self._stored_keys.clear()
+        if key in self._stored_keys:
+            return False
+        self._stored_keys.add(key)
+        return True
+
+
+def _key(request: Request, response: Response) -> str:
+    """Under which key nginx would store a response; empty if it must not."""
+    fill = Fill.parse(request.headers[CACHE_FILL], request)
+    if not fill.key or response.is_personal:
+        return ""
+    if request.marks and request.shard is not None:
+        return f"{request.marks.route}/{request.shard}" if response.status == 302 else ""
+    is_manifest = response.status == 200 and request.raw_path.startswith(STEERING_PREFIX)
+    return fill.key if is_manifest and fill.key == path_of(fill.key) else ""
+
+
+def _storable_headers(headers: Mapping[str, str], response_id: ResponseId, for_s: float) -> dict[str, str]:
+    """The headers with which nginx stores an answer for at most `for_s`; Cache-Control must be the first."""
+    return {
+        "Cache-Control": "stale-while-revalidate=0, stale-if-error=0",
+        "X-Accel-Expires": f"@{int(time.time() + for_s) - 1}",
+        VIEWER_CACHE_CONTROL: headers.get("Cache-Control", "no-store"),
+        RESPONSE_ID: str(response_id),
+        **{name: value for name, value in headers.items() if name != "Cache-Control"},
+    }

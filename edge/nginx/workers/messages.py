@@ -1,0 +1,128 @@
+"""What the main process and its workers tell each other.
+
+Header fields go with requests and responses. All else goes over a pair of sockets that only the two processes have.
+"""
+
+import asyncio
+import os
+import pickle
+import struct
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+import msgspec
+
+from edge.config import Config
+from edge.config.protection import Protection
+from edge.decide.routing import Place
+from edge.http.response import Vary
+from edge.state.quality import Sample
+from edge.state.traffic import Batch
+from edge.wire.keys import KeyRing
+
+RELAY_HEADER = (
+    "Edge-Relay"  # of requests: `Setup.secret`, `State.version`, whether the viewer watches, its shard
+)
+SHARING_HEADER = "Edge-Sharing"  # of responses: `Sharing`, as JSON
+_SIZE = struct.Struct("=I")
+
+
+class Sharing(msgspec.Struct, kw_only=True, omit_defaults=True):
+    """What a worker does with a response. Most fields are those of `Reuse`."""
+
+    number: int = 0  # by which the worker reports how often it has used it
+    vary: Vary = Vary.NOTHING
+    viewers_max: int = 0  # besides the one who asked
+    for_s: float = 0.0  # 0: only for those who have waited for it
+    starts_session: bool = False
+    node_url: str = ""
+    retry_after_s: int = 0
+    has_token: bool = False
+    is_whole: bool = False  # its body follows at once
+    is_dropped: bool = False  # nginx is to get no response, so that it serves a stale object
+    cache_status: tuple[str, str] = ("", "")  # for those who have waited, and for those who come later
+
+
+@dataclass(frozen=True, slots=True)
+class Setup:
+    """The first message to a worker."""
+
+    config: Config
+    number: int
+    secret: str  # proves that a request comes from a worker; also the placeholder for tokens
+    own_user_agent: str  # of prefetches
+    public_url: str
+
+
+@dataclass(frozen=True, slots=True)
+class State:
+    """All further messages to a worker."""
+
+    version: int
+    workers: int  # how many there are
+    protection: Protection
+    keys: Mapping[str, bytes]  # `Verifiers.contents`
+    ring: KeyRing
+    node_urls: Mapping[str, set[str]]
+
+
+@dataclass(slots=True)
+class Uses:
+    """How many viewers have got a response after the first."""
+
+    waited: int = 0
+    later: int = 0
+    size_bytes: int = 0
+
+
+@dataclass(slots=True)
+class Report:
+    """A message of a worker: what it has seen since the last one. Its size has a bound, whatever the traffic."""
+
+    version: int = 0  # of its `State`
+    viewers: int = 0  # now
+    lag_s: float = 0.0
+    arrived: list[str] = field(default_factory=list)  # some of the new viewers
+    batch: Batch = field(default_factory=Batch)
+    watched: list[str] = field(default_factory=list)  # a segment of each folder that viewers have requested
+    samples: list[tuple[Place, Sample]] = field(default_factory=list)
+    service_hits: dict[str, tuple[int, int]] = field(default_factory=dict)  # number and bytes, by name
+    uses: dict[int, Uses] = field(default_factory=dict)  # by `Sharing.number`
+    counts: Counter[tuple[str, str]] = field(default_factory=Counter)  # by metric and reason
+
+
+class Epoch(NamedTuple):
+    """A number that all processes share. A worker uses no response that it has requested in an earlier epoch.
+
+    A message would arrive too late: after a purge, the very next request must get the new object. The number is the
+    position in a file that the main process has opened and the workers have inherited. The file stays empty.
+    """
+
+    fd: int
+
+    def current(self) -> int:
+        """Its value."""
+        return os.lseek(self.fd, 0, os.SEEK_CUR)
+
+    def advance(self) -> None:
+        """Begin a new one."""
+        os.lseek(self.fd, 1, os.SEEK_CUR)
+
+
+def send_message(writer: asyncio.StreamWriter, message: Setup | State | Report) -> None:
+    """Write a message to the other process."""
+    data = pickle.dumps(message)
+    writer.write(_SIZE.pack(len(data)) + data)
+
+
+async def receive_message(reader: asyncio.StreamReader) -> Any:
+    """The next message of the other process.
+
+    Raises:
+        EOFError: it has ended.
+        OSError: it has ended.
+    """
+    (size,) = _SIZE.unpack(await reader.readexactly(_SIZE.size))
+    return pickle.loads(await reader.readexactly(size))  # noqa: S301  (nobody else can write to the socket)

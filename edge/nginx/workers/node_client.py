@@ -1,0 +1,124 @@
+"""A worker's requests to the main process. Heads and bodies are passed on as they are, so nothing is parsed twice."""
+
+import asyncio
+import re
+import time
+from dataclasses import dataclass
+from functools import partial
+
+import msgspec
+
+from edge.http.body import PIECE_BYTES, ArrivingBody
+from edge.model import Address
+from edge.nginx.workers.messages import SHARING_HEADER, Sharing
+
+HEAD_END = b"\r\n\r\n"
+HEAD_MAX_BYTES = 256 * 1024
+KEPT_MAX_BYTES = 32 * 1024 * 1024  # of one body; a longer one has only those readers that began with it
+_IDLE_MAX, _IDLE_S = 64, 30.0  # connections; the main process closes them after a minute
+_PAUSE_MAX_S = 120.0  # within a body; the main process gives up on an origin sooner
+_SHARING = re.compile(rb"\r\n%b: ([^\r]*)" % SHARING_HEADER.encode())
+_LENGTH = re.compile(rb"\r\nContent-Length: (\d+)")
+_decode_sharing = msgspec.json.Decoder(Sharing).decode
+
+_Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+
+
+@dataclass(slots=True)
+class Reply:
+    """A response of the main process."""
+
+    head: bytes
+    body: bytes | ArrivingBody  # with its chunks, if it has any
+    sharing: Sharing
+
+
+class NodeClient:
+    """Sends requests over connections that stay open.
+
+    Args:
+        address: of the main process.
+        timeout_s: for the head of a response.
+    """
+
+    def __init__(self, address: Address, timeout_s: float) -> None:
+        self._address, self._timeout_s = address, timeout_s
+        self._idle: list[tuple[float, _Connection]] = []  # with the time since when
+
+    async def request(self, head: bytes) -> Reply | None:
+        """The response to a request without a body; None if the main process gives none."""
+        connection = None
+        try:
+            async with asyncio.timeout(self._timeout_s):
+                reader, writer = connection = await self._connect()
+                writer.write(head)
+                reply = await self._read(
+                    await reader.readuntil(HEAD_END), head.startswith(b"HEAD "), connection
+                )
+                connection = None
+                return reply
+        except (OSError, EOFError, asyncio.LimitOverrunError):
+            return None
+        finally:
+            if connection:
+                connection[1].close()
+
+    def close(self) -> None:
+        """Close the idle connections."""
+        while self._idle:
+            self._idle.pop()[1][1].close()
+
+    async def _connect(self) -> _Connection:
+        while self._idle:
+            since, (reader, writer) = self._idle.pop()
+            if not (reader.at_eof() or writer.is_closing()) and time.monotonic() < since + _IDLE_S:
+                return reader, writer
+            writer.close()
+        return await asyncio.open_connection(self._address.host, self._address.port, limit=HEAD_MAX_BYTES)
+
+    async def _read(self, head: bytes, is_without_body: bool, connection: _Connection) -> Reply:
+        sharing = Sharing()
+        if found := _SHARING.search(head):
+            sharing, head = _decode_sharing(found[1]), head[: found.start()] + head[found.end() :]
+        size = int(length[1]) if (length := _LENGTH.search(head)) else None
+        if is_without_body or head[9:12] in (b"204", b"304"):
+            size = 0
+        may_stay_open = b"\r\nConnection: close" not in head
+        if size is None or (size and not sharing.is_whole):
+            read = partial(self._receive, connection, may_stay_open=may_stay_open)
+            return Reply(head, ArrivingBody(size, KEPT_MAX_BYTES, read), sharing)
+        body = await connection[0].readexactly(size)
+        self._release(connection, may_stay_open=may_stay_open)
+        return Reply(head, body, sharing)
+
+    async def _receive(self, connection: _Connection, body: ArrivingBody, *, may_stay_open: bool) -> None:
+        """Receive a body while viewers read it."""
+        reader, is_complete = connection[0], False
+        body.on_readers = lambda _: None if body.is_read or body.is_kept else body.cancel()
+        try:
+            while not is_complete:
+                async with asyncio.timeout(_PAUSE_MAX_S):
+                    await body.wait_until_needed()
+                    if body.size is None:
+                        line = await reader.readuntil(b"\r\n")
+                        piece = line + await reader.readexactly(int(line, 16) + 2)
+                    else:
+                        piece = await reader.read(min(PIECE_BYTES, body.size - body.received_bytes))
+                if not piece:
+                    break
+                body.add(piece)
+                is_complete = piece == b"0\r\n\r\n" if body.size is None else body.received_bytes == body.size
+            if is_complete:
+                body.finish()
+        except (OSError, EOFError):
+            pass  # its readers get an error
+        finally:
+            if not is_complete:
+                body.cancel()
+            self._release(connection, may_stay_open=is_complete and may_stay_open)
+
+    def _release(self, connection: _Connection, *, may_stay_open: bool) -> None:
+        if may_stay_open and len(self._idle) < _IDLE_MAX:
+            self._idle.append((time.monotonic(), connection))
+        else:
+            connection[1].close()

@@ -1,0 +1,41 @@
+"""Signed URLs in a worker, with the keys and services that the main process has read."""
+
+import time
+
+from edge.http.request import Request
+from edge.http.response import Response
+from edge.http.services import ServiceIndex
+from edge.nginx.authorize import authorize
+from edge.nginx.workers.messages import Setup, State
+from edge.public.signing.guard import TokenGuard
+from edge.public.signing.uris import SignedUris
+from edge.public.signing.verifier import Verifiers
+
+
+class WorkerTokens:
+    """Checks the tokens of a worker's viewers."""
+
+    def __init__(self, setup: Setup, state: State, services: ServiceIndex) -> None:
+        config, self._state, self._services = setup.config, state, services
+        viewers = config.node.capacity // state.workers
+        self._verifiers = Verifiers(config.signing, time.time, viewers, reads_files=False)
+        uris = SignedUris(
+            config.signing, config.public.scheme, setup.public_url, lambda: self._state.node_urls, services
+        )
+        self.guard = TokenGuard(self._verifiers, uris, state.protection, lambda: self._state.ring)
+        self._reported = 0
+
+    def update(self, state: State) -> None:
+        """Use a new state of the main process."""
+        self._state = state
+        self._verifiers.use_contents(state.keys)
+        self.guard.update_services(state.protection)
+
+    def answer(self, request: Request) -> Response:
+        """The response to nginx's question about a token."""
+        return authorize(self.guard, self._services, request)
+
+    def take_verified(self) -> int:
+        """The number of signatures that were verified since the last call."""
+        before, self._reported = self._reported, self._verifiers.verified
+        return self._reported - before

@@ -1,0 +1,77 @@
+"""Adds the reports of workers to what the main process knows and counts."""
+
+import time
+from typing import TYPE_CHECKING
+
+from edge.cache.cache import EdgeCache
+from edge.nginx import access_log
+from edge.nginx.services import NO_SERVICE
+from edge.nginx.workers.grants import Grants
+from edge.nginx.workers.messages import Report
+from edge.public.quality import QualityMonitor
+from edge.state.traffic import Traffic
+
+if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
+    from edge.public.signing.guard import TokenGuard
+
+
+class Totals:
+    """What all workers have reported.
+
+    Args:
+        cache: has the counters of services, and knows which streams are watched.
+        traffic: gets requests and viewers.
+        quality: gets CMCD data.
+        grants: count the responses that workers have used again.
+        guard: counts tokens; None: no path needs one.
+    """
+
+    def __init__(
+        self,
+        cache: EdgeCache,
+        traffic: Traffic,
+        quality: QualityMonitor,
+        grants: Grants,
+        guard: "TokenGuard | None",
+    ) -> None:
+        self._cache, self._traffic, self._quality, self._grants, self._guard = (
+            cache,
+            traffic,
+            quality,
+            grants,
+            guard,
+        )
+        # By the names of metrics.
+        self.totals = dict.fromkeys(access_log.METRICS, 0)
+        self.reasons = {
+            "nginx_served": dict.fromkeys(access_log.CACHE_STATUSES, 0),
+            "worker_requests": dict.fromkeys(("forwarded", "shared", "authorized", "dropped"), 0),
+        }
+
+    def add(self, worker: int, report: Report) -> None:
+        """Count a report of the worker with a number."""
+        self._traffic.set_viewers(worker, report.viewers, report.arrived)
+        self._traffic.record_batch(report.batch, time.monotonic())
+        self._grants.count(report.uses)
+        for path in report.watched:
+            self._cache.live.on_viewer_request(path)
+        for place, sample in report.samples:
+            self._quality.add(place, sample)
+        services = self._cache.services
+        for name, (hits, size_bytes) in report.service_hits.items():
+            if counters := services.others if name == NO_SERVICE else services.counters.get(name):
+                counters.requests += hits
+                counters.hits += hits
+                counters.served_bytes += size_bytes
+        for (metric, reason), count in report.counts.items():
+            self._count(metric, reason, count)
+
+    def _count(self, metric: str, reason: str, count: int) -> None:
+        if metric in self.totals:
+            self.totals[metric] += count
+        elif reason in self.reasons.get(metric, ()):
+            self.reasons[metric][reason] += count
+        elif self._guard and metric == "signing_refused":
+            self._guard.refused[reason] += count
+        elif self._guard and metric == "signing_verified":
+            self._guard.verifiers.verified_elsewhere += count

@@ -1,0 +1,143 @@
+"""A request of nginx, as a worker sees it: which other requests are like it, and what its response needs of its own."""
+
+import random
+import re
+from collections.abc import Hashable
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from edge.http.keys import MEDIA, without_directives
+from edge.http.marks import ROUTE_PATH
+from edge.http.request import Request
+from edge.http.response import Vary
+from edge.http.services import ServiceIndex
+from edge.http.variants import preferred_languages
+from edge.nginx.headers import CACHE_FILL
+from edge.nginx.workers.node_client import HEAD_END, Reply
+from edge.public.compression import choose_encoding, compressed
+from edge.public.geo import Locator
+from edge.public.redirects import (
+    BadRouteRequestError,
+    mark_as_moved,
+    parse_route_request,
+    redirect_target,
+    wants_json,
+)
+
+if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
+    from edge.public.signing.accepted import AcceptedToken
+
+
+class Headers(dict[str, str]):
+    """The fields of a request by their names in any case. Of equal names the first counts, as in aiohttp."""
+
+    __slots__ = ()
+
+    @classmethod
+    def parse(cls, lines: list[str]) -> "Headers":
+        """From lines as nginx writes them."""
+        return cls(
+            {name.lower(): value for name, _, value in [line.partition(": ") for line in reversed(lines)]}
+        )
+
+    def __contains__(self, name: object) -> bool:
+        return isinstance(name, str) and super().__contains__(name.lower())
+
+    def __getitem__(self, name: str) -> str:
+        return super().__getitem__(name.lower())
+
+    def get(self, name: str, default: str = "") -> str:  # type: ignore[override]
+        """The value of a field."""
+        return super().get(name.lower(), default)
+
+
+@dataclass(slots=True)
+class Viewer:
+    """One request with its valid token."""
+
+    head: bytes  # as nginx has sent it
+    request: Request
+    token: "AcceptedToken | None"
+    is_watching: bool
+    shard: int
+    locator: Locator
+
+    @property
+    def subject(self) -> Hashable:
+        """The same for all requests for one object, and all versions of one playlist."""
+        return self.request.method, without_directives(self.request.key.target), self.request.is_routed
+
+    def group(self, vary: Vary) -> Hashable:
+        """The same for all requests that get the same response, if it depends on `vary`."""
+        request, headers = self.request, self.request.headers
+        marks = request.marks
+        group: tuple[Hashable, ...] = (
+            request.method,
+            request.key.target,
+            (marks.path, marks.route, marks.folder) if marks else request.raw_path,
+            request.scheme,
+            *map(headers.get, (CACHE_FILL, "Host", "Range", "If-Range", "CDN-Loop")),
+            self._kind_of_token() if self.token else None,
+            self._route_query() if request.raw_path == ROUTE_PATH else None,
+        )
+        if not vary:
+            return group
+        if Vary.PLACE in vary:
+            group += (self.locator.place(request), self.is_watching, mark_as_moved(request.query) is None)
+        if Vary.SHARD in vary:
+            group += (self.shard,)
+        if Vary.FIELDS in vary:
+            group += (preferred_languages(headers.get("Accept-Language", "")), *request.forwarded.items())
+        return vary, group
+
+    async def own_response(
+        self, head: bytes, reply: Reply, services: ServiceIndex, placeholder: str
+    ) -> bytes | None:
+        """A whole response with what this viewer needs of its own; None if that cannot be made."""
+        sharing, body, request = reply.sharing, reply.body, self.request
+        if sharing.node_url:
+            head = with_field(head, "Location", sharing.node_url + redirect_target(request, services))
+        if sharing.retry_after_s:
+            head = with_field(
+                head, "Retry-After", str(random.randint(sharing.retry_after_s, 2 * sharing.retry_after_s))
+            )
+        if not isinstance(body, bytes):
+            return None
+        if not sharing.has_token:
+            return head + body
+        if not (self.token and (jwt := self.token.for_uris(request))):
+            return None
+        if (for_path := f"{placeholder}-path".encode()) in head + body:
+            sealed = self.token.for_path(request).encode()
+            head, body = head.replace(for_path, sealed), body.replace(for_path, sealed)
+        head, body = (part.replace(placeholder.encode(), jwt.encode()) for part in (head, body))
+        if not body:
+            return head
+        if smaller := await compressed(
+            choose_encoding("gzip" if CACHE_FILL in request.headers else ""), body
+        ):
+            head, body = with_field(head, "Content-Encoding", "gzip"), smaller
+        return with_field(head, "Content-Length", str(len(body))) + body
+
+    def _kind_of_token(self) -> Hashable:
+        """What `Editor` asks of a token."""
+        token, request = self.token, self.request
+        assert token
+        is_written = token.for_uris(request) != ""
+        if request.key.kind in MEDIA and not request.has_path_token:
+            return is_written, token.has_cookie_for_segments(request)
+        return is_written, token.has_cookie_for_segments(request), token.folder_for_path(request)
+
+    def _route_query(self) -> Hashable:
+        with suppress(BadRouteRequestError):
+            fields = parse_route_request(self.request.query)
+            return fields.path, fields.place, fields.node, wants_json(self.request, fields)
+        return self.request.query
+
+
+def with_field(head: bytes, name: str, value: str) -> bytes:
+    """The head of a response with one field replaced or added."""
+    line = f"\r\n{name}: {value}".encode(errors="surrogateescape")
+    replaced, count = re.subn(rb"\r\n%b: [^\r]*" % name.encode(), lambda _: line, head, count=1)
+    return replaced if count else head.removesuffix(HEAD_END) + line + HEAD_END
