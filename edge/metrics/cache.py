@@ -31,8 +31,8 @@ _BACKEND_HELP = {
     "nginx_steering_purges": "Times that steering manifests and redirects were removed from nginx's cache.",
     "nginx_steering_stored": "Steering manifests and redirects that nginx was told to store.",
     "nginx_up": "1 while nginx responds.",
-    "nginx_warm_errors": "Newest live segments and pointers to large files that nginx could not be made to fetch.",
-    "nginx_warmed": "Newest live segments and pointers to large files that nginx was made to fetch.",
+    "nginx_warm_errors": "Newest live segments that nginx could not be made to fetch.",
+    "nginx_warmed": "Newest live segments that nginx was made to fetch.",
     "worker_processes": "Worker processes that are running.",
     "worker_requests": "Requests of nginx to worker processes: forwarded to the main process, shared with such a "
     "request, authorized (a question about a token), or dropped after waiting too long.",

@@ -29,6 +29,7 @@ from edge.nginx.cache_index import EVERYTHING, NginxCacheIndex
 from edge.nginx.cache_state import NginxCacheState
 from edge.nginx.fill_responder import FillResponder
 from edge.nginx.heartbeat import Heartbeat, neighbour_url
+from edge.nginx.large_files import LargeFiles
 from edge.nginx.prefetch import Prefetcher, as_local
 from edge.nginx.purger import Purger
 from edge.nginx.routes import RouteCache
@@ -84,7 +85,7 @@ class NginxBackend:
         self._purger = Purger(self._nginx)
         self._scanner = Scanner(self._nginx)
         url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
-        self._prefetcher = Prefetcher(url, f"http://{config.status_bind}", self.user_agent, self._nginx.index)
+        self._prefetcher = Prefetcher(url, self.user_agent, self._nginx.index)
         self._grants = Grants(cache, node_config.node.name)
         self.totals = Totals(cache, traffic, audience.quality, self._grants, guard)
         self.workers = WorkerPool(
@@ -100,13 +101,14 @@ class NginxBackend:
         self._write_limiter = WriteLimiter(config, clock)
         # nginx would serve each stale object of a restarted stream once more, so it forgets them.
         cache.subscribe_restarts(self._on_restart)
+        self._large = LargeFiles(self._nginx, self._purger)
         self.fill_responder = FillResponder(
             cache,
             self._nginx,
             prefetcher=self._prefetcher,
             write_limiter=self._write_limiter,
             services=self.services,
-            purger=self._purger,
+            large=self._large,
         )
         self.route_cache = RouteCache(self._nginx, self._purger.start)
         self._was_volume_full = False
@@ -145,6 +147,7 @@ class NginxBackend:
         """
         self._lock_fd, missed_purges = await asyncio.to_thread(open_folder, self._folder)
         await self._check_volume()
+        await asyncio.to_thread(self._large.clear)
         self._update_files()  # so that an nginx that starts after this process needs no reload
         await self._cache.start()
         self._prefetcher.start()

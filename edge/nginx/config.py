@@ -33,6 +33,7 @@ from edge.nginx import (
     heartbeat,
     http3,
     keys,
+    large_files,
     modules,
     proxies,
     routes,
@@ -40,7 +41,6 @@ from edge.nginx import (
     status,
 )
 from edge.nginx.access_log import LOG_FORMAT
-from edge.nginx.large_files import SLICE_VARIANT
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers.messages import RELAY_HEADER
 from edge.wire.peer_auth import HEADER as PEER_HEADER
@@ -131,6 +131,7 @@ def _http(config: Config, folder: SharedFolder, sizing: NginxSizing) -> list[str
         *http3.http_directives(config),
         *proxies.http_directives(config),
         *routes.http_directives(config.node.name, config.steering.shards),
+        *large_files.http_directives(folder),
         *_viewer_header_maps(config.node.name),
         *auth_request.http_directives(config, folder),
         *_block("upstream edge", [f"server {config.nginx.bind} max_fails=0;", "keepalive 64;"]),
@@ -285,14 +286,14 @@ def _public_server(config: Config, folder: SharedFolder, sizing: NginxSizing) ->
         *routes.server_directives(),
         *auth_request.server_directives(config, folder),
         "if ($edge_redirects) { return 424; }",
-        *_block("location /", [*auth_request.location_directives(config, "/"), *objects]),
+        *_block("location /", [*auth_request.location_directives(config, "/"), *_to_slices(), *objects]),
         *_block(_PLAYLISTS, [*auth_request.location_directives(config, "/", playlists=True), *playlists]),
-        *_signed_locations(config, objects, playlists),
+        *_signed_locations(config, objects, playlists, _slices(config, logged)),
         *_block(f"location ^~ {STEERING_PREFIX}", manifests),
         *_block("location ^~ /v1/", [_LEAVE, *_to_worker(config, {})]),
         *_prefix_locations(config, folder, objects, playlists),
         *_block("location @redirect", _redirects(config)),
-        *_node_locations(config, logged),
+        *_node_locations(config, _slices(config, logged)),
         *_block("location @preflight", [*_add_headers(_PREFLIGHT), "return 204;"]),
         *_unavailable_location(),
     ]
@@ -333,23 +334,36 @@ def _redirects(config: Config) -> list[str]:
     ]
 
 
-def _node_locations(config: Config, logged: list[str]) -> list[str]:
-    """The locations that the main process answers, and to which it sends requests on (`edge.nginx.large_files`)."""
-    version = _upstream_header(headers.FILE_VERSION)
-    slices = [
-        f"set $edge_file_version {version};",
-        "error_page 420 = @unavailable;",  # and no others: their text would follow the slices that were sent
+def _to_slices(status: int = 423) -> list[str]:
+    """Move requests for ranges of large files to a location for slices (`edge.nginx.large_files`)."""
+    return modules.needing(modules.SLICE, [f"if (-f $edge_large_file) {{ return {status}; }}"])
+
+
+def _slices(config: Config, logged: list[str]) -> list[str]:
+    return [
+        # So it inherits no other error pages, whose text would follow the slices that were sent.
+        "error_page 403 = @unsigned;" if config.may_need_tokens else "error_page 420 = @unavailable;",
         *logged,
-        *(["add_header Set-Cookie $edge_renewed;"] if config.may_need_tokens else []),
         f"slice {SLICE_BYTES};",
-        f'proxy_cache_key "{SLICE_VARIANT}\\t{keys.CACHE_KEY}";',
+        f'proxy_cache_key "{large_files.SLICE_VARIANT}\\t{keys.CACHE_KEY}";',
         *_to_worker(config, _fill(keys.SLICE) | {"Range": "$slice_range", "If-Range": '""'}),
     ]
-    to_slices = modules.needing(modules.SLICE, [f"if ({version}) {{ return 423; }}"])
+
+
+def _node_locations(config: Config, slices: list[str]) -> list[str]:
+    """The location that the main process answers, and that for slices, to which it sends requests on."""
+    is_large = _upstream_header(headers.IS_LARGE)
+    renewed = ["add_header Set-Cookie $edge_renewed;"] if config.may_need_tokens else []
     return [
         "error_page 423 = @slices;",
-        *_block("location @node", [*to_slices, *_proxy(config, "edge", {})]),
-        *modules.needing(modules.SLICE, _block("location @slices", slices)),
+        *_block(
+            "location @node",
+            [
+                *modules.needing(modules.SLICE, [f"if ({is_large}) {{ return 423; }}"]),
+                *_proxy(config, "edge", {}),
+            ],
+        ),
+        *modules.needing(modules.SLICE, _block("location @slices", [*slices, *renewed])),
     ]
 
 
@@ -373,7 +387,12 @@ def _prefix_locations(
             continue
         is_recorded = any(prefix.startswith(recorded) for recorded in config.nginx.recorded)
         checks = [refuse_recorded] if is_recorded else []
-        for_objects = [*checks, *auth_request.location_directives(config, prefix), *objects]
+        for_objects = [
+            *checks,
+            *auth_request.location_directives(config, prefix),
+            *_to_slices(),
+            *objects,
+        ]
         for_playlists = [
             *checks,
             *auth_request.location_directives(config, prefix, playlists=True),
@@ -383,7 +402,9 @@ def _prefix_locations(
     return lines
 
 
-def _signed_locations(config: Config, objects: list[str], playlists: list[str]) -> list[str]:
+def _signed_locations(
+    config: Config, objects: list[str], playlists: list[str], slices: list[str]
+) -> list[str]:
     """The locations that ask the node about a token."""
     if not config.may_need_tokens:
         return []
@@ -391,7 +412,9 @@ def _signed_locations(config: Config, objects: list[str], playlists: list[str]) 
     return [
         f"error_page {auth_request.SIGNED_OBJECTS} = @signed;",
         f"error_page {auth_request.SIGNED_PLAYLISTS} = @signed-playlists;",
-        *_block("location @signed", [*check, *objects]),
+        "error_page 425 = @signed-slices;",
+        *_block("location @signed", [*_to_slices(425), *check, *objects]),
+        *modules.needing(modules.SLICE, _block("location @signed-slices", [*check, *slices])),
         *_block("location @signed-playlists", [*check, *playlists]),
     ]
 
@@ -428,18 +451,10 @@ def _addresses(bind: str, field: str) -> list[Address]:
 
 
 def _status_server(config: Config, sizing: NginxSizing, warning: str) -> list[str]:
-    pointers = [  # it answers nothing from the cache
-        "if ($request_method != HEAD) { return 404; }",
-        "proxy_cache edge;",
-        "proxy_cache_bypass 1;",
-        "proxy_cache_convert_head off;",
-        f"proxy_ignore_headers {_IGNORED_HEADERS} X-Accel-Redirect;",
-        *_proxy(config, "edge", _fill(keys.POINTER)),
-    ]
     return [
         f"listen {Address.parse(config.nginx.status_bind, 'nginx.status_bind')};",
         *_block(f"location = {status.PATH}", status.directives(config, sizing, warning)),
-        *_block("location /", pointers),
+        *_block("location /", ["return 404;"]),
     ]
 
 

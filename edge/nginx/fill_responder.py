@@ -2,8 +2,9 @@
 
 import time
 
+from msgspec.structs import replace
+
 from edge.cache.cache import EdgeCache
-from edge.cache.purge import Purge
 from edge.http.body import LargeBody
 from edge.http.keys import Kind, path_of
 from edge.http.request import Request
@@ -13,21 +14,18 @@ from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState
 from edge.nginx.headers import (
     ASK_NODE,
     CACHE_FILL,
-    FILE_VERSION,
+    IS_LARGE,
     NO_STORE,
     REPLACED_BY_STALE,
     Now,
     reason_not_storable,
     storable_headers,
 )
-from edge.nginx.keys import POINTER, Fill, with_variant
+from edge.nginx.keys import SLICE, Fill, with_variant
 from edge.nginx.prefetch import Prefetcher
-from edge.nginx.purger import Purger
 from edge.nginx.services import ServicesFile
 from edge.nginx.write_limit import WriteLimiter
 from edge.public.front import Send
-
-_PURGE_WAIT_S = 2.0
 
 
 class FillResponder:
@@ -36,10 +34,10 @@ class FillResponder:
     Args:
         cache: this process's cache.
         nginx: state of nginx's cache.
-        prefetcher: makes nginx fetch objects before viewers request them.
+        prefetcher: makes nginx fetch the newest segment before viewers request it.
         write_limiter: limits how much nginx stores.
         services: that nginx should know.
-        purger: of nginx's cache.
+        large: the objects that nginx stores in slices.
     """
 
     def __init__(
@@ -50,21 +48,21 @@ class FillResponder:
         prefetcher: Prefetcher,
         write_limiter: WriteLimiter,
         services: ServicesFile,
-        purger: Purger,
+        large: large_files.LargeFiles,
     ) -> None:
         self._cache = cache
         self._nginx = nginx
         self._prefetcher = prefetcher
         self._write_limiter = write_limiter
         self._services = services
-        self._purger = purger
+        self._large = large
         self.stored = 0  # responses that nginx may store
         self.not_stored: dict[str, int] = {}  # other responses, by reason
 
     async def deliver(self, request: Request, response: Response, send: Send) -> None:
         """`FrontCache.deliver`. It returns when the response is sent, so that a purge until then matches it."""
         stored, fill = response.stored, Fill.parse(request.headers[CACHE_FILL], request)
-        if fill.version:
+        if fill.part == SLICE:
             await self._deliver_slice(request, response, fill, send)
             return
         key = with_variant(request.key.target, fill.variant)
@@ -77,40 +75,38 @@ class FillResponder:
             return
         if stored and stored.format:
             await self._prefetch_newest(request)
-        if (
-            stored
-            and large_files.file_version(stored)
-            and not self._reason(request, fill, Response(200, {}), stored)
-        ):
-            response = large_files.pointer(stored)
-            if fill.part != POINTER:
-                await self._prefetcher.store_pointer(stored.key)
-                response.headers |= NO_STORE
-                await send(response)
-                return
         reason = self._reason(request, fill, response, stored) if stored else "status"
-        if stored and isinstance(stored.body, LargeBody) != (FILE_VERSION in response.headers):
-            reason = "large"  # this process has its slices
-        if fill.part == POINTER and FILE_VERSION not in response.headers:
-            reason = "status"  # nginx has not asked for the body
+        if stored and isinstance(stored.body, LargeBody):
+            if self._has_slices(request, fill, stored):
+                await self._large.add(stored.key, large_files.version_tag(stored))
+                await send(Response(200, {**ASK_NODE, IS_LARGE: "1", **NO_STORE}, stored=stored))
+                return
+            reason = reason or "large"  # this process has its slices
         await self._send(request, response, key, reason, send)
 
     async def _deliver_slice(self, request: Request, response: Response, fill: Fill, send: Send) -> None:
-        stored = response.stored
-        variant = large_files.slice_variant(request, fill.version)
-        key = with_variant(request.key.target, variant)
+        stored, variant = response.stored, large_files.slice_variant(request)
+        key, reason = with_variant(request.key.target, variant), "status"
         if response.is_failure and self._may_be_stale(key):
             await send(None)
-        elif stored and large_files.file_version(stored) != fill.version:
-            self._purger.start(Purge("url", request.key.target))
-            await self._purger.wait_until_idle(_PURGE_WAIT_S)
-            await self._send(request, large_files.ask_again(request), key, "status", send)
-        elif stored and variant and response.status == 206:
-            await self._send(
-                request, response, key, self._reason(request, fill, Response(200, {}), stored), send
-            )
-        else:
-            await self._send(request, response, key, "status", send)
+            return
+        if stored and (tag := large_files.version_tag(stored)) and not stored.personal:
+            await self._large.add(request.key.target, tag)
+            if not response.headers.get("ETag", "").startswith('"'):
+                response.headers["ETag"] = f'"{tag}"'
+            response.stored = replace(stored, tags=(*stored.tags, tag))
+            if variant and response.status == 206:
+                reason = self._reason(request, fill, Response(200, {}), stored)
+        elif stored:
+            self._large.remove(request.key.target)
+            response = large_files.ask_again(request)
+        await self._send(request, response, key, reason, send)
+
+    def _has_slices(self, request: Request, fill: Fill, stored: StoredResponse) -> bool:
+        """Whether nginx can store the slices of a large object."""
+        return bool(large_files.version_tag(stored)) and not self._reason(
+            request, fill, Response(200, {}), stored
+        )
 
     async def _send(self, request: Request, response: Response, key: str, reason: str, send: Send) -> None:
         """Send a response; nginx stores it under a key, unless there is a reason against that."""

@@ -23,7 +23,7 @@ VIEWER_CACHE_CONTROL = "Edge-Control"  # nginx sends it to viewers as Cache-Cont
 CACHE_STATUS_DETAIL = "Edge-Detail"  # nginx appends it to Cache-Status
 TAGS = "Surrogate-Key"
 NODE_URL = "Edge-Node"  # nginx makes a Location of it
-FILE_VERSION = "Edge-Version"  # of a large file, see `edge.nginx.large_files`
+IS_LARGE = "Edge-Large"  # with `ASK_NODE`, see `edge.nginx.large_files`
 # In requests from nginx.
 VIEWER_ADDRESS = "Edge-Viewer"
 CACHE_FILL = "Edge-Asked"  # nginx may store the response; the value is `FILL`
@@ -108,8 +108,6 @@ def storable_headers(
     }
     if stored.tags:
         headers[TAGS] = " ".join(stored.tags)
-    if FILE_VERSION in headers:  # nginx would pass it on with the slices
-        del headers["Cache-Control"]
     if ttl_s <= 0:
         headers[CACHE_STATUS_DETAIL] = "; detail=stale"
     if isinstance(response.body, bytes) and _is_playlist(stored):

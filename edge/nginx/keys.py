@@ -23,9 +23,9 @@ CACHE_KEY = "$edge_scope$uri$edge_key_end"
 CHECKED = "!"  # value of $edge_checked once nginx has asked this process about the token
 PLAYLIST_KEY = f"$edge_variant{CACHE_KEY}"
 PLAYLIST_NAMES = r"\.(m3u8|mpd)$"
-# What nginx wants, if it is not the object: a pointer, the node of a shard, or a slice of a version.
-POINTER, _SHARD, _VERSION = "pointer", "shard=", "version="
-SHARD, SLICE = f"{_SHARD}$edge_shard", f"{_VERSION}$edge_file_version"
+# What nginx wants, if it is not the whole object: a slice, or the node of a shard.
+SLICE, _SHARD = "slice", "shard="
+SHARD = f"{_SHARD}$edge_shard"
 WITHOUT_QUERY = "|||"
 _WITHOUT_QUERY = WITHOUT_QUERY.encode()
 _EARLIER_FILL = "||"  # from nginx as earlier versions configured it, for an object without a query
@@ -106,7 +106,7 @@ class Fill(NamedTuple):
     key: str  # this process's key of the object; empty if no object has such a key
     checked: bool = False  # whether nginx checks the tokens of requests for it
     variant: str = ""  # of a playlist
-    part: str = ""  # see `POINTER`
+    part: str = ""  # see `SLICE`
 
     @classmethod
     def parse(cls, value: str, request: Request) -> "Fill":
@@ -127,18 +127,13 @@ class Fill(NamedTuple):
         if key and request.marks and request.key.kind is Kind.PLAYLIST:
             entry = "node" if marks.node else "route" if marks.route else ""
             variant = f"{entry}:{marks.folder and normal_path(marks.folder)}"
-        return cls(services, key, value.startswith(CHECKED) or part == POINTER, variant, part)
+        return cls(services, key, value.startswith(CHECKED), variant, part)
 
     @staticmethod
     def shard_in(value: str) -> int | None:
         """The shard in a `fill_header`, if nginx asks for its node."""
         _, mark, shard = value.partition(f" {_SHARD}")
         return int(shard) if mark and shard.isascii() and shard.isdigit() else None
-
-    @property
-    def version(self) -> str:
-        """Of the large file whose slice nginx wants; empty if it wants none."""
-        return self.part.removeprefix(_VERSION) if self.part.startswith(_VERSION) else ""
 
 
 def with_variant(target: str, variant: str) -> str:

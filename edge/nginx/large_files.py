@@ -1,45 +1,104 @@
-"""Large files in nginx's cache: in slices, under keys that have the version of the file.
+"""Large files, which nginx stores in slices.
 
-In place of the file nginx stores a pointer: a response without a body, which names the version and sends the request on
-to the location for slices. It expires and is purged as the file would be, and slices of two versions are never mixed.
-nginx stores no such response when it follows it. So this process requests it once more, at nginx's status server, which
-does not follow it. An nginx without the module for slices follows the pointer to this process instead.
+Only this process knows which objects are large. It answers a request for one by sending nginx on to its location for
+slices, and creates an empty file under the object's path. From then on nginx goes there by itself with every range.
+An nginx without the module for slices is sent on to this process instead.
+
+All slices of a file that nginx has are of one version: they have it as a tag, and are purged when another one is seen.
+If that happens during a response, nginx notices it by the ETag, and closes the connection.
 """
 
 import hashlib
+import os
 import re
+import shutil
+from contextlib import suppress
+from pathlib import Path
+from urllib.parse import unquote_to_bytes
 
+from edge.cache.purge import Purge
 from edge.http.body import LargeBody
 from edge.http.ranges import may_grow
 from edge.http.request import Request
 from edge.http.response import NO_STORE, Response, StoredResponse, text_response
-from edge.nginx.headers import ASK_NODE, FILE_VERSION
+from edge.nginx.cache_state import NginxCacheState
+from edge.nginx.purger import Purger
+from edge.nginx.shared_folder import SharedFolder
 
-SLICE_VARIANT = "slice:$edge_file_version:$slice_range"
+SLICE_VARIANT = "slice:$slice_range"
+FILES_MAX = 16_384  # that nginx is told of
 _SLICE_RANGE = re.compile(r"bytes=\d+-\d+", re.ASCII)
+_PURGE_WAIT_S = 2.0
 
 
-def file_version(stored: StoredResponse | None) -> str:
-    """The version of an object that nginx can store in slices; empty for all others."""
+def http_directives(folder: SharedFolder) -> list[str]:
+    """The directives in the `http` block: the path of the file that says whether a range is of a large object."""
+    return [
+        'map $http_range $edge_large_file { default $edge_file_of_path; "" ""; }',
+        f'map $edge_query $edge_file_of_path {{ default ""; "" {folder.large}$edge_scope$uri; }}',
+    ]
+
+
+def version_tag(stored: StoredResponse | None) -> str:
+    """The tag of the slices of an object; empty if nginx cannot store it in slices."""
     body = stored.body if stored else None
     if not (stored and isinstance(body, LargeBody) and body.has_ranges) or may_grow(stored):
         return ""
     text = f"{body.size} {body.validator}".encode(errors="surrogateescape")
-    return hashlib.sha256(text).hexdigest()[:16]
+    return f"edge-version-{hashlib.sha256(text).hexdigest()[:16]}"
 
 
-def pointer(stored: StoredResponse) -> Response:
-    """The pointer to the slices of an object."""
-    return Response(200, {**ASK_NODE, FILE_VERSION: file_version(stored)}, stored=stored)
-
-
-def slice_variant(request: Request, version: str) -> str:
-    """`SLICE_VARIANT` of nginx's request for a slice; empty if it is not for one."""
+def slice_variant(request: Request) -> str:
+    """`SLICE_VARIANT` of nginx's request for a slice; empty if it names none."""
     wanted = request.headers.get("Range", "")
-    return f"slice:{version}:{wanted}" if _SLICE_RANGE.fullmatch(wanted) else ""
+    return f"slice:{wanted}" if _SLICE_RANGE.fullmatch(wanted) else ""
 
 
 def ask_again(request: Request) -> Response:
-    """The response for a slice of an outdated version. If nginx has sent other slices, it closes the connection."""
+    """The response for a slice of an object that has none any more."""
     name = request.raw_path.rpartition("/")[2]
     return text_response(307, "", {"Location": f"./{name}?{request.query}".removesuffix("?"), **NO_STORE})
+
+
+class LargeFiles:
+    """What nginx knows of large objects. Without a file for one, its ranges only take the longer way.
+
+    Args:
+        nginx: state of nginx's cache.
+        purger: of that cache.
+    """
+
+    def __init__(self, nginx: NginxCacheState, purger: Purger) -> None:
+        self._nginx, self._purger = nginx, purger
+        self._root = nginx.folder.large
+        self._targets: dict[str, None] = {}  # that have a file, the oldest first
+
+    def clear(self) -> None:
+        """Remove the files of earlier processes. It blocks."""
+        shutil.rmtree(self._root, ignore_errors=True)
+
+    async def add(self, target: str, tag: str) -> None:
+        """Tell nginx of a large object, and remove the slices that it has of another version."""
+        if target not in self._targets and "?" not in target:
+            self._targets[target] = None
+            with suppress(OSError):
+                self._file(target).parent.mkdir(parents=True, exist_ok=True)
+                self._file(target).touch(0o600)
+            if len(self._targets) > FILES_MAX:
+                self.remove(next(iter(self._targets)))
+        purge, index = Purge("url", target), self._nginx.index
+        first = next((key for key in index.find(purge) if key.startswith((f"{target}#", f"{target}?#"))), "")
+        if (entry := index.peek(first)) and tag not in entry.tags:
+            self._purger.start(purge)
+            await self._purger.wait_until_idle(_PURGE_WAIT_S)
+
+    def remove(self, target: str) -> None:
+        """Let nginx ask for the whole object again."""
+        self._targets.pop(target, None)
+        with suppress(OSError):
+            (file := self._file(target)).unlink()
+            for folder in file.relative_to(self._root).parents:
+                (self._root / folder).rmdir()
+
+    def _file(self, target: str) -> Path:
+        return self._root / os.fsdecode(unquote_to_bytes(target)).lstrip("/")

@@ -1,6 +1,7 @@
-"""Makes nginx fetch the newest segment before viewers request it, and the pointers to large files.
+"""Makes nginx fetch the newest segment before viewers request it.
 
-Otherwise all live viewers would request a new segment at the same time, and nginx would forward all of them.
+Otherwise all live viewers would request a new segment at the same time, and nginx would forward all of them to this
+process.
 """
 
 import asyncio
@@ -25,23 +26,23 @@ class Prefetcher:
 
     Args:
         url: of nginx on this machine, http(s)://host:port. Its certificate, which is for another host, is not checked.
-        status_url: of its status server.
         user_agent: by which these requests are recognised.
         index: of nginx's cache.
     """
 
-    def __init__(self, url: str, status_url: str, user_agent: str, index: NginxCacheIndex) -> None:
-        self._url, self._status_url = url, status_url
+    def __init__(self, url: str, user_agent: str, index: NginxCacheIndex) -> None:
+        self._url = url
         self._user_agent = user_agent
         self._index = index
         self._http: aiohttp.ClientSession | None = None
-        self._fetches: dict[str, asyncio.Task[None]] = {}  # by URL
+        self._fetches: dict[str, asyncio.Task[None]] = {}  # by path
         self.fetched = 0
         self.failed = 0
 
     def start(self) -> None:
         """Open the connection pool."""
         self._http = create_client(
+            base_url=self._url,
             connector=aiohttp.TCPConnector(limit=_CONNECTIONS_MAX, ssl=False),
             timeout=aiohttp.ClientTimeout(total=_FETCH_MAX_S),
             headers={"User-Agent": self._user_agent},
@@ -57,26 +58,18 @@ class Prefetcher:
 
     async def prefetch(self, path: str) -> None:
         """Make nginx fetch a normal path, unless it has it. Wait for that for up to `WAIT_S`."""
-        if self._url + path in self._fetches or path not in self._index:
-            await self._request("GET", self._url + path)
-
-    async def store_pointer(self, path: str) -> None:
-        """Make nginx fetch the pointer to a large file. Wait for that for up to `WAIT_S`."""
-        await self._request("HEAD", self._status_url + path)
-
-    async def _request(self, method: str, url: str) -> None:
-        task = self._fetches.get(url)
+        task = self._fetches.get(path)
         if task is None:
-            if self._http is None or len(self._fetches) >= _FETCHES_MAX:
+            if self._http is None or path in self._index or len(self._fetches) >= _FETCHES_MAX:
                 return
-            task = self._fetches[url] = asyncio.create_task(self._fetch(self._http, method, url))
-            task.add_done_callback(lambda _: self._fetches.pop(url))
+            task = self._fetches[path] = asyncio.create_task(self._fetch(self._http, path))
+            task.add_done_callback(lambda _: self._fetches.pop(path))
         await asyncio.wait((task,), timeout=WAIT_S)
 
-    async def _fetch(self, http: aiohttp.ClientSession, method: str, url: str) -> None:
+    async def _fetch(self, http: aiohttp.ClientSession, path: str) -> None:
         try:
             # The User-Agent replaces a token, so it must not reach the host of a redirect.
-            async with http.request(method, URL(url, encoded=True), allow_redirects=False) as response:
+            async with http.get(URL(path, encoded=True), allow_redirects=False) as response:
                 async for _ in response.content.iter_chunked(_PIECE_BYTES):
                     pass
                 self.fetched += response.status == 200

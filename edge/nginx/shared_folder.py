@@ -35,6 +35,11 @@ class SharedFolder(NamedTuple):
         return f"worker-{worker}.sock"
 
     @property
+    def large(self) -> Path:
+        """The folder with an empty file for each large object."""
+        return self.root / "large"
+
+    @property
     def lock(self) -> Path:
         """The file that the main process locks."""
         return self.root / "lock"

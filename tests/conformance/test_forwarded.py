@@ -104,7 +104,7 @@ async def test_capped_playlist_is_made_from_the_viewers_own(subject, origin):
     await force_level([subject], 1)
     await subject.get("/main.m3u8", Cookie="id=asha")
     answer = await subject.get("/v1/route/main.m3u8", Cookie="id=ravi", If_None_Match="*")
-    assert answer.body.split()[2:] == [b"1.m3u8?id=ravi"]
+    assert answer.body.split()[2:] == [f"edge-node={subject.node.member.name}/1.m3u8?id=ravi".encode()]
 
 
 @pytest.mark.parametrize("backend", BACKENDS)

@@ -13,6 +13,7 @@ from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_prefix
 from http_client import fetch
 from needs import needs
+from nginx.site import viewers_of
 from programs import Process
 from public.signing.signer import Signer
 from wait import PATIENCE_S, until
@@ -58,8 +59,9 @@ async def counted(subject, requests):
     """The addresses of the viewers, once the node has counted so many requests."""
     traffic = subject.node.traffic
     await until(lambda: traffic.requests_total >= requests)
-    assert traffic.viewer_count(time.monotonic()) == len(traffic._viewers._last)
-    return sorted(name.split()[0] for name in traffic._viewers._last)
+    names = viewers_of(subject.node)
+    assert traffic.viewer_count(time.monotonic()) == len(names)
+    return sorted(name.split()[0] for name in names)
 
 
 async def with_header(subject, header):

@@ -1,5 +1,6 @@
 """What viewers with tokens get: renewed tokens, and playlists with their token."""
 
+import re
 import time
 
 import jwt
@@ -72,7 +73,11 @@ async def test_playlists_have_the_token_of_their_viewer(subject, signer):
         for token in (first, second):
             for path, uri in (("/live/main.m3u8", "v240/playlist.m3u8"), (PLAYLIST, "7.m4s")):
                 answer = await subject.get(f"{path}?{TOKEN_FIELD}={token}", **CROSS_SITE)
-                assert answer.body.decode().splitlines()[-1] == f"{uri}?{TOKEN_FIELD}={token}"
+                written = answer.body.decode().splitlines()[-1]
+                if subject.backend == "nginx" and path != PLAYLIST:
+                    assert re.fullmatch(rf"edge-token=[^/]+\.{token}/{uri}", written)
+                else:
+                    assert written == f"{uri}?{TOKEN_FIELD}={token}"
         assert (await subject.get(PLAYLIST, Cookie=f"{TOKEN_FIELD}={first}")).body == MEDIA_PLAYLIST
 
 

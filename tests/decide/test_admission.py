@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from decide.sessions import Sessions
 from decide.views import node, view
 from edge.decide.admission import Priority, Session, admits, load_limit, others_with_capacity, retry_after_s
-from edge.decide.safe_load import NodeLimits, SafeLoad, compute_safe_load
+from edge.decide.safe_load import MeasuredCapacity, NodeLimits, SafeLoad, Strain, compute_safe_load
 from edge.model import Load, Status
 
 HOUR_S = 60  # one hour of a match takes a minute in the simulation
@@ -103,6 +103,7 @@ LIMITS = NodeLimits(viewers=1000, kbps=1_000_000, lag_s=0.25)
         (400, 800_000, 0.0, LIMITS, SafeLoad(500, "bandwidth")),
         (400, 800_000, 0.25, LIMITS, SafeLoad(400, "lag")),
         (3, 3000, 0.5, LIMITS, SafeLoad(100, "lag")),  # so few viewers are not the cause
+        (3000, 0, 0.5, NodeLimits(viewers=100_000), SafeLoad(3000, "lag")),
         (0, 50_000, 0.5, LIMITS, SafeLoad(1000, "streams")),
         (1, 9_000_000, 0.0, LIMITS, SafeLoad(1, "bandwidth")),
         (400, 400_000, 1.0, NodeLimits(viewers=0), SafeLoad(0, "streams")),
@@ -116,3 +117,35 @@ def test_safe_load(streams, kbps, lag_s, limits, safe_load):
 @given(st.integers(0, 5000), st.integers(0, 10**7), st.floats(0, 3))
 def test_safe_load_is_between_one_viewer_and_the_setting(streams, kbps, lag_s):
     assert 1 <= compute_safe_load(Load(streams, kbps, 0, 1000, 100, 0), lag_s, LIMITS).capacity <= 1000
+
+
+def measured(*phases):
+    """The limits in each second of some phases, which have a strain and a number of viewers for ten seconds."""
+    capacity = MeasuredCapacity(queue_max_s=0.25)
+    seconds = (phase for phase in phases for _ in range(10))
+    return [capacity.update(strain, viewers, now) for now, (strain, viewers) in enumerate(seconds)]
+
+
+@pytest.mark.parametrize(
+    ("strain", "viewers", "limit"),
+    [
+        (Strain(processor=0.2), 1000, None),
+        (Strain(processor=0.4), 1000, (2000, "processor")),
+        (Strain(processor=1.0), 1000, (800, "processor")),
+        (Strain(processor=1.0), 60, (100, "processor")),
+        (Strain(processor=1.0), 3, None),  # so few viewers are not the cause
+        (Strain(queue_s=0.3), 1000, (1000, "queue")),
+        (Strain(processor=0.4, lacks_connections=True), 1000, (1000, "connections")),
+    ],
+)
+def test_measured_capacity(strain, viewers, limit):
+    last = measured((strain, viewers))[-1]
+    assert (last and (last.capacity, last.limited_by)) == (
+        limit and (pytest.approx(limit[0], rel=0.15), limit[1])
+    )
+
+
+def test_measured_capacity_ignores_noise_and_ends_with_the_strain():
+    limits = measured(*((Strain(processor=share), 1000) for share in (0.5, 0.5, 0.51, 0.49, 0.05)))
+    assert len(set(limits[10:40])) == 1
+    assert limits[-1] is None

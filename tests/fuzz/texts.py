@@ -3,7 +3,7 @@
 import msgspec
 
 from edge.admin.tokens import TOKEN_MIN, parse_tokens
-from edge.config import Config, SigningConfig, Source, load
+from edge.config import Config, RoutingConfig, SigningConfig, Source, load
 from edge.config.origin_headers import parse_origin_headers
 from edge.config.services import parse_services
 from edge.decide import announced as schedule
@@ -11,7 +11,10 @@ from edge.decide import cdn_changes, origin_changes, override, scheduled
 from edge.decide.places import parse_places
 from edge.http.cmcd import SESSION_MAX, cmcd_argument, parse, session_id
 from edge.model import ConfigError, Durable, EventKind
-from edge.nginx.access_log import AccessLogReader
+from edge.nginx.access_log import AccessLog
+from edge.nginx.workers.counting import LogCounter
+from edge.public.geo import Locator
+from edge.public.quality import Sampler
 from edge.public.redirects import BadRouteRequestError, mark_as_moved, parse_route_request
 from edge.public.signing.container import ContainerError, claim_for_prefix, parse_container
 from edge.public.signing.keys import Key, read_keys
@@ -131,20 +134,20 @@ def log(data):
     """nginx's access log."""
     path = SCRATCH / "access.log"
     path.write_bytes(b"")
-    reader = AccessLogReader(path, "edge", lambda _: None, _parse_cmcd, lambda *_: None)
+    reader = AccessLog(path)
+    counter = LogCounter("edge", lambda sender, _: sender, Locator(RoutingConfig()), Sampler(1000))
     reader.open()
     try:
         path.write_bytes(data + b"\n")
-        while reader.read_chunk():
-            pass
+        counter.count(reader.read_chunk())
+        while reader.has_backlog:
+            counter.count(reader.read_chunk())
+        counter.take_report()
     finally:
         reader.close()
-    lines = reader.lines + reader.malformed_lines
+    counts = reader.take_counts()
+    lines = counts["nginx_log_lines"] + counts["nginx_log_junk"]
     check(lines <= data.count(b"\n") + data.count(b"]") + 1, "there are more lines than in the file")
-
-
-def _parse_cmcd(argument, headers, _):
-    parse(argument, headers)
 
 
 def cmcd(data):

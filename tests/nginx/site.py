@@ -1,6 +1,7 @@
 """Starts a real nginx in front of a real node."""
 
 import asyncio
+import gc
 import getpass
 import os
 import signal
@@ -16,6 +17,7 @@ from edge.cli.settings import load_settings
 from edge.demo.reserved_ports import reserve_ports
 from edge.nginx.backend import NginxBackend
 from edge.nginx.config import render
+from edge.nginx.workers.counting import LogCounter
 from edge.nginx.workers.worker import Files, run_worker
 from http_client import Viewer
 from wait import PATIENCE_S, until
@@ -142,6 +144,14 @@ async def worker_task(files):
         yield os.getpid()
     finally:
         await task
+
+
+def viewers_of(node):
+    """The names of a node's viewers, also those that its workers in this process know."""
+    agent = backend(node).user_agent if node.serving.front else None
+    counters = [one for one in gc.get_referrers(LogCounter) if isinstance(one, LogCounter)] if agent else []
+    known = [node.traffic._viewers, *(one.viewers for one in counters if one._own_user_agent == agent)]
+    return {name for viewers in known for name in viewers._last}
 
 
 def backend(node):

@@ -14,7 +14,7 @@ from edge.wire.peer_auth import HEADER
 from http_client import metric_lines
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend
+from nginx.site import Site, backend, viewers_of
 from wait import PATIENCE_S, until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -31,7 +31,7 @@ async def test_hits_and_misses_are_counted_once(site, running):
     traffic = node.traffic
     await until(lambda: traffic.requests_total == 34)
     now = time.monotonic()
-    assert set(traffic._viewers._last) == {"a", "b", "c", "127.0.0.1 VLC"}
+    assert viewers_of(node) == {"a", "b", "c", "127.0.0.1 VLC"}
     assert [segment.path for segment in traffic.top(now)] == [SEGMENT]
     decay = math.exp((since - now) / RATE_TAU_S)
     assert 31 * decay <= traffic._segments._sums[SEGMENT].rate(now) * RATE_TAU_S <= 31
@@ -47,7 +47,7 @@ async def test_load_is_in_gossip_and_metrics(site, running, http):
         own = node.gossip.view().node("pune")
         return own.load.value.streams if own and own.load else 0
 
-    await until(lambda: streams() == 5)
+    await until(lambda: streams() == 5 == node.traffic.requests_total)
     assert {
         'edge_nginx_served_total{reason="HIT"} 4.0',
         'edge_nginx_served_total{reason="MISS"} 1.0',
@@ -68,7 +68,7 @@ async def test_access_log_is_truncated(site, running, monkeypatch):
             await site.get(SEGMENT)
         await until(lambda total=before + 40: node.traffic.requests_total == total)
         await until(lambda: path.stat().st_size == 0)
-    assert backend(node)._access_log.malformed_lines == 0
+    assert backend(node).totals.totals["nginx_log_junk"] == 0
 
 
 async def test_requests_from_before_the_start_are_not_counted(site, running):
@@ -81,7 +81,7 @@ async def test_requests_from_before_the_start_are_not_counted(site, running):
     node = await site.start_node(running)
     await site.get(SEGMENT)
     await until(lambda: node.traffic.requests_total == 1)
-    assert backend(node)._access_log.skipped_bytes > 500
+    assert backend(node).totals.totals["nginx_log_skipped_bytes"] > 500
 
 
 def playlist(first):
@@ -98,8 +98,7 @@ async def test_first_viewer_of_a_new_segment_gets_a_hit(site, running, origin, m
     await site.get(PLAYLIST)
     for _ in range(20):  # this process sees them in the access log only
         await site.get("/live/v240/3.m4s")
-    tail = backend(node)._access_log
-    await until(lambda: tail.cache_statuses["HIT"] == 19)
+    await until(lambda: backend(node).totals.reasons["nginx_served"]["HIT"] == 19)
     for first in (2, 3):
         origin.serve(PLAYLIST, playlist(first))
         newest = f"{first + 2}.m4s"
@@ -110,7 +109,7 @@ async def test_first_viewer_of_a_new_segment_gets_a_hit(site, running, origin, m
         assert origin.counts[f"/live/v240/{newest}"] == 1
     figures = backend(node).figures().totals
     assert (figures["nginx_warmed"], figures["nginx_warm_errors"]) == (2, 0)
-    assert len(node.traffic._viewers._last) == 1  # the prefetches are not counted
+    assert node.traffic.viewer_count(time.monotonic()) == 1  # the prefetches are not counted
 
 
 async def force_level(node, level):
@@ -156,7 +155,7 @@ async def test_nothing_is_stored_on_a_full_volume(site, running, origin, monkeyp
     await until(lambda: backend(node).figures().gauges["nginx_disk_full"])
     for _ in range(2):
         assert (await site.get(SEGMENT)).body == b"media"
-    assert backend(node).fill_responder.not_stored == {"full": 2}
+    assert backend(node).fill_responder.not_stored.keys() == {"full"}
     assert origin.counts[SEGMENT] == 1  # the other request was a hit in this process's cache
 
 

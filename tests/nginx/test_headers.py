@@ -84,7 +84,8 @@ def test_headers_of_all_versions_of_a_playlist_have_the_same_length():
         ("/7.m4s", Lifetime(60.0, 600.0, 300.0), "stale-while-revalidate=600, stale-if-error=2592000"),
         ("/about.html", Lifetime(60.0, 0.0, 300.0), "stale-while-revalidate=0, stale-if-error=2592000"),
         ("/about.html", Lifetime(60.0), "stale-while-revalidate=0, stale-if-error=0"),
-        ("/1.m3u8", Lifetime(1.0, 0.5, 10.0), "stale-if-error=10"),
+        ("/1.m3u8", Lifetime(1.0, 0.5, 10.0), "stale-while-revalidate=1, stale-if-error=10"),
+        ("/1.m3u8", Lifetime(1.0), "stale-while-revalidate=0, stale-if-error=0"),
     ],
 )
 def test_how_long_nginx_may_serve_an_object_stale(key, life, control):

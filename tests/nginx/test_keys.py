@@ -7,15 +7,25 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from edge.config import RoutingConfig
 from edge.config.services import QueryRule
 from edge.http.keys import BadTargetError, normal_path, object_target
+from edge.http.services import ServiceIndex
 from edge.nginx.keys import Fill, cache_file_name, is_unambiguous, nginx_key, node_key, query_map
 from edge.nginx.shared_folder import SharedFolder
+from edge.public.parser import RequestParser
+from edge.public.proxies import Proxies
 
 
 def test_key_is_the_decoded_path_and_the_query():
     assert nginx_key("/live/v240/7.m4s") == b"/live/v240/7.m4s|||"
     assert nginx_key("/caf%C3%A9/1.m3u8?_HLS_msn=7&n=%41") == "/café/1.m3u8\t_HLS_msn=7&n=%41".encode()
+
+
+@pytest.mark.parametrize("key", ["/a.mp4?#slice:bytes=0-9", "/caf%C3%A9/1.m3u8?n=1#node:/caf%C3%A9/"])
+def test_key_of_a_variant_begins_as_no_path_does(key):
+    assert not nginx_key(key).startswith(b"/")
+    assert node_key(nginx_key(key)) == key
 
 
 FIELDS = [
@@ -85,11 +95,16 @@ def test_name_and_path_of_a_cache_file():
         ("?", "/a%62.ts", ("", "/ab.ts")),
         ("12ab/@live?n=1", "/a.ts", ("12ab", "/@live/a.ts?n=1")),
         ("12ab?", "/@live/a.ts", ("12ab", "/@live/a.ts")),
-        ("12ab?", "/../a.ts", ("12ab", "")),
+        ("12ab/..?", "/a.ts", ("12ab", "")),
+        ("!? /v1/route/edge-node=a", "/v1/route/edge-node=a/b.m3u8", ("", "/b.m3u8", True, "node:")),
+        ("? /v1/route  shard=3", "/v1/route/b.ts", ("", "/b.ts", False, "", "shard=3")),
+        ("?", "/v1/route/b.m3u8", ("", "")),  # nginx has not removed the mark
+        ("? /v1/route", "/v1/%72oute/b.m3u8", ("", "")),  # only nginx has
     ],
 )
 def test_what_nginx_would_store(value, path, expected):
-    assert Fill.parse(value, path) == Fill(*expected)
+    request = RequestParser(ServiceIndex(), Proxies(RoutingConfig())).parse_head("GET", path, "", {})
+    assert Fill.parse(value, request) == Fill(*expected)
 
 
 @pytest.mark.parametrize("given", [b"", b"/x", b"/x|1|2", b"x|||", b"/../x|||", b"/x|5||", b"/\nx|||"])

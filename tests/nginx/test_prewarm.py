@@ -17,5 +17,5 @@ async def test_announced_object_is_in_nginx_before_the_first_viewer(site, runnin
     assert (answer.body, answer.headers["Cache-Status"].partition(";")[2].strip()[:3]) == (b"media", "hit")
     assert origin.counts[SEGMENT] == 1
     await until(lambda: node.traffic.requests_total == 1)
-    assert backend(node)._access_log.cache_statuses["HIT"] == 1
+    assert backend(node).totals.reasons["nginx_served"]["HIT"] == 1
     await until(lambda: node.prewarm.counters.used == 1)

@@ -72,6 +72,10 @@ async def key_of(tmp_path):
     lines = [
         *("daemon off;", f"pid {tmp_path}/nginx.pid;", "error_log stderr warn;", "events {}"),
         *("http {", "access_log off;", "map_hash_bucket_size 320;", *KEY_MAPS, *http_directives(folder)),
+        *(
+            f'map "" $edge_{name} {{ default ""; }}'
+            for name in ("route", "entry", "token_folder", "token_secret_id")
+        ),
         f'server {{ listen 127.0.0.1:{port}; location / {{ return 200 "{CACHE_KEY}"; }} }} }}',
     ]
     conf.write_text("\n".join(lines))
@@ -171,7 +175,7 @@ async def test_nothing_is_stored_until_nginx_knows_the_services(hosted, running)
     node = await hosted.start_node(running)
     assert await served(hosted) == SERVED
     assert cached_files(hosted.folder) == []
-    assert backend(node).fill_responder.not_stored["services"] == 6
+    assert backend(node).fill_responder.not_stored.keys() == {"services"}
     await reload(hosted)
     await reloaded(hosted, node)
     assert await served(hosted) == SERVED

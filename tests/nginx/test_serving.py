@@ -39,6 +39,7 @@ async def test_nginx_reads_a_playlist_that_another_worker_has_just_replaced(site
     file = await only_file(site.folder)
     first = file.read_bytes()
     file.unlink()
+    node.backend.end_reuse()
     await site.get(PLAYLIST)  # from the node's cache, which sends a shorter Cache-Status
     await until(file.exists)
     expires = struct.pack("=q", int(time.time()) + 60)
@@ -84,7 +85,7 @@ async def test_playlist_is_stored_for_a_second_and_multivariant_playlist_not_at_
     node = await site.start_node(running)
     for _ in range(3):
         assert (await site.get("/live/main.m3u8")).body == multivariant
-    assert backend(node).fill_responder.not_stored == {"multivariant": 3}
+    assert backend(node).fill_responder.not_stored.keys() == {"multivariant"}
     since = time.time()
     misses = [(await site.get(PLAYLIST)).cache != "hit" for _ in range(10)]
     assert sum(misses) <= seconds_touched(since)

@@ -4,6 +4,7 @@ import pytest
 
 from cache.fake_origin import SEGMENT
 from needs import needs
+from nginx.site import viewers_of
 from public.test_sessions import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
 from wait import PATIENCE_S, until
 
@@ -29,8 +30,8 @@ async def test_refused_session_is_not_counted_and_others_continue(site, running)
     for path in (MAIN, LOW, SEGMENT):
         assert (await site.get(path, CMCD_Session='sid="a"')).status == 200
     await until(lambda: node.traffic.requests_total >= 5)
-    assert set(node.traffic._viewers._last) == {"a", "b"}
-    assert node.serving.sessions.refused["full"] == 2
+    assert viewers_of(node) == {"a", "b"}
+    await until(lambda: node.serving.sessions.refused["full"] == 2)
 
 
 async def test_bitrate_cap_applies_to_new_and_running_sessions(site, running):

@@ -7,6 +7,7 @@ import pytest
 
 from cache.fake_origin import PLAYLIST, SEGMENT
 from edge.config import TOKEN_FIELD
+from edge.nginx.authorize import authorize
 from edge.public.signing.container import claim_for_prefix, claim_for_uri
 from http_client import Viewer
 from needs import needs
@@ -73,15 +74,14 @@ async def test_requests_without_a_valid_token_are_refused_even_for_hits(viewer, 
     assert (await viewer.get(SEGMENT, "OPTIONS")).status == 204
 
 
-async def test_node_is_asked_once_for_each_token_and_folder(viewer, signer, node):
-    token, front = signer.token(), node.serving.front
-    asked, authorize = [], front._authorize
+async def test_node_is_asked_once_for_each_token_and_folder(viewer, signer, monkeypatch):
+    token, asked = signer.token(), []
 
-    def count(request):
+    def count(guard, services, request):
         asked.append(request.headers["Edge-Uri"])
-        return authorize(request)
+        return authorize(guard, services, request)
 
-    front._authorize = count
+    monkeypatch.setattr("edge.nginx.workers.tokens.authorize", count)
     for _ in range(10):
         answer = await viewer.get(signed(SEGMENT, token))
         assert answer.status == 200

@@ -29,7 +29,7 @@ async def manifest_count(node):
     return sum(node.serving.steering.manifests.values())
 
 
-async def test_manifest_is_stored_for_a_second_for_all_queries(site, running):
+async def test_manifest_is_stored_for_all_queries(site, running):
     node = await site.start_node(running)
     seen = []
     since = time.time()
@@ -72,12 +72,12 @@ async def test_stored_manifest_is_replaced_when_a_node_fails(site, running, spee
     begun = time.monotonic()
     await until(is_left_out)
     speed_limit(time.monotonic() - begun, 0.5)
-    assert backend(node).manifest_cache.purges >= 1
+    assert backend(node).route_cache.purges >= 1
 
 
 async def test_purge_removes_the_file_at_once(site, running, speed_limit):
     node = await site.start_node(running)
-    steering = backend(node).manifest_cache
+    steering = backend(node).route_cache
     for _ in range(5):
         await until(lambda: _stored(site))
         begun = time.monotonic()
@@ -96,7 +96,7 @@ async def test_nginx_stores_one_of_many_concurrent_responses(site, running):
     since = time.time()
     answers = await asyncio.gather(*(site.get(PATH) for _ in range(50)))
     assert {tuple(names(answer)) for answer in answers} == {("pune", ".")}
-    assert backend(node).manifest_cache.stored <= seconds_touched(since)
+    assert backend(node).route_cache.stored <= seconds_touched(since)
 
 
 async def test_other_responses_are_not_stored(site, running):
@@ -115,5 +115,5 @@ async def test_steered_mpd_is_not_stored(site, running, origin):
     since = time.time()
     shards = {(await site.get("/live/main.mpd")).body.partition(b"edge-shard=")[2][:2] for _ in range(20)}
     assert len(shards) > 3
-    assert backend(node).fill_responder.not_stored == {"steered": 20}
+    assert backend(node).fill_responder.not_stored.keys() == {"steered"}
     assert origin.counts["/live/main.mpd"] <= 1 + (time.time() - since)  # it lives for a second

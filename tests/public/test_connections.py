@@ -1,8 +1,9 @@
 """Slow, idle and excess connections of viewers. Both ports share the limiter; tests/admin has its other cases."""
 
 import asyncio
+import socket
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 
 import pytest
 
@@ -52,3 +53,15 @@ async def test_idle_connections_of_one_address_keep_nobody_out(running, connect,
     assert time.monotonic() - started < 2
     assert await is_closed(idle[-1][0])
     assert node._viewer_connections.closed["client_connections"] == 24
+
+
+async def test_waiting_connections_are_accepted_together(running):
+    """One in each turn of the event loop would hide an overload in the backlog."""
+    node = await running.start("pune")
+    limiter, port = node._viewer_connections.connections, int(node.member.public.rpartition(":")[2])
+    with ExitStack() as stack:
+        for _ in range(50):
+            stack.enter_context(socket.create_connection(("127.0.0.1", port)))
+        for _ in range(5):
+            await asyncio.sleep(0)
+        assert limiter.accepted == 50

@@ -109,7 +109,7 @@ async def test_route_refuses_new_sessions_while_all_nodes_are_full(running, get)
         "reason": "no node has capacity for another viewer; please try again later",
         "retry_after_s": int(headers["Retry-After"]),
     }
-    assert pune.serving.routes.redirects == {"pune": 3}
+    assert pune.serving.routes.redirects == {"pune": 2}  # viewers, not their segments
 
 
 async def test_route_prefers_a_node_with_capacity(running, get):

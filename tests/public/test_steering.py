@@ -2,6 +2,7 @@
 
 import asyncio
 import random
+import re
 
 import m3u8
 import orjson
@@ -122,7 +123,8 @@ async def test_multivariant_playlist_lists_pathways_and_steering_server(nodes, h
 
 async def test_routed_playlist_is_not_steered(nodes, http):
     """Its URIs lead to the router, which moves viewers by itself."""
-    assert (await viewer_of(nodes["pune"], http).get(f"/v1/route{MAIN}")).body == MULTIVARIANT
+    body = (await viewer_of(nodes["pune"], http).get(f"/v1/route{MAIN}")).body
+    assert re.sub(rb"\.\./edge-node=\w+/live/", b"", body) == MULTIVARIANT
 
 
 async def test_playlists_of_services_lead_to_paths_inside_the_cluster(running, http, tmp_path):

@@ -70,7 +70,6 @@ class Grants:
                 counter(viewers)
             if grant.service:
                 hits = viewers if grant.is_hit else uses.later
-                totals.collapsed += viewers - hits
                 for counters in (totals, self._cache.services.counters_of(grant.service)):
                     counters.requests += viewers
                     counters.hits += hits
@@ -90,9 +89,10 @@ class Grants:
         self._grants.put(number, _Grant(reuse, request.key.service if stored else None, is_hit))
         waited = status if is_hit or status.endswith("collapsed") else f"{status}; collapsed"
         is_fresh = stored is not None and "detail=" not in status and not is_hit
+        is_variant = stored and (stored.varies or stored.digest or stored.key != request.key.text)
         return Sharing(
             number=number,
-            vary=reuse.vary | (Vary.FIELDS if stored and (stored.varies or stored.digest) else Vary.NOTHING),
+            vary=reuse.vary | (Vary.FIELDS if is_variant else Vary.NOTHING),
             viewers_max=int(min(reuse.viewers_max, sys.maxsize)),
             for_s=for_s,
             starts_session=reuse.starts_session,

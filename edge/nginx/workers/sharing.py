@@ -79,11 +79,12 @@ class SharedReplies:
         self._alone = asyncio.Semaphore(ALONE_MAX)
         self.uses: dict[int, Uses] = {}  # since the last report
         self.counts = Counter[str]()  # of requests, by what became of them
+        self.collapsed = 0  # requests for objects that have begun to wait for another one
 
     async def get(self, viewer: Viewer) -> Answer | None:
         """The response for a viewer; None if the main process gives none."""
         subject = viewer.subject
-        for _ in range(_JOINS_MAX):
+        for joins in range(_JOINS_MAX):
             if (vary := self._varies.get(subject, Vary.NOTHING)) is None:
                 break
             group = viewer.group(vary)
@@ -91,6 +92,7 @@ class SharedReplies:
             if exchange is None or not exchange.is_open(self._epoch.current()):
                 return await self._lead(viewer, group)
             is_later = exchange.done.done()
+            self.collapsed += not (joins or is_later) and viewer.is_for_object
             if (reply := await exchange.done) is None:
                 self.counts["shared"] += 1
                 return None

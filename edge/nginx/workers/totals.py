@@ -71,6 +71,8 @@ class Totals:
             self.totals[metric] += count
         elif reason in self.reasons.get(metric, ()):
             self.reasons[metric][reason] += count
+        elif metric == "cache_collapsed":
+            self._cache.counters.collapsed += count
         elif self._guard and metric == "signing_refused":
             self._guard.refused[reason] += count
         elif self._guard and metric == "signing_verified":

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from edge.http.keys import MEDIA, without_directives
 from edge.http.marks import ROUTE_PATH
-from edge.http.request import Request
+from edge.http.request import STEERING_PREFIX, Request
 from edge.http.response import Vary
 from edge.http.services import ServiceIndex
 from edge.http.variants import preferred_languages
@@ -67,6 +67,12 @@ class Viewer:
     def subject(self) -> Hashable:
         """The same for all requests for one object, and all versions of one playlist."""
         return self.request.method, without_directives(self.request.key.target), self.request.is_routed
+
+    @property
+    def is_for_object(self) -> bool:
+        """Whether it does not only ask where the viewer is to go."""
+        request = self.request
+        return request.shard is None and not request.path.startswith((ROUTE_PATH, STEERING_PREFIX))
 
     def group(self, vary: Vary) -> Hashable:
         """The same for all requests that get the same response, if it depends on `vary`."""

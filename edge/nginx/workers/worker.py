@@ -114,8 +114,8 @@ class _Worker:
         ):
             report.counts.update({(metric, reason): count for reason, count in counts.items()})
             counts.clear()
-        totals = self._log.take_counts() | {
-            "signing_verified": server.tokens.take_verified() if server.tokens else 0
-        }
+        totals = self._log.take_counts()
+        totals["cache_collapsed"], server.replies.collapsed = server.replies.collapsed, 0
+        totals["signing_verified"] = server.tokens.take_verified() if server.tokens else 0
         report.counts.update({(metric, ""): count for metric, count in totals.items() if count})
         return report

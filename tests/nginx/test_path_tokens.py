@@ -1,0 +1,148 @@
+"""A signed URL is exchanged for a token in the path, which nginx checks itself."""
+
+import json
+import time
+from urllib.parse import urljoin
+
+import pytest
+
+from cache.fake_origin import ENDED_PLAYLIST, SEGMENT
+from edge.config import TOKEN_FIELD
+from edge.public.signing.container import claim_for_prefix
+from needs import needs
+from nginx.conftest import MEDIA
+from nginx.site import Site, backend
+from public.signing.signer import HOST, Signer
+from wait import until
+
+pytestmark = [pytest.mark.integration, needs("nginx")]
+
+MAIN, HOUR = "/live/main.m3u8", {"Cache-Control": "max-age=3600"}
+BROWSER = {"Origin": "https://www.example.com"}
+
+
+@pytest.fixture
+def signer(tmp_path):
+    return Signer(tmp_path)
+
+
+@pytest.fixture
+async def site(origin, http, tmp_path, signer, running):
+    origin.serve(MAIN, b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\nv240/playlist.m3u8\n", HOUR)
+    origin.serve("/live/v240/playlist.m3u8", ENDED_PLAYLIST, HOUR)
+    origin.serve("/paid/1.m4s", b"other", MEDIA)
+    settings = {"signing__keys_file": str(signer.file), "signing__required_prefixes": "/live/,/paid/"}
+    site = Site(tmp_path / "shared", origin.url, http, signing__authority=HOST, **settings)
+    site.node = await running.start("pune", **{k: v for k, v in site.settings.items() if k != "node__name"})
+    await site.start_nginx()  # after the node, so that it has the secrets without a reload
+    await until(lambda: not site.node.backend.trouble)
+    yield site
+    await site.stop_nginx()
+
+
+async def exchanged(site, token):
+    """The path of the media playlist that a browser is led to."""
+    answer = await site.get(f"{MAIN}?{TOKEN_FIELD}={token}", **BROWSER)
+    return urljoin(MAIN, answer.body.split()[-1].decode())
+
+
+async def test_media_playlists_are_the_same_for_all_and_need_no_python(site, signer, running):
+    first, second = [await exchanged(site, signer.token(sub=name)) for name in ("asha", "ravi")]
+    assert first.split(".")[0] != second.split(".")[0]  # their ids
+    assert (await site.get(first, **BROWSER)).body == ENDED_PLAYLIST
+    assert (await site.get(urljoin(first, "7.m4s"))).body == b"media"
+    await until(lambda: site.node.serving.signing.verifiers.verified_elsewhere == 2)
+    await running.stop("pune")
+    for path, body in ((second, ENDED_PLAYLIST), (urljoin(second, "7.m4s"), b"media")):
+        answer = await site.get(path, **BROWSER)
+        assert (answer.body, answer.cache) == (body, "hit")
+
+
+async def test_it_is_never_wider_than_the_original(site, signer):
+    everything = f"?{TOKEN_FIELD}={signer.token(cdniuc=claim_for_prefix(f'{HOST}/'))}"
+    for path in (SEGMENT, "/paid/1.m4s"):
+        assert (await site.get(path + everything)).status == 200  # nginx has it
+    mark = (await exchanged(site, signer.token())).split("/")[2]
+    assert (await site.get(f"/live/{mark}/v240/7.m4s")).status == 200
+    ident, secret, expires, seal, jwt = mark.split(".", 4)
+    unsigned = jwt[:-6] + ("AAAAAA" if not jwt.endswith("AAAAAA") else "BBBBBA")
+    for path in (
+        f"/paid/{mark}/1.m4s",
+        f"/{mark}/paid/1.m4s",
+        f"/live/{mark}/../../paid/1.m4s",
+        f"/live/{mark}/%2E%2E%2F%2E%2E%2Fpaid/1.m4s",
+        f"/v1/route/edge-node=pune/paid/{mark}/1.m4s",
+        "/v1/%72oute/edge-node=pune/paid/1.m4s",
+        f"/live/{ident}.{secret}.{expires}.{seal}.{unsigned}/v240/7.m4s",
+        f"/live/{ident}.{'0' * 16}.{expires}.{seal}.{unsigned}/v240/7.m4s",
+        f"/{mark}/-/authorize",
+    ):
+        assert (await site.get(path)).status in (400, 403, 404), path
+
+
+async def test_another_spelling_of_a_mark_poisons_no_object(site, signer, origin):
+    mark = (await exchanged(site, signer.token())).split("/")[2]
+    origin.serve("/free/1.m4s", b"free", MEDIA)
+    for spelling in (f"/free/{mark.replace('-', '%2D', 1)}/1.m4s", "/v1/%72oute/edge-node=pune/free/1.m4s"):
+        assert (await site.get(spelling)).status in (400, 404)
+    assert (await site.get("/free/1.m4s")).body == b"free"
+
+
+async def test_it_ends_with_the_original(site, signer):
+    path = urljoin(await exchanged(site, signer.token(exp=(ends := int(time.time()) + 600))), "7.m4s")
+    assert int(path.split(".")[2]) < ends + site.node.config.signing.leeway_s
+    assert (await site.get(path)).status == 200
+    guard, expired = site.node.serving.signing, signer.token(exp=int(time.time()) - 60)
+    grant = guard.verifiers.of("").verify(signer.token())
+    old = type(grant)(grant.container, 0, time.time() - 55, time.time() - 60, key=grant.key)
+    mark = guard.seals.seal(expired, old, "", "/live/")
+    answer = await site.get(f"/live/edge-token={mark}/v240/7.m4s")
+    assert (answer.status, answer.body) == (403, b"signed URL: expired\n")
+
+
+async def test_it_survives_a_new_key_and_ends_with_its_own_without_a_reload(site, signer, tmp_path):
+    async def use_keys(*signers):
+        version = backend(site.node).secrets.version
+        signer.file.write_text(json.dumps({"keys": [one.jwk for one in signers]}))
+        site.node.serving.signing.verifiers.files.reload_all()
+        await until(lambda: backend(site.node).secrets.version != version)
+        workers = backend(site.node).workers
+        await until(
+            lambda: (
+                workers.reports[0].version == workers._state.version
+                and workers._state.keys[str(signer.file)] == signer.file.read_bytes()
+            )
+        )
+
+    async def is_refused():
+        return (await site.get(old)).status == 403
+
+    newer = Signer(tmp_path, name="newer.json")
+    old = urljoin(await exchanged(site, signer.token()), "7.m4s")
+    await use_keys(newer, signer)
+    new = urljoin(await exchanged(site, newer.token()), "7.m4s")  # nginx does not know its secret, and asks
+    assert [(await site.get(path)).status for path in (old, new)] == [200, 200]
+    await use_keys(newer)
+    await until(is_refused)
+    assert (await site.get(new)).status == 200
+
+
+@pytest.mark.parametrize(
+    ("uri", "is_shared"),
+    [
+        ("/live/v240/7.m4s", True),
+        ("../v240/7.m4s", True),
+        ("../../paid/1.m4s", False),
+        ("/paid/1.m4s", False),
+    ],
+)
+async def test_all_kinds_of_uris_lead_to_their_objects(site, signer, origin, uri, is_shared):
+    origin.serve("/live/v240/playlist.m3u8", ENDED_PLAYLIST.replace(b"7.m4s", uri.encode()), HOUR)
+    for name in ("asha", "ravi"):
+        token = signer.token(sub=name, cdniuc=claim_for_prefix(f"{HOST}/"))
+        playlist = await exchanged(site, token)
+        body = (await site.get(playlist, **BROWSER)).body.decode()
+        assert (token in body) is not is_shared
+        segment = urljoin(playlist, next(line for line in body.split() if ".m4s" in line))
+        assert (await site.get(segment)).body == (b"media" if is_shared else b"other")
+    assert backend(site.node).fill_responder.stored == 1 + is_shared
