@@ -54,6 +54,7 @@ class _Edge(NamedTuple):
 
     newest: str  # key of its last segment; empty if players read parts instead
     expected: tuple[str, ...]  # keys of its last and next segments and parts
+    parts: tuple[str, str] = ("", "")  # keys of its last part and the next one; empty unless they are whole files
 
 
 class LiveStreams:
@@ -113,7 +114,9 @@ class LiveStreams:
         for key, listing in listings.items():
             if segment_s:
                 self._expected.put(key, Expected(listing, segment_s))
-        self._edges.put(path, _Edge("" if parts or hinted else listed[-1], tuple(listings)))
+        is_whole = bool(parts) and not parts[-1].byte_range
+        newest_parts = (listed[len(parts) - 1], hinted[0] if hinted else "") if is_whole else ("", "")
+        self._edges.put(path, _Edge("" if parts or hinted else listed[-1], tuple(listings), newest_parts))
         for key in (listed[-1], *(key_of(one.uri) for one in playlist.init_sections[-1:])):
             self._target_s.put(_folder_of(key), segment_s)
         if last.byte_range:
@@ -166,6 +169,11 @@ class LiveStreams:
         """The key of the last segment in a live playlist; empty if none is known, or players read its parts."""
         edge = self._edges.get(without_directives(target))
         return edge.newest if edge else ""
+
+    def newest_parts(self, target: str) -> tuple[str, str]:
+        """The keys of the last part in a live playlist and of the next one; each empty if it is not known."""
+        edge = self._edges.get(without_directives(target))
+        return edge.parts if edge else ("", "")
 
     def is_growing(self, target: str) -> bool:
         """Whether an encoder adds segments to this file, or did so."""

@@ -13,11 +13,9 @@ PROCESSOR_SAFE = 0.8  # share of its time up to which the busiest process, or al
 # Lag and processor time have other causes than viewers, too. Neither lowers the capacity below so many,
 FEW_VIEWERS = 100
 _LAG_CAPACITY_MIN = 0.1  # or, in the case of lag, this share of the configured viewers if that is less.
-_ESTIMATE_FROM, _ESTIMATE_UNTIL = (
-    0.3,
-    0.15,
-)  # share of the time; below, what a node does anyway outweighs its viewers
-_SMOOTHING_S = 2.0
+_ESTIMATE_FROM, _ESTIMATE_UNTIL = 0.3, 0.15  # share of the time; below, what a node does anyway outweighs its viewers
+_SMOOTHING_S = 3.0
+_STEADY = 0.03  # share by which the number of viewers may change in a second
 _CHANGE_MIN = 0.1  # of the estimate, since each change moves viewers and is sent to the whole cluster
 
 
@@ -49,30 +47,35 @@ class Strain(NamedTuple):
 class MeasuredCapacity:
     """Estimates from the strain with the present viewers how many a node can serve.
 
+    A viewer who arrives costs as much as twenty who watch. So the cost of a viewer is measured only while their number
+    is steady, and a burst of new ones fills the node only if it keeps it busy for some seconds.
+
     Args:
         queue_max_s: the waiting time from which on it takes no more.
     """
 
     def __init__(self, queue_max_s: float) -> None:
         self._queue_max_s = queue_max_s
-        self._processor = self._viewers = 0.0  # smoothed
-        self._last_viewers, self._last_at = 0, -math.inf
-        self._estimate = 0  # 0: the node has much time to spare
+        self._processor = 0.0  # smoothed
+        self._cost = 0.0  # share of the time for each viewer, smoothed; 0: not known
+        self._last_viewers, self._last_at, self._was_steady = 0, -math.inf, False
+        self._estimate = 0  # 0: there is none
 
     def update(self, strain: Strain, viewers: int, now: float) -> SafeLoad | None:
-        """Add the strain since the last call, and return the limit that it sets, if any."""
+        """Add the strain of the last second, and return the limit that it sets, if any."""
         weight = 1 - math.exp((self._last_at - now) / _SMOOTHING_S)
         self._processor += (strain.processor - self._processor) * weight
-        self._viewers += ((viewers + self._last_viewers) / 2 - self._viewers) * weight
-        self._last_viewers, self._last_at = viewers, now
-        if 2 * viewers < FEW_VIEWERS or self._processor < (
-            _ESTIMATE_UNTIL if self._estimate else _ESTIMATE_FROM
-        ):
+        is_steady, has_few = abs(viewers - self._last_viewers) <= _STEADY * viewers, 2 * viewers < FEW_VIEWERS
+        if has_few:
+            self._cost = 0.0
+        elif is_steady and self._was_steady:  # the strain may be a second older than the count
+            self._cost += (strain.processor / viewers - self._cost) * (weight if self._cost else 1.0)
+        self._last_viewers, self._last_at, self._was_steady = viewers, now, is_steady
+        cost = max(self._cost, self._processor / viewers if not has_few and self._processor >= PROCESSOR_SAFE else 0)
+        if not cost or self._processor < (_ESTIMATE_UNTIL if self._estimate else _ESTIMATE_FROM):
             self._estimate = 0
-        else:
-            estimate = max(FEW_VIEWERS, self._viewers * PROCESSOR_SAFE / self._processor)
-            if abs(estimate - self._estimate) > _CHANGE_MIN * estimate:
-                self._estimate = _round_to_two_digits(estimate)
+        elif abs((estimate := max(FEW_VIEWERS, PROCESSOR_SAFE / cost)) - self._estimate) > _CHANGE_MIN * estimate:
+            self._estimate = _round_to_two_digits(estimate)
         limits = [SafeLoad(self._estimate, "processor")] if self._estimate else []
         if strain.lacks_connections or strain.queue_s >= self._queue_max_s:
             limits.append(

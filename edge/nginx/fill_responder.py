@@ -137,8 +137,11 @@ class FillResponder:
             self._write_limiter.count_write(max(0, more_bytes), self._nginx.index.size_bytes)
 
     async def _prefetch_newest(self, request: Request) -> None:
-        live = self._cache.live
-        newest = live.newest(request.key.target)
+        """Let nginx have what the viewers of a playlist will request next, all at once."""
+        live, target = self._cache.live, request.key.target
+        newest, upcoming = live.newest_parts(target) if "_HLS_part=" in target else (live.newest(target), "")
+        if upcoming and live.is_watched(upcoming):
+            self._prefetcher.start_fetch(upcoming)  # the origin holds it, so it arrives with the next playlist
         if newest and live.is_watched(newest) and not live.is_growing(newest):
             await self._prefetcher.prefetch(newest)
 

@@ -1,7 +1,6 @@
-"""Makes nginx fetch the newest segment before viewers request it.
+"""Makes nginx fetch the newest segment or part before viewers request it.
 
-Otherwise all live viewers would request a new segment at the same time, and nginx would forward all of them to this
-process.
+Otherwise all live viewers would request a new segment at the same time, and nginx would forward all of them.
 """
 
 import asyncio
@@ -16,7 +15,6 @@ from edge.nginx.cache_index import NginxCacheIndex
 
 WAIT_S = 0.2  # a playlist is delayed by at most this time
 _FETCH_MAX_S = 5.0
-_CONNECTIONS_MAX = 32
 _FETCHES_MAX = 256
 _PIECE_BYTES = 256 * 1024
 
@@ -43,7 +41,7 @@ class Prefetcher:
         """Open the connection pool."""
         self._http = create_client(
             base_url=self._url,
-            connector=aiohttp.TCPConnector(limit=_CONNECTIONS_MAX, ssl=False),
+            connector=aiohttp.TCPConnector(limit=_FETCHES_MAX, ssl=False),
             timeout=aiohttp.ClientTimeout(total=_FETCH_MAX_S),
             headers={"User-Agent": self._user_agent},
         )
@@ -58,13 +56,16 @@ class Prefetcher:
 
     async def prefetch(self, path: str) -> None:
         """Make nginx fetch a normal path, unless it has it. Wait for that for up to `WAIT_S`."""
+        if task := self.start_fetch(path):
+            await asyncio.wait((task,), timeout=WAIT_S)
+
+    def start_fetch(self, path: str) -> asyncio.Task[None] | None:
+        """As `prefetch`, without waiting; return the fetch if there is one."""
         task = self._fetches.get(path)
-        if task is None:
-            if self._http is None or path in self._index or len(self._fetches) >= _FETCHES_MAX:
-                return
+        if task is None and self._http and path not in self._index and len(self._fetches) < _FETCHES_MAX:
             task = self._fetches[path] = asyncio.create_task(self._fetch(self._http, path))
             task.add_done_callback(lambda _: self._fetches.pop(path))
-        await asyncio.wait((task,), timeout=WAIT_S)
+        return task
 
     async def _fetch(self, http: aiohttp.ClientSession, path: str) -> None:
         try:

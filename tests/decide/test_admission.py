@@ -149,3 +149,17 @@ def test_measured_capacity_ignores_noise_and_ends_with_the_strain():
     limits = measured(*((Strain(processor=share), 1000) for share in (0.5, 0.5, 0.51, 0.49, 0.05)))
     assert len(set(limits[10:40])) == 1
     assert limits[-1] is None
+
+
+def test_a_short_burst_of_new_viewers_does_not_fill_a_node_but_a_long_one_does():
+    capacity = MeasuredCapacity(queue_max_s=0.25)
+    limits = [capacity.update(Strain(processor=0.95 * bool(now)), 500 * now, now) for now in range(12)]
+    assert not any(limits[:5])
+    assert limits[-1].capacity < 5500
+
+
+def test_what_viewers_have_cost_limits_a_burst_before_the_node_is_busy():
+    capacity = MeasuredCapacity(queue_max_s=0.25)
+    for now in range(10):
+        capacity.update(Strain(processor=0.4), 1000, now)
+    assert capacity.update(Strain(processor=0.45), 1900, 10).capacity == 2000

@@ -86,7 +86,6 @@ async def test_new_sessions_follow_one_decision_as_far_as_there_is_room(site, ru
     statuses = []
 
     def all_are_counted():
-        print(node.traffic.viewer_count(time.monotonic()), statuses.count(200), len(statuses), len(node.traffic._viewers._last))
         return node.traffic.viewer_count(time.monotonic()) == statuses.count(200)
 
     for first in range(0, 340, 20):
