@@ -29,6 +29,7 @@ from loadtest.bench import (
 )
 from loadtest.bench.readme import with_figures
 from loadtest.bench.rows import Row, format_number, format_row
+from loadtest.bench.viewers import count, kinds, most, overload
 
 _ROOT = Path(__file__).resolve().parents[2]
 ROWS: dict[str, Callable[[], Iterator[Row]]] = {
@@ -63,6 +64,14 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
     "serve.redirect": routing.redirects,
     "serve.steering": serving.steering,
     "serve.tls": serving.tls,
+    "serve.viewers.channels": kinds.channels,
+    "serve.viewers.count": count.count,
+    "serve.viewers.live": kinds.live,
+    "serve.viewers.most": most.most,
+    "serve.viewers.overload": overload.overload,
+    "serve.viewers.parts": kinds.parts,
+    "serve.viewers.ranges": kinds.ranges,
+    "serve.viewers.sessions": kinds.sessions,
     "sim.speed": gossip.simulator_speed,
 }
 

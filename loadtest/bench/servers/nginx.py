@@ -1,5 +1,6 @@
 """nginx without `edge`, to compare with."""
 
+import re
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -83,7 +84,8 @@ def same_without_edge(
         settings |= certificate.settings
     lines = render(load(Source.flags(settings | {"cache.origin": origin}))).splitlines()
     config = "\n".join(line for line in lines if not line.lstrip().startswith("access_log /"))
-    with run_nginx(config.replace(settings["nginx.bind"], origin.removeprefix("http://")), folder) as program:
+    config = re.sub(r"unix:\S+\.sock", origin.removeprefix("http://"), config)  # of the workers
+    with run_nginx(config, folder) as program:
         yield RunningNginx(f"http{'s' if certificate else ''}://127.0.0.1:{port}", program)
 
 

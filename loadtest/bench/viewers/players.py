@@ -46,15 +46,21 @@ class Players:
         url: gives the address of the multivariant playlist for each player.
         sends_cmcd: whether their queries have CMCD data.
         leave_at_once: they leave after their first segments.
+        network: selects their addresses; groups in different processes need different ones.
     """
 
     def __init__(
-        self, url: Callable[[], str], *, sends_cmcd: bool = True, leave_at_once: bool = False
+        self,
+        url: Callable[[], str],
+        *,
+        sends_cmcd: bool = True,
+        leave_at_once: bool = False,
+        network: int = 0,
     ) -> None:
         self.results = Results()
         self._url, self._sends_cmcd, self._leave_at_once = url, sends_cmcd, leave_at_once
         self._sessions: dict[asyncio.Task[None], Client] = {}
-        self._past_requests = 0
+        self._network, self._past_requests = network, 0
 
     @property
     def requests(self) -> int:
@@ -67,7 +73,7 @@ class Players:
         for started in range(count):
             await asyncio.sleep(max(0.0, began + within_s * started / count - time.monotonic()))
             number = next(_numbers)
-            client = Client(f"127.{1 + number // 65_024 % 200}.{number // 254 % 256}.{1 + number % 254}")
+            client = Client(f"127.{1 + self._network}.{number // 254 % 256}.{1 + number % 254}")
             session = _Session(client, self.results, self._sends_cmcd, self._leave_at_once)
             task = asyncio.create_task(session.watch(self._url()))
             self._sessions[task] = client
