@@ -200,15 +200,15 @@ nginx:
   statusPort: 7782
   resources:
     requests:
-      # -- CPU.
-      cpu: 100m
-      # -- Memory, without the system's page cache for cached files.
-      memory: 128Mi
+      # -- CPU. `auto`: 100m for each 1,000 viewers of `config.node.capacity`, at least 100m.
+      cpu: auto
+      # -- Memory, without the system's page cache for cached files. `auto`: 64Mi and 64Ki for each viewer, at least 128Mi.
+      memory: auto
       # -- Disk.
       ephemeral-storage: 16Mi
     limits:
-      # -- Memory.
-      memory: 512Mi
+      # -- Memory. `auto`: twice the automatic request, at least 512Mi.
+      memory: auto
       # -- Disk.
       ephemeral-storage: 64Mi
 
@@ -391,15 +391,17 @@ cache:
 
 resources:
   requests:
-    # -- CPU. There is no limit by default, because throttled nodes are suspected of being dead.
-    cpu: 250m
-    # -- Memory, for `config.cache.memory_bytes` (256 MiB) and the process.
-    memory: 512Mi
+    # -- CPU. There is no limit by default, because throttled nodes are suspected of being dead. `auto`: 250m for a
+    # `config.node.capacity` of up to 1,000 viewers, and 15m for each further 1,000 (without nginx 100m, up to one core).
+    cpu: auto
+    # -- Memory, for `config.cache.memory_bytes` (256 MiB) and the processes. `auto`: 512Mi for up to 1,000 viewers, 1Ki for
+    # each further viewer (without nginx 64Ki), and 64Mi for each worker process after the first. Set it for a larger cache.
+    memory: auto
     # -- Disk, for volumes and logs. With a large `cache.volume.size`, request as much, so that pods get machines with space.
     ephemeral-storage: 256Mi
   limits:
-    # -- Memory.
-    memory: 768Mi
+    # -- Memory. `auto`: 256Mi more than the automatic request.
+    memory: auto
     # -- Disk. The chart raises it if the cache volume needs more.
     ephemeral-storage: 2Gi
 

@@ -37,14 +37,35 @@ data:
     #
     # While the node hangs, which it shows by a file that is older than HANG_AFTER_S seconds, nginx sends viewers to another node.
     # After SIGTERM nginx keeps serving for LEAVE_AFTER_S seconds while the node drains. Then it finishes running requests, for at
-    # most CLOSE_S seconds. These files, and the services that the node writes to FOLDER, are checked for changes every
-    # LOOK_EVERY_S seconds. The node truncates the access log; without a node, this script does so at LOG_MAX_BYTES.
+    # most CLOSE_S seconds. These files, and those that the node writes to FOLDER, are checked for changes every
+    # LOOK_EVERY_S seconds. The node truncates the access logs; without a node, this script does so at LOG_MAX_BYTES.
+    # It also tells the node how busy nginx is, and leaves out the lines of CONF that need a module that nginx lacks.
     set -u
     conf=$1 folder=$2
     shift 2
     seen="" watch=""
 
-    sums() { cat "$conf" "$folder/services.conf" "$folder/elsewhere.conf" "$@" 2>/dev/null | cksum; }
+    sums() { cat "$conf" "$folder/services.conf" "$folder/secrets.conf" "$folder/elsewhere.conf" "$@" 2>/dev/null | cksum; }
+
+    # Lines that need a module end with a comment that names it.
+    write_conf() {
+      [ -z "$lacking" ] || grep -vE " # needs (${lacking#|})\$" "$conf" >"$running"
+    }
+
+    # Only commands of the shell itself, since this runs every second.
+    write_processor_times() {
+      quota="" period="" children=""
+      read -r text _ </proc/uptime
+      read -r quota </sys/fs/cgroup/cpu.max ||
+        { read -r quota </sys/fs/cgroup/cpu/cpu.cfs_quota_us && read -r period </sys/fs/cgroup/cpu/cpu.cfs_period_us; }
+      text="$text $quota $period"
+      read -r children <"/proc/$nginx/task/$nginx/children"
+      for pid in $children; do
+        read -r times <"/proc/$pid/schedstat" && text="$text
+    $pid $times"
+      done
+      echo "$text" >"$folder/processor"
+    } 2>/dev/null
 
     check_node() {
       written=$(stat -c %Y "$folder/heartbeat" 2>/dev/null) || return
@@ -60,14 +81,17 @@ data:
     watch() {
       while sleep "${LOOK_EVERY_S:-1}"; do
         check_node
+        write_processor_times
         now=$(sums "$@")
         if [ "$now" != "$seen" ]; then
           echo "nginx.sh: files have changed, reloading nginx" >&2
           seen=$now
+          write_conf
           kill -HUP "$nginx"
         fi
-        size=$(stat -c %s "$folder/access.log" 2>/dev/null) || size=0
-        if [ "$size" -gt "${LOG_MAX_BYTES:-134217728}" ]; then : >"$folder/access.log"; fi
+        stat -c '%s %n' "$folder"/access*.log 2>/dev/null | while read -r size log; do
+          if [ "$size" -gt "${LOG_MAX_BYTES:-134217728}" ]; then : >"$log"; fi
+        done
       done
     }
 
@@ -84,8 +108,12 @@ data:
 
     mkdir -p "$folder" || exit 1
     rm -f "$folder/elsewhere.conf"
-    seen=$(sums "$@")
-    nginx -e stderr -p "$folder" -c "$conf" &
+    seen=$(sums "$@") built=$(nginx -V 2>&1) lacking="" running=$conf
+    for module in secure_link slice; do
+      case $built in *"http_${module}_module"*) ;; *) lacking="$lacking|$module" running=$folder/running.conf ;; esac
+    done
+    write_conf
+    nginx -e stderr -p "$folder" -c "$running" &
     nginx=$!
     trap leave TERM QUIT INT # nginx images use QUIT as their stop signal
     watch "$@" &
@@ -340,7 +368,7 @@ spec:
       annotations:
         kubectl.kubernetes.io/default-container: edge
         # Changed settings restart the pods, one after another.
-        checksum/config: aacb289cd93ae87b5c3bb87ae4730b5f3d44bb6f8db523d025b9b479c0bb790a
+        checksum/config: 12a3a768be0a9da9dc63e38f94a7c2dd022f020a62328703d28684230f72f672
     spec:
       dnsPolicy: ClusterFirst
       topologySpreadConstraints:
@@ -455,14 +483,15 @@ spec:
               value: $(EDGE_POD_NAME)
             - name: EDGE_KUBERNETES_EVENTS
               value: "true"
+          # Those of nginx, because the command sizes nginx by the limits of its own container.
           resources:
             limits:
-              ephemeral-storage: 2Gi
-              memory: 768Mi
-            requests:
-              cpu: 250m
-              ephemeral-storage: 256Mi
+              ephemeral-storage: 64Mi
               memory: 512Mi
+            requests:
+              cpu: 100m
+              ephemeral-storage: 16Mi
+              memory: 128Mi
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:

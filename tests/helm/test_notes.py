@@ -15,9 +15,10 @@ NO_DISCOVERY = "discovery.kubernetes.enabled=false"
         ("", "  kubectl -n video port-forward edge-0 7701:7701\n"),
         ("", "  kubectl -n video get secret edge-admin -o jsonpath='{.data.token}'"),
         ("", "  helm -n video test edge\n"),
+        ("", "Give players the address /v1/route/<path>,"),
         ("", "  http://edge.video.svc.cluster.local:80/v1/route/live/main.m3u8\n"),
         (example("nodeport"), "  https://edge.example.com/v1/route/live/main.m3u8\n"),
-        (example("nodeport"), "  live.example.com through the Gateway\n"),
+        (example("nodeport"), "  live.example.com/v1/route/live/main.m3u8 through the Gateway\n"),
         (
             "public.advertise=podIP",
             "public.advertise is podIP: viewers are redirected to the pod's own address",

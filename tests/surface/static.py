@@ -16,6 +16,7 @@ import yaml
 from edge.config import Config
 from edge.config.cdns import Cdn
 from edge.config.services import Service
+from helm.render import render
 from loadtest.scenario.load import load as read_scenario
 from loadtest.scenario.schema import Scenario
 from surface.facts import of_schema
@@ -82,8 +83,18 @@ def _chart():
     chart = Path("helm/edge")
     found = of_schema("value", json.loads((chart / "values.schema.json").read_text("utf-8")))
     for name, default in _leaves("value", yaml.safe_load((chart / "values.yaml").read_text("utf-8"))):
-        found[name] = found.get(name, {}) | {"default": json.dumps(default)}
+        is_automatic = default == "auto" and ".resources." in name
+        found[name] = found.get(name, {}) | {
+            "default": json.dumps(_automatic_amount(name) if is_automatic else default)
+        }
     return found
+
+
+def _automatic_amount(name):
+    """What a container gets for a resource that is `auto`, with the default values."""
+    *_, group, resource = name.split(".")
+    container = render().container("nginx" if name.startswith("value.nginx.") else "edge")
+    return container["resources"][group][resource]
 
 
 def _leaves(name, value):

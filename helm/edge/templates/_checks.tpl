@@ -167,7 +167,7 @@ the number of digits in place of the logarithm. */}}
   {{- if le (int $a.scaleDownStabilizationSeconds) (int (include "edge.suspicionMax" .)) -}}
     {{- fail (printf "autoscaling.scaleDownStabilizationSeconds is %d, but must exceed %s: a live pod can stay suspected that long, and no pod may be removed meanwhile" (int $a.scaleDownStabilizationSeconds) (include "edge.suspicionMax" .)) -}}
   {{- end -}}
-  {{- if and (eq $a.type "cpu") (not (dig "requests" "cpu" "" .Values.resources)) -}}
+  {{- if and (eq $a.type "cpu") (not ((.Values.resources).requests).cpu) -}}
     {{- fail "autoscaling.type is cpu, but resources.requests.cpu is not set: the target is a percentage of it" -}}
   {{- end -}}
   {{- if eq $a.type "keda" -}}

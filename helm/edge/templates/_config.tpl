@@ -286,9 +286,14 @@ http://{{ include "edge.fullname" . }}-origin:{{ .Values.demo.origin.port }}
 {{ uniq $ports | toJson }}
 {{- end -}}
 
+{{/* A quantity, such as 1Gi or 250m, as a number without a unit. */}}
+{{- define "edge.quantity" -}}
+{{- $units := dict "m" 0.001 "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{- $text := toString . -}}
+{{- mulf (regexFind "^[0-9.]+([eE][+-]?[0-9]+)?" $text) (get $units (regexFind "[A-Za-z]*$" $text)) -}}
+{{- end -}}
+
 {{/* A Kubernetes quantity, such as 1Gi, in bytes. */}}
 {{- define "edge.bytes" -}}
-{{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
-{{- $text := toString . -}}
-{{- mulf (regexFind "^[0-9.]+([eE][+-]?[0-9]+)?" $text) (get $units (regexFind "[A-Za-z]*$" $text)) | int64 -}}
+{{- include "edge.quantity" . | float64 | int64 -}}
 {{- end -}}

@@ -48,8 +48,9 @@
   envFrom:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+  # Those of nginx, because the command sizes nginx by the limits of its own container.
   resources:
-    {{- include "edge.resources" . | nindent 4 }}
+    {{- include "edge.nginxResources" . | nindent 4 }}
   securityContext:
     {{- toYaml .Values.securityContext | nindent 4 }}
   volumeMounts:
@@ -82,7 +83,7 @@
       port: http-public
     {{- include "edge.liveness" . | nindent 4 }}
   resources:
-    {{- toYaml .Values.nginx.resources | nindent 4 }}
+    {{- include "edge.nginxResources" . | nindent 4 }}
   securityContext:
     {{- toYaml .Values.securityContext | nindent 4 }}
   volumeMounts:

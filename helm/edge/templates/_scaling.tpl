@@ -1,4 +1,4 @@
-{{/* Number of pods, limits of their disks, and what an autoscaler measures. */}}
+{{/* Number of pods, and what an autoscaler measures. */}}
 
 {{/* `replicas` of the StatefulSet; empty if only the autoscaler changes it. If the last revision had the field and the new one
 has not, Kubernetes resets it to 1. So a release that gets an autoscaler keeps the field, with its current number of pods. */}}
@@ -25,24 +25,6 @@ has not, Kubernetes resets it to 1. So a release that gets an autoscaler keeps t
 {{- if and .pods (or (not .scaler) $kept) -}}
 {{ max (int .pods.spec.replicas) (int .least) }}
 {{- end -}}
-{{- end -}}
-
-{{/* Resources of the edge container. Kubernetes evicts a pod that uses more disk than its containers' limits together, so the
-limit is raised if the cache volume and 256 MiB for logs and other volumes would not fit. */}}
-{{- define "edge.resources" -}}
-{{- $resources := deepCopy .Values.resources -}}
-{{- $cache := .Values.cache -}}
-{{- $onDisk := and (not $cache.persistence.enabled) (ne $cache.volume.medium "Memory") (or $cache.disk .Values.nginx.enabled) -}}
-{{- $limit := dig "limits" "ephemeral-storage" "" $resources -}}
-{{- $ofNginx := ternary (dig "limits" "ephemeral-storage" "" .Values.nginx.resources) "" .Values.nginx.enabled -}}
-{{- if and $onDisk (or $limit $ofNginx) -}}
-  {{- $needed := add (include "edge.bytes" $cache.volume.size) 268435456 -}}
-  {{- if lt (include "edge.bytes" ($limit | default "0") | int64) $needed -}}
-    {{- $limits := merge (dict "ephemeral-storage" (printf "%dMi" (div (add $needed 1048575) 1048576))) ($resources.limits | default dict) -}}
-    {{- $_ := set $resources "limits" $limits -}}
-  {{- end -}}
-{{- end -}}
-{{- toYaml $resources -}}
 {{- end -}}
 
 {{/* KEDA triggers by the load of the nodes, and by the viewers that planned events need. Load is viewers over capacity. */}}

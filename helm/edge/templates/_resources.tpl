@@ -1,0 +1,101 @@
+{{/* Resources of the containers. Amounts that are `auto` follow the capacity of a node. */}}
+
+{{/* `node.capacity` in viewers. As in the program, a variable overrides `config`, and text may be such as 5,000 or 5k. */}}
+{{- define "edge.capacity" -}}
+{{- $capacity := toString ((.Values.config).node).capacity -}}
+{{- range .Values.extraEnv -}}
+  {{- if and (eq (toString .name) "EDGE_NODE_CAPACITY") .value -}}{{- $capacity = toString .value -}}{{- end -}}
+{{- end -}}
+{{- if regexMatch "^[0-9.]" $capacity -}}
+  {{- $separators := ternary "[.,_ ]" "[_ ]" (regexMatch "^[0-9]+([.,][0-9]{3})+$" $capacity) -}}
+  {{- $capacity = regexReplaceAll $separators $capacity "" | replace "," "." | upper | replace "K" "k" -}}
+{{ include "edge.quantity" $capacity | float64 | int64 }}
+{{- else -}}
+1000
+{{- end -}}
+{{- end -}}
+
+{{/* What `auto` means for nginx: a core for 10,000 viewers, and 64 KiB for the connections of each, which suffices with TLS. */}}
+{{- define "edge.nginxAmounts" -}}
+{{- $viewers := include "edge.capacity" . | int64 -}}
+{{- $mib := max 128 (add 64 (div $viewers 16)) -}}
+requests:
+  cpu: {{ max 100 (div $viewers 10) }}m
+  memory: {{ $mib }}Mi
+limits:
+  memory: {{ max 512 (mul 2 $mib) }}Mi
+{{- end -}}
+
+{{/* What `auto` means for the edge container. The numbers of viewers and processes are those of edge/decide/sizing.py. */}}
+{{- define "edge.nodeAmounts" -}}
+{{- $viewers := include "edge.capacity" . | int64 | max 1000 -}}
+{{- $more := sub $viewers 1000 -}}
+{{- $millicores := 250 -}}
+{{- $mib := 512 -}}
+{{- if .Values.nginx.enabled -}}
+  {{- /* Without a CPU limit of nginx the cores are not known here, so this is the greatest number of worker processes. */ -}}
+  {{- $workers := divf $viewers 2000 | ceil | min 16 -}}
+  {{- with ((.Values.nginx.resources).limits).cpu -}}
+    {{- $workers = divf (include "edge.quantity" . | ceil) 3 | ceil | min $workers | max 1 -}}
+  {{- end -}}
+  {{- $millicores = add $millicores (div (mul 15 $more) 1000) -}}
+  {{- $mib = add $mib (mul 64 (sub $workers 1)) (div $more 1024) -}}
+{{- else -}}
+  {{- /* One process has the connections. It uses at most one core, and serves at most 10,000 viewers. */ -}}
+  {{- $millicores = add $millicores (div $more 10) | min 1000 -}}
+  {{- $mib = add $mib (div (min $more 9000) 16) -}}
+{{- end -}}
+requests:
+  cpu: {{ $millicores }}m
+  memory: {{ $mib }}Mi
+limits:
+  memory: {{ add $mib 256 }}Mi
+{{- end -}}
+
+{{/* The resources `given` in the value `name`, with the amounts of `auto` in place of that word. Kubernetes refuses a request
+above its limit, so such an amount stops at the request or limit that the user has set. */}}
+{{- define "edge.resolveAuto" -}}
+{{- $given := .given | default dict -}}
+{{- $resources := deepCopy $given -}}
+{{- range $group, $opposite := dict "requests" "limits" "limits" "requests" -}}
+  {{- if not (get $given $group) -}}{{- $_ := unset $resources $group -}}{{- end -}}
+  {{- range $resource, $amount := get $given $group | default dict -}}
+    {{- if eq (toString $amount) "auto" -}}
+      {{- $amount = dig $group $resource "" $.auto -}}
+      {{- if not $amount -}}
+        {{- fail (printf "%s.%s.%s is auto, but only requests.cpu, requests.memory and limits.memory can be: set an amount" $.name $group $resource) -}}
+      {{- end -}}
+      {{- $bound := get (get $given $opposite | default dict) $resource -}}
+      {{- if and $bound (ne (toString $bound) "auto") -}}
+        {{- $excess := subf (include "edge.quantity" $amount) (include "edge.quantity" $bound) -}}
+        {{- if ternary (gt $excess 0.0) (lt $excess 0.0) (eq $group "requests") -}}{{- $amount = $bound -}}{{- end -}}
+      {{- end -}}
+      {{- $_ := set (get $resources $group) $resource $amount -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- toYaml $resources -}}
+{{- end -}}
+
+{{/* Resources of the nginx container. */}}
+{{- define "edge.nginxResources" -}}
+{{- include "edge.resolveAuto" (dict "name" "nginx.resources" "given" .Values.nginx.resources "auto" (include "edge.nginxAmounts" . | fromYaml)) -}}
+{{- end -}}
+
+{{/* Resources of the edge container. Kubernetes evicts a pod that uses more disk than its containers' limits together, so the
+limit is raised if the cache volume and 256 MiB for logs and other volumes would not fit. */}}
+{{- define "edge.resources" -}}
+{{- $resources := include "edge.resolveAuto" (dict "name" "resources" "given" .Values.resources "auto" (include "edge.nodeAmounts" . | fromYaml)) | fromYaml -}}
+{{- $cache := .Values.cache -}}
+{{- $onDisk := and (not $cache.persistence.enabled) (ne $cache.volume.medium "Memory") (or $cache.disk .Values.nginx.enabled) -}}
+{{- $limit := dig "limits" "ephemeral-storage" "" $resources -}}
+{{- $ofNginx := ternary (dig "limits" "ephemeral-storage" "" (include "edge.nginxResources" . | fromYaml)) "" .Values.nginx.enabled -}}
+{{- if and $onDisk (or $limit $ofNginx) -}}
+  {{- $needed := add (include "edge.bytes" $cache.volume.size) 268435456 -}}
+  {{- if lt (include "edge.bytes" ($limit | default "0") | int64) $needed -}}
+    {{- $limits := merge (dict "ephemeral-storage" (printf "%dMi" (div (add $needed 1048575) 1048576))) ($resources.limits | default dict) -}}
+    {{- $_ := set $resources "limits" $limits -}}
+  {{- end -}}
+{{- end -}}
+{{- toYaml $resources -}}
+{{- end -}}
