@@ -1,5 +1,7 @@
 """A live stream through real processes: an origin and three nodes."""
 
+from urllib.parse import urljoin
+
 import m3u8
 
 from http_client import fetch
@@ -20,13 +22,15 @@ async def test_stream_plays_on_without_a_node_and_cached_segments_without_the_or
 
     async def play_new_segment():
         route = f"{pune.public}/v1/route"
-        variant = m3u8.loads((await get(f"{route}/live/main.m3u8")).decode()).playlists[0].uri
-        newest = m3u8.loads((await get(f"{route}/live/{variant}")).decode()).segments[-1].uri
-        path = f"/live/{variant.rpartition('/')[0]}/{newest}"
+        main = f"{route}/live/main.m3u8"
+        variant = urljoin(main, m3u8.loads((await get(main)).decode()).playlists[0].uri)
+        newest = urljoin(variant, m3u8.loads((await get(variant)).decode()).segments[-1].uri)
+        path = newest[newest.index("/live/") :]
         if path in played:
             return None
         played.append(path)
         body = await get(cluster.origin_url + path)
+        assert await get(newest) == body
         for base in (route, *(node.public for node in cluster.nodes.values() if node.running)):
             assert await get(base + path) == body
         return body

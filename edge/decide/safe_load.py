@@ -13,7 +13,10 @@ PROCESSOR_SAFE = 0.8  # share of its time up to which the busiest process, or al
 # Lag and processor time have other causes than viewers, too. Neither lowers the capacity below so many,
 FEW_VIEWERS = 100
 _LAG_CAPACITY_MIN = 0.1  # or, in the case of lag, this share of the configured viewers if that is less.
-_ESTIMATE_FROM, _ESTIMATE_UNTIL = 0.3, 0.15  # share of the time; below, what a node does anyway outweighs its viewers
+_ESTIMATE_FROM, _ESTIMATE_UNTIL = (
+    0.3,
+    0.15,
+)  # share of the time; below, what a node does anyway outweighs its viewers
 _SMOOTHING_S = 3.0
 _STEADY = 0.03  # share by which the number of viewers may change in a second
 _CHANGE_MIN = 0.1  # of the estimate, since each change moves viewers and is sent to the whole cluster
@@ -71,10 +74,15 @@ class MeasuredCapacity:
         elif is_steady and self._was_steady:  # the strain may be a second older than the count
             self._cost += (strain.processor / viewers - self._cost) * (weight if self._cost else 1.0)
         self._last_viewers, self._last_at, self._was_steady = viewers, now, is_steady
-        cost = max(self._cost, self._processor / viewers if not has_few and self._processor >= PROCESSOR_SAFE else 0)
+        cost = max(
+            self._cost, self._processor / viewers if not has_few and self._processor >= PROCESSOR_SAFE else 0
+        )
         if not cost or self._processor < (_ESTIMATE_UNTIL if self._estimate else _ESTIMATE_FROM):
             self._estimate = 0
-        elif abs((estimate := max(FEW_VIEWERS, PROCESSOR_SAFE / cost)) - self._estimate) > _CHANGE_MIN * estimate:
+        elif (
+            abs((estimate := max(FEW_VIEWERS, PROCESSOR_SAFE / cost)) - self._estimate)
+            > _CHANGE_MIN * estimate
+        ):
             self._estimate = _round_to_two_digits(estimate)
         limits = [SafeLoad(self._estimate, "processor")] if self._estimate else []
         if strain.lacks_connections or strain.queue_s >= self._queue_max_s:

@@ -26,6 +26,7 @@ SEALED = "{secret}|{ident}|{expires}|{jwt}|{folder}|{secret}"  # the text whose 
 _ROUTED = f"{ROUTE_PATH}/"
 _ROUTE = re.compile(f"{ROUTE_PATH}(?:/{NODE_MARK}({NODE_NAME})(?=/))?")
 _TOKEN = re.compile(f"/{TOKEN_MARK}" + r"\.".join(f"({one})" for one in TOKEN_FIELDS.values()) + "/")
+_ANY_TOKEN = re.compile(f"/{TOKEN_MARK}[^/]*")
 
 
 class PathToken(NamedTuple):
@@ -59,6 +60,11 @@ def route_of(node: str) -> str:
 def with_token(path: str, folder: str, token: str) -> str:
     """A path in or below a folder, with a token after the folder."""
     return f"{folder}{TOKEN_MARK}{token}/{path[len(folder) :]}"
+
+
+def without_tokens(path: str) -> str:
+    """A raw path for logs and traces."""
+    return _ANY_TOKEN.sub("", path)
 
 
 def split_marks(path: str) -> Marks | None:

@@ -26,7 +26,9 @@ def routing_metrics(traffic: Traffic, routes: Routes) -> Iterator[Metric]:
     networks = routes.locator.places
     yield counter("edge_requests", "Media requests answered.", traffic.requests_total)
     yield counter("edge_sent_bytes", "Media bytes sent.", traffic.bytes_total)
-    yield counter("edge_redirects", "Viewers redirected, by destination node.", routes.redirects, "to")
+    yield counter(
+        "edge_redirects", "Viewers redirected or assigned to a node, by that node.", routes.redirects, "to"
+    )
     yield counter("edge_unroutable", "Viewers for whom no node had capacity.", routes.unroutable)
     yield counter(
         "edge_routing_views", "Routing tables built from the cluster's state.", routes.router.tables_built

@@ -141,7 +141,9 @@ class FillResponder:
         live, target = self._cache.live, request.key.target
         newest, upcoming = live.newest_parts(target) if "_HLS_part=" in target else (live.newest(target), "")
         if upcoming and live.is_watched(upcoming):
-            self._prefetcher.start_fetch(upcoming)  # the origin holds it, so it arrives with the next playlist
+            self._prefetcher.start_fetch(
+                upcoming
+            )  # the origin holds it, so it arrives with the next playlist
         if newest and live.is_watched(newest) and not live.is_growing(newest):
             await self._prefetcher.prefetch(newest)
 

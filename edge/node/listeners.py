@@ -1,5 +1,6 @@
 """Binds the sockets of a node, and creates the member record with their addresses."""
 
+import logging
 import socket
 import time
 from contextlib import ExitStack
@@ -8,6 +9,8 @@ from dataclasses import dataclass
 from edge.config import Config
 from edge.model import MARKS_TAG, PEER_URL_TAG, TAGS_MAX, Address, Member, Status, first_incarnation
 from edge.net.sockets import bind, local_address, resolve
+
+log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +65,13 @@ def create_member(config: Config, sockets: Sockets) -> Member:
     )
     peer_url = {PEER_URL_TAG: config.public.peer_advertise} if config.public.peer_advertise else {}
     tags = node.tags | peer_url
+    if len(tags) < TAGS_MAX:
+        tags[MARKS_TAG] = "1"
+    else:
+        log.warning(
+            "node.tags leaves no room for %s, so no node can put tokens or nodes into paths; remove a tag",
+            MARKS_TAG,
+        )
     return Member(
         name=node.name,
         incarnation=first_incarnation(time.time()),
@@ -73,7 +83,7 @@ def create_member(config: Config, sockets: Sockets) -> Member:
         region=node.region,
         zone=node.zone,
         isp=node.isp,
-        tags=tags | {MARKS_TAG: "1"} if len(tags) < TAGS_MAX else tags,
+        tags=tags,
         backup_host=backup.host,
         backup_port=backup.port,
     )

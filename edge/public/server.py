@@ -20,7 +20,7 @@ from edge.cache.cache import EdgeCache
 from edge.http import cors, ranges
 from edge.http.body import Body
 from edge.http.keys import BadTargetError, Kind
-from edge.http.marks import ROUTE_PATH
+from edge.http.marks import ROUTE_PATH, without_tokens
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.request import READ_METHODS, STEERING_PREFIX, Client, Request, client_name
 from edge.http.response import Response, Vary, text_response
@@ -96,8 +96,8 @@ class PublicServer:
                 return self._finish(purged)
             response = await self.answer(request)
             on_response(response)
-            # Without the query, which may have a token.
-            log.debug("%s %s: %d", request.method, request.raw_path, response.status)
+            if log.isEnabledFor(logging.DEBUG):  # without the query, which may have a token
+                log.debug("%s %s: %d", request.method, without_tokens(request.raw_path), response.status)
         on_sent = partial(self._count_bytes, request)
         if not (features.front and (request.client is Client.FRONT or request.relay)):
             return self._finish(to_web_response(response, on_sent))

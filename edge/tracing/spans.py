@@ -16,6 +16,7 @@ from opentelemetry.trace import Span, SpanKind, Status, StatusCode, Tracer
 
 from edge.decide.routing import RouteAnswer
 from edge.http.marks import ROUTE_PATH as ROUTE
+from edge.http.marks import without_tokens
 from edge.http.request import STEERING_PREFIX, Client, Request
 from edge.http.response import Response
 from edge.public.server import PURGE
@@ -72,7 +73,7 @@ def route_template(path: str) -> str:
 
 def describe_request(span: Span, request: Request) -> None:
     """Describe a request, but not its sender."""
-    path = request.raw_path
+    path = without_tokens(request.raw_path)
     span.set_attributes(
         {
             HTTP_REQUEST_METHOD: method_name(request),

@@ -58,6 +58,13 @@ async def test_media_playlists_are_the_same_for_all_and_need_no_python(site, sig
         assert (answer.body, answer.cache) == (body, "hit")
 
 
+async def test_it_is_not_in_the_debug_log(site, signer, caplog):
+    playlist = await exchanged(site, signer.token())
+    with caplog.at_level("DEBUG", "edge.public.server"):
+        await site.get(playlist, **BROWSER)
+    assert "GET /live/v240/playlist.m3u8: 200" in caplog.messages
+
+
 async def test_it_is_never_wider_than_the_original(site, signer):
     everything = f"?{TOKEN_FIELD}={signer.token(cdniuc=claim_for_prefix(f'{HOST}/'))}"
     for path in (SEGMENT, "/paid/1.m4s"):

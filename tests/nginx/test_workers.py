@@ -4,6 +4,7 @@ import asyncio
 import os
 import signal
 import time
+from urllib.parse import urljoin
 
 import pytest
 
@@ -46,6 +47,25 @@ async def test_held_requests_reach_the_main_process_once(site, running, origin):
     assert (forwarded(node), backend(node).fill_responder.stored) == (1, 1)
 
 
+async def test_nginx_has_the_hinted_part_before_a_viewer_asks(site, running, origin):
+    playlist = (
+        b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-SERVER-CONTROL:CAN-BLOCK-RELOAD=YES\n"
+        b"#EXT-X-PART-INF:PART-TARGET=0.5\n#EXT-X-MEDIA-SEQUENCE:7\n#EXTINF:2,\n7.m4s\n"
+        b'#EXT-X-PART:DURATION=0.5,URI="8.0.m4s"\n#EXT-X-PRELOAD-HINT:TYPE=PART,URI="8.1.m4s"\n'
+    )
+    origin.serve(PLAYLIST, playlist, HLS | {"Cache-Control": "max-age=60"})
+    parts = [urljoin(PLAYLIST, name) for name in ("8.0.m4s", "8.1.m4s")]
+    for path in (SEGMENT, *parts):
+        origin.serve(path, b"part", MEDIA)
+    node = await site.start_node(running)
+    await site.get(SEGMENT)
+    await until(lambda: node.cache.live.is_watched(SEGMENT))
+    await site.get(f"{PLAYLIST}?_HLS_msn=8&_HLS_part=0")
+    await until(lambda: backend(node)._prefetcher.fetched == 2)
+    await running.stop("pune")
+    assert [(await site.get(path)).cache for path in parts] == ["hit", "hit"]
+
+
 async def test_a_request_after_a_purge_joins_none_from_before(site, running, origin):
     node = await site.start_node(running)
     release = origin.hold(SEGMENT, b"old", MEDIA)
@@ -82,6 +102,8 @@ async def test_new_sessions_follow_one_decision_as_far_as_there_is_room(site, ru
         "routing__trusted_proxies": "127.0.0.1",
         "monsoon__enabled": "false",
     }
+    await site.stop_nginx()
+    await site.start_nginx()  # it has to log the header of proxies
     node = await site.start_node(running)
     statuses = []
 
