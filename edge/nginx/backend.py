@@ -270,6 +270,7 @@ class NginxBackend:
     def end_reuse(self) -> None:
         """Make workers ask again for every response."""
         self.workers.end_reuse()
+        self.workers.inform()  # tokens for a new node are valid here at once
 
     def _state(self) -> State:
         keys, node_urls = (self._guard.verifiers.contents, self._node_urls()) if self._guard else ({}, {})

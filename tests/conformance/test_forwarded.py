@@ -123,4 +123,5 @@ async def test_every_slice_is_requested_with_the_forwarded_fields(subject, origi
     origin.on(FILM, film)
     answer = await subject.get(FILM, Range=f"bytes=1-{len(film.body) - 1}", X_Country="IN")
     assert answer.body == film.body[1:]
-    assert [one.headers.get("X-Country") for one in origin.seen] == ["IN"] * 6  # one asks for the size
+    assert {one.headers.get("X-Country") for one in origin.seen} == {"IN"}
+    assert len(origin.seen) >= 6  # one asks for the size

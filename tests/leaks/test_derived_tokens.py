@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 from edge.config import TOKEN_FIELD
+from edge.http.marks import TOKEN_MARK
 from edge.public.signing.container import claim_for_uri
 from leaks.deployment import HOST, LAYOUTS, SITE, file_at
 from public.signing.signer import Signer
@@ -157,5 +158,6 @@ async def test_token_in_an_mpd_reaches_no_other_host(deploy, origin, rng):
         origin.serve(path, mpd.encode())
         answer = await site.get(site.entry(path), site.token("/paid/"))
         for url in segment_urls(ElementTree.fromstring(answer.body), [SITE + path]):
-            assert url.startswith(own) or TOKEN_FIELD not in url, mpd
-            assert "ads.test" in mpd or TOKEN_FIELD in url, mpd
+            has_token = TOKEN_FIELD in url or TOKEN_MARK in url
+            assert url.startswith(own) or not has_token, mpd
+            assert "ads.test" in mpd or has_token, mpd

@@ -26,7 +26,7 @@ async def nodes(cluster):
 
 
 @pytest.mark.parametrize("engine", ["native", "hlsjs"])
-async def test_player_fetches_segments_from_several_nodes(cluster, nodes, page, engine):
+async def test_player_stays_with_one_node_until_that_fails(cluster, nodes, page, engine):
     errors, senders = [], set()
     page.on("pageerror", lambda error: errors.append(str(error)))
     await page.goto(f"{nodes['mumbai'].admin}/?player={engine}")
@@ -37,13 +37,13 @@ async def test_player_fetches_segments_from_several_nodes(cluster, nodes, page, 
         await asyncio.sleep(0.2)
     await playing
     assert await page.get_attribute("#player", "data-engine") == engine
-    assert len(senders) >= 2
+    assert len(senders) == 1
     if engine == "hlsjs":
-        shown = set((await page.get_attribute("#player", "data-nodes")).split())
-        assert len(shown) >= 2
-        assert shown <= set(CITIES)
-        await nodes["pune"].crash()
+        (name,) = senders
+        assert await page.get_attribute("#player", "data-nodes") == name
+        await nodes[name].crash()
         await play(page, 8)  # more than its buffer
+        assert (await page.get_attribute("#player", "data-nodes")).split()[0] in set(CITIES) - senders
     assert await page.is_hidden("#faults")  # only the demo has these buttons
     assert await page.is_hidden("#match")
     assert errors == []

@@ -38,7 +38,10 @@ ONLY_WITH_FAULTS = WITH_JUNK_AND_HANGING_ORIGIN | {
     ("Faults", "{{reason}}"),
     ("Strange datagrams", "{{reason}}"),
     ("Refused at admin ports", "{{reason}}"),
-    ("nginx, by what its cache did", "{{reason}}"),  # the demo has no nginx
+    # The demo has no nginx.
+    ("nginx, by what its cache did", "{{reason}}"),
+    *(("Worker requests", legend) for legend in ("{{reason}}", "connections dropped by nginx")),
+    *(("Worker processes", legend) for legend in ("running", "restarts")),
     # The demo has no services.
     *((f"{what} by service", "{{service_name}}") for what in ("Requests", "Hit rate", "Failed fills")),
     # Each zone of the demo has one node, so nodes do not fill from each other.

@@ -107,7 +107,7 @@ export class Player {
     const engine = this.section.dataset.engine === "native" ? "the browser's HLS player" : "hls.js";
     setText(this.state, `${video.videoHeight}p with ${engine}, ${buffered} s buffered${this.limit}`);
     const names = this.recentNodes.slice(0, NODES_MAX).join(", ");
-    setText(this.nodes, names ? `latest segments from ${names}` : "the cluster chooses a node for each segment");
+    setText(this.nodes, names ? `latest segments from ${names}` : "the cluster chooses a node");
   }
 }
 
