@@ -24,7 +24,6 @@ _READING_MAX_AGE_S = 5.0
 class _Master(NamedTuple):
     """nginx's first process, as this one sees it."""
 
-    pid: int
     cores: float
     shares_limit: bool  # with this process
 
@@ -41,7 +40,6 @@ class StrainMeter:
     def __init__(self, folder: SharedFolder, status: StubStatus, workers: WorkerPool) -> None:
         self._folder, self._status, self._workers = folder, status, workers
         self._own, self._nginx = ProcessorMeter(), ProcessorMeter()
-        self._cores = cores_limit()
         self._master: _Master | None = None
 
     def measure(self) -> Strain:
@@ -52,7 +50,7 @@ class StrainMeter:
         shared_cores = nginx.cores if self._master and self._master.shares_limit else 0.0
         main = own.busy.get(os.getpid(), 0.0)
         shares = (
-            (own.cores + shared_cores) / self._cores,
+            (own.cores + shared_cores) / cores_limit(),  # limits can change while a container runs
             nginx.cores / nginx_cores,
             sum(nginx.busy.values()) / (sizing.nginx_workers if sizing else max(1, len(nginx.busy))),
             *(busy for pid, busy in own.busy.items() if pid != os.getpid()),
@@ -65,8 +63,7 @@ class StrainMeter:
         """The times of nginx's processes, as far as they are known, and the cores that they may use."""
         with suppress(OSError, ValueError):
             pid = int(self._folder.pid.read_text())
-            if not (self._master and self._master.pid == pid):
-                self._master = _find_master(pid)
+            self._master = _find_master(pid)
             if self._master:
                 children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
                 return read_processes(map(int, children)), self._master.cores
@@ -86,4 +83,4 @@ def _find_master(pid: int) -> _Master | None:
     if not (process / "cmdline").read_bytes().startswith(b"nginx: master"):
         return None
     shares_limit = (process / "cgroup").read_text() == Path("/proc/self/cgroup").read_text()
-    return _Master(pid, cores_limit(pid=pid), shares_limit)
+    return _Master(cores_limit(pid=pid), shares_limit)

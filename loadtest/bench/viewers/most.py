@@ -23,7 +23,7 @@ from loadtest.nodes.program import exit_with_parent
 _KBPS = 64
 _STEP = 150  # viewers that each process of players adds at a time
 _BUSY_MAX = 85  # percent of all cores
-_RAMP_MAX_S, _WATCH_S = 100, 600
+_RAMP_MAX_S, _WATCH_S = 80, 600
 _SAMPLE_EVERY_S = 10
 _CACHE_BYTES = "2MiB"  # is full after a few minutes, so that growth after that is a fault
 
