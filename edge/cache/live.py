@@ -54,10 +54,8 @@ class _Edge(NamedTuple):
 
     newest: str  # key of its last segment; empty if players read parts instead
     expected: tuple[str, ...]  # keys of its last and next segments and parts
-    parts: tuple[str, str] = (
-        "",
-        "",
-    )  # keys of its last part and the next one; empty unless they are whole files
+    # Keys of its last part and the next one; empty unless they are whole files.
+    parts: tuple[str, str] = ("", "")
 
 
 class LiveStreams:

@@ -34,9 +34,8 @@ def nginx_config(file: str | None, to: str | None, **flags: str | None) -> None:
     if warning := capacity_warning(config, machine):
         click.echo(f"warning: {warning}", err=True)
     text = render(config, machine)
-    with suppress(
-        OSError, subprocess.SubprocessError
-    ):  # nginx may be in another container; `nginx.sh` looks there
+    # nginx may be in another container; `nginx.sh` looks there.
+    with suppress(OSError, subprocess.SubprocessError):
         version = subprocess.run(["nginx", "-V"], capture_output=True, text=True, timeout=10, check=True)  # noqa: S607
         text = for_build(text, version.stderr)
     if to is None:

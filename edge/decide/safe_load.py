@@ -13,10 +13,8 @@ PROCESSOR_SAFE = 0.8  # share of its time up to which the busiest process, or al
 # Lag and processor time have other causes than viewers, too. Neither lowers the capacity below so many,
 FEW_VIEWERS = 100
 _LAG_CAPACITY_MIN = 0.1  # or, in the case of lag, this share of the configured viewers if that is less.
-_ESTIMATE_FROM, _ESTIMATE_UNTIL = (
-    0.3,
-    0.15,
-)  # share of the time; below, what a node does anyway outweighs its viewers
+# Share of the time; below, what a node does anyway outweighs its viewers.
+_ESTIMATE_FROM, _ESTIMATE_UNTIL = 0.3, 0.15
 _SMOOTHING_S = 3.0
 _STEADY = 0.03  # share by which the number of viewers may change in a second
 _CHANGE_MIN = 0.1  # of the estimate, since each change moves viewers and is sent to the whole cluster

@@ -13,9 +13,8 @@ WORKERS_MAX = 16
 # With nginx. Viewers of low-latency HLS cost most, so the numbers of processes are enough for them.
 _VIEWERS_PER_NGINX_WORKER, _VIEWERS_PER_WORKER, _CORES_PER_WORKER = 250, 2000, 3
 _CONNECTIONS_PER_VIEWER = 2  # with HTTP/1.1, for video and audio
-_CONNECTIONS_SPARE = (
-    3  # as a factor: held requests have a second connection, and nginx's workers get unequal shares
-)
+# As a factor: held requests have a second connection, and nginx's workers get unequal shares.
+_CONNECTIONS_SPARE = 3
 _CONNECTIONS_MIN, _EMBEDDED_CONNECTIONS_MAX = 16_384, 65_536
 _FILES_PER_CONNECTION = 1.25  # one that sends a stored object has its file open
 # No machine does better than this, whatever the streams are.

@@ -69,11 +69,12 @@ _INDENT = "    "
 _PLAYLISTS = f"location ~* {keys.PLAYLIST_NAMES}"
 _IGNORED_HEADERS = "Expires Set-Cookie Vary"
 _TLS_SESSIONS_PER_MIB = 4000  # from nginx's documentation
+# For each request.
 _SMALL_BUFFERS = (
     "proxy_buffer_size 8k;",
     "proxy_buffers 4 8k;",
     "proxy_busy_buffers_size 16k;",
-)  # for each request
+)
 _ONE_PACKET = "sendfile off;"  # sends headers and a small body together
 _LEAVE = "if ($edge_elsewhere) { return 420; }"  # while the main process hangs, viewers go to another node
 

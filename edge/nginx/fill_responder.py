@@ -141,9 +141,8 @@ class FillResponder:
         live, target = self._cache.live, request.key.target
         newest, upcoming = live.newest_parts(target) if "_HLS_part=" in target else (live.newest(target), "")
         if upcoming and live.is_watched(upcoming):
-            self._prefetcher.start_fetch(
-                upcoming
-            )  # the origin holds it, so it arrives with the next playlist
+            # The origin holds it, so it arrives with the next playlist.
+            self._prefetcher.start_fetch(upcoming)
         if newest and live.is_watched(newest) and not live.is_growing(newest):
             await self._prefetcher.prefetch(newest)
 

@@ -48,9 +48,8 @@ class MarkedLinks:
         marks = request.marks
         here = with_token(self._path, marks.folder, token) if marks and marks.token else self._path
         self._here = (marks.route if marks else "") + here
-        self.base = self._relative(
-            self._path[: self._path.rfind("/") + 1]
-        )  # for URIs that stay in the folder
+        # For URIs that stay in the folder.
+        self.base = self._relative(self._path[: self._path.rfind("/") + 1])
 
     def link(self, uri: bytes) -> bytes:
         """What to write in place of a URI that leads to this cluster."""

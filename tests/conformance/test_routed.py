@@ -8,6 +8,7 @@ import pytest
 from cache.fake_origin import ENDED_PLAYLIST
 from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
+from edge.model import TAGS_MAX
 from nginx.site import nodes_for_viewers
 from wait import until
 
@@ -84,3 +85,9 @@ async def test_no_marks_are_written_while_a_node_would_not_know_them(subject, or
     await running.start("old")
     await until(lambda: len(subject.node.gossip.view().alive) == 2)
     assert (await subject.get(MAIN)).body == body
+
+
+async def test_a_node_says_when_its_tags_leave_no_room_for_marks(running, caplog):
+    node = await running.start("pune", node__tags=",".join(f"t{number}=1" for number in range(TAGS_MAX)))
+    assert len(node.member.tags) == TAGS_MAX
+    assert "node.tags leaves no room for edge/marks" in caplog.text

@@ -1,4 +1,5 @@
 import json
+from contextlib import aclosing
 from pathlib import Path
 
 from click.testing import CliRunner
@@ -11,6 +12,10 @@ from loadtest.bench.metrics import COST_MAX_MS, NODES, SIZE_MAX_KB, scrape_busy_
 from loadtest.bench.readme import with_figures
 from loadtest.bench.records import compression_ratio, record_size
 from loadtest.bench.rows import Row, format_row
+from loadtest.bench.servers import run_server
+from loadtest.bench.servers.paced_origin import SEGMENT_S
+from loadtest.bench.viewers.players import Players
+from wait import until
 
 
 def test_row_meets_its_target():
@@ -81,3 +86,13 @@ def test_readme_shows_the_stored_figures():
     assert with_figures(readme, entries) == readme
     entries["serve.nginx.rate"] |= {"value": 1234.4, "date": "2030-01-02"}
     assert "| the same with nginx | 1,234 per second | 2030-01-02 |\n\n" in with_figures(readme, entries)
+
+
+async def test_paced_players_count_media_and_refusals():
+    with run_server("paced_origin", "64", "0") as origin:
+        urls = iter([f"{origin}/live/match/main.m3u8"] * 3 + [f"{origin}/missing"])
+        async with aclosing(Players(lambda: next(urls))) as players:
+            await players.add(4, 0)
+            await until(lambda: players.results.played_s >= 3 * SEGMENT_S and players.results.refused)
+            await until(lambda: players.results.sessions == 3)
+    assert (players.results.refused, players.results.failures) == ({"status 404": 1}, {})

@@ -18,9 +18,8 @@ from edge.playlists.parse import Format
 from edge.public.front import Send
 from edge.state.bounded import BoundedDict
 
-MOMENT_S = (
-    0.05  # in which nginx stores a response; the main process answers at most 20 equal requests a second
-)
+# The time in which nginx stores a response. The main process answers at most 20 equal requests a second.
+MOMENT_S = 0.05
 _HELD_MAX_S = 1.0
 _GRANTS_MAX = 16_384
 _FOR_OBJECT = Reuse(vary=Vary.NOTHING)

@@ -22,9 +22,8 @@ from edge.state.quality import Sample
 from edge.state.traffic import Batch
 from edge.wire.keys import KeyRing
 
-RELAY_HEADER = (
-    "Edge-Relay"  # of requests: `Setup.secret`, `State.version`, whether the viewer watches, its shard
-)
+# In requests: `Setup.secret`, `State.version`, whether the viewer watches, its shard.
+RELAY_HEADER = "Edge-Relay"
 SHARING_HEADER = "Edge-Sharing"  # of responses: `Sharing`, as JSON
 _SIZE = struct.Struct("=I")
 

@@ -21,9 +21,8 @@ from edge.state.bounded import BoundedDict
 
 BODIES_MAX_BYTES = 64 * 1024 * 1024  # that are kept for other viewers
 EXCHANGES_MAX = 16_384
-ALONE_MAX = (
-    256  # requests in flight whose responses are for one viewer; more would delay the main process's gossip
-)
+# Requests in flight whose responses are for one viewer; more would delay the main process's gossip.
+ALONE_MAX = 256
 _ALONE_WAIT_S = 10.0
 _JOINS_MAX = 4
 

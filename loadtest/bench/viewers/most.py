@@ -50,12 +50,12 @@ def most() -> Iterator[Row]:
         (statistics.mean(sizes[half:]) - statistics.mean(sizes[:half])) / 2**20
         for sizes in zip(*samples, strict=True)
     )
-    faults = sum(one.stalls + one.failures.total() for one in results)
     yield from rows_about(
         f"a node and its players on {cores} cores, for ten minutes",
         "serve.viewers.most",
         ("viewers", "live viewers", sum(one.sessions for one in results), "viewers"),
-        ("stalls", "stalls and failed requests", faults, "", 0),
+        ("stalls", "late segments", sum(one.stalls for one in results), "", 0),
+        ("failures", "failed requests", sum(one.failures.total() for one in results), "", 0),
         ("memory", "growth of memory from the third quarter to the fourth", memory, "MiB", 5),
         ("disk", "growth of files from the third quarter to the fourth", disk, "MiB", 5),
     )
