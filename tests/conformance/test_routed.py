@@ -9,11 +9,17 @@ from cache.fake_origin import ENDED_PLAYLIST
 from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
 from edge.model import TAGS_MAX
-from nginx.site import nodes_for_viewers
 from wait import until
 
 HOUR = {"Cache-Control": "max-age=3600"}
 MAIN, VIEWERS, SEGMENTS = "/v1/route/live/main.m3u8", 12, 3
+
+
+def routed_to(node):
+    """How many nodes take viewers in a node's routing table, which follows its view with a delay."""
+    return sum(
+        one.load is not None and one.takes_viewers for one in node.serving.routes.shards.table.view.nodes
+    )
 
 
 async def follow(subjects, router, path):
@@ -48,6 +54,7 @@ async def test_a_viewer_has_one_node_whichever_node_is_asked(backend, origin, ru
         def counted():
             return sum(one.node.traffic.viewer_count(time.monotonic()) for one in nodes)
 
+        await until(lambda: all(routed_to(one.node) == len(nodes) for one in nodes))
         playlists, used = [], []
         for viewer in range(VIEWERS):
             main = await nodes[0].get(f"{MAIN}?CMCD=sid%3D%22{viewer}%22")
@@ -60,9 +67,7 @@ async def test_a_viewer_has_one_node_whichever_node_is_asked(backend, origin, ru
 
         rest = [one for one in nodes if one.node.member.name != used[0]]
         await running.stop(used[0])
-        await until(
-            lambda: all(nodes_for_viewers(one.node) == 2 and one.node.backend.recorded for one in rest)
-        )
+        await until(lambda: all(routed_to(one.node) == 2 and one.node.backend.recorded for one in rest))
         for viewer, name in enumerate(used):
             (now,) = await watch(viewer, playlists[viewer], rest)
             assert (now == name) is (name != used[0])
