@@ -6,10 +6,6 @@ from typing import Any
 from loadtest.bench.rows import format_number
 
 _FIGURES = {
-    "serve.viewers.most.viewers": (
-        "live viewers for ten minutes, with their players on the same cores",
-        "{}",
-    ),
     "serve.origin.healthy.mean": ("requests to the origin", "{} per segment and zone"),
     "serve.dead.sim.crash": ("a killed node, one of 300, gets no new viewers after", "{} s"),
     "gossip.urgent.1000.all": ("a purge reaches 1,000 nodes with 10% packet loss in", "{} ms"),
