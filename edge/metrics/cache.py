@@ -16,7 +16,7 @@ from edge.node.prewarm import Prewarmer
 _BACKEND_HELP = {
     "cache_disk_full": "1 while cache.disk_path is full and nothing more is stored.",
     "nginx_answers_passed": "Responses that nginx was told not to store.",
-    "nginx_answers_stored": "Responses that nginx was told to store.",
+    "nginx_answers_stored": "Responses that nginx may cache.",
     "nginx_connections": "Open connections of nginx, from stub_status.",
     "nginx_disk_full": "1 while the volume of nginx's cache is nearly full and nothing more is stored.",
     "nginx_dropped_connections": "Connections that nginx closed because it had too many, since it started.",
@@ -29,7 +29,7 @@ _BACKEND_HELP = {
     "nginx_purged_files": "Cache files that purges removed or marked stale.",
     "nginx_served": "Requests answered by nginx, by its cache status.",
     "nginx_steering_purges": "Times that steering manifests and redirects were removed from nginx's cache.",
-    "nginx_steering_stored": "Steering manifests and redirects that nginx was told to store.",
+    "nginx_steering_stored": "Steering manifests and redirects that nginx may cache.",
     "nginx_up": "1 while nginx responds.",
     "nginx_warm_errors": "Newest live segments that nginx could not be made to fetch.",
     "nginx_warmed": "Newest live segments that nginx was made to fetch.",

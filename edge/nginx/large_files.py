@@ -26,7 +26,7 @@ from edge.nginx.purger import Purger
 from edge.nginx.shared_folder import SharedFolder
 
 SLICE_VARIANT = "slice:$slice_range"
-FILES_MAX = 16_384  # that nginx is told of
+FILES_MAX = 16_384  # marker files in the shared folder
 _SLICE_RANGE = re.compile(r"bytes=\d+-\d+", re.ASCII)
 _PURGE_WAIT_S = 2.0
 

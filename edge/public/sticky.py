@@ -45,7 +45,7 @@ class StickyNodes:
         return RouteAnswer(*order.pathways[0], reason), by_place
 
     def update(self) -> bool:
-        """Whether a node that viewers were told to stay with has failed, or has moved, since the last call."""
+        """Whether a node with assigned viewers has failed, or has changed its URL, since the last call."""
         if not self._healthy:
             return False
         known = self._healthy

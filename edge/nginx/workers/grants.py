@@ -102,7 +102,7 @@ class Grants:
 
 
 def _reuse_of(request: Request, response: Response) -> Reuse | None:
-    """For whom a response holds; None: only for its own request."""
+    """Which other viewers may get the same response; None: nobody."""
     stored = response.stored
     if stored is None:
         return response.reuse or (_FOR_OBJECT if response.is_failure and not request.forwarded else None)

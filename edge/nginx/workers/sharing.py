@@ -1,4 +1,4 @@
-"""Gives one response of the main process to all viewers for whom it holds.
+"""Collapses equal requests: one response of the main process is sent to all viewers who may share it.
 
 Which these are is known only from the response. So, as with `Vary` in any cache, a worker assumes that it is as it was
 the last time for the object, and viewers for whom that turns out wrong try again.

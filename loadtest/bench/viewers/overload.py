@@ -19,7 +19,7 @@ from loadtest.nodes.client import wait_until_joined
 from loadtest.nodes.cluster import Node, run_nodes, zoned_settings
 
 _CORES = {"nginx": 0.1, "node": 0.25}
-_PERIOD_US = 100_000  # as in Kubernetes
+_PERIOD_US = 100_000  # the default of control groups
 _PRESENT, _OFFERED = 400, 3000
 _ARRIVAL_S, _STAY_S = 20, 30
 
