@@ -28,7 +28,7 @@ class RequestParser:
         services: the current ones.
         proxies: whose headers are trusted.
         scheme: of the public port.
-        is_peer: whether a request with these headers was sent by another node.
+        is_peer: whether another node has sent a request, by its `PEER_HEADER` and its address.
         identify: reads the headers of the cache in front of this process, if there is one.
     """
 
@@ -37,7 +37,7 @@ class RequestParser:
         services: ServiceIndex,
         proxies: Proxies,
         scheme: str = "http",
-        is_peer: Callable[[Mapping[str, str]], bool] = lambda _: False,
+        is_peer: Callable[[str, str], bool] = lambda *_: False,
         identify: Callable[[Mapping[str, str]], Forwarding] | None = None,
     ) -> None:
         self._services = services
@@ -81,11 +81,11 @@ class RequestParser:
         if self._identify:
             address, is_fill, is_prefetch, shard, relay = self._identify(headers)
             client = Client.FRONT if is_fill else client
-        if PEER_HEADER in headers and self._is_peer(headers):
-            client = Client.PEER
         if is_proxied := self._proxies.exist and self._proxies.is_trusted(address):
             address = self._proxies.viewer_address(address, joined_field(headers, self._proxies.header))
             scheme = self._proxies.scheme(headers) or scheme
+        if PEER_HEADER in headers and self._is_peer(headers[PEER_HEADER], address):
+            client = Client.PEER
         cmcd, session_field = cmcd_argument(query), headers.get("CMCD-Session", "")
         session = session_id(cmcd, session_field) if cmcd or session_field else ""
         viewer = session or client_name(address, headers.get("User-Agent", ""))

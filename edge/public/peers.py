@@ -2,9 +2,11 @@
 
 import math
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
+from urllib.parse import urlsplit
 
+from edge.config.checks import is_loopback
 from edge.decide.placement import FillSource, cached_sources, fill_sources, without_failing
 from edge.decide.popularity import Popularity
 from edge.gossip.keys import Keys
@@ -19,12 +21,14 @@ class PeerAuth:
         name: of this node.
         cluster: name of the cluster.
         keys: the cluster's keys, and which of them each node has.
+        view: the current state of the cluster.
     """
 
-    def __init__(self, name: str, cluster: str, keys: Keys) -> None:
+    def __init__(self, name: str, cluster: str, keys: Keys, view: Callable[[], ClusterView]) -> None:
         self._name = name
         self._cluster = cluster
         self._keys = keys
+        self._view = view
 
     def header_for(self, target: str) -> str:
         """The value of the `peer_auth.HEADER` field in a request to the node `target`."""
@@ -32,12 +36,19 @@ class PeerAuth:
             self._keys.ring_for(target), self._cluster, self._name, target, time.time()
         )
 
-    def is_peer(self, headers: Mapping[str, str]) -> bool:
-        """Whether a request with these headers was sent by another node."""
-        field = headers.get(peer_auth.HEADER)
-        return field is not None and bool(
-            peer_auth.verify_header(field, self._keys.ring, self._cluster, self._name, time.time())
-        )
+    def is_peer(self, field: str, address: str) -> bool:
+        """Whether another node has sent a request with this value of the field from this address.
+
+        Without keys, anybody can compute the value. But then all nodes are on one machine.
+        """
+        ring = self._keys.ring
+        source = peer_auth.verify_header(field, ring, self._cluster, self._name, time.time())
+        if ring.secret or not source:
+            return source != ""
+        view = self._view()
+        own_hosts = (urlsplit(node.member.public).hostname for node in view.nodes)
+        is_member = source != self._name and view.node(source) is not None
+        return is_member and (is_loopback(address) or address in own_hosts)
 
 
 class FillSources:

@@ -157,7 +157,7 @@ async def edge_cache(origin: PretendOrigin, clock: Clock, cluster=None, **limits
 
 def public_server(cache, routes=None, routing=None, traffic=None) -> PublicServer:
     """A public port for a cache, without optional features. Every request with the field of nodes is one's."""
-    parser = RequestParser(cache.services, Proxies(routing or RoutingConfig()), is_peer=lambda _: True)
+    parser = RequestParser(cache.services, Proxies(routing or RoutingConfig()), is_peer=lambda *_: True)
     return PublicServer(parser, cache, traffic or Traffic(), routes, PublicFeatures())
 
 
@@ -171,7 +171,7 @@ def received(path=SEGMENT, query="", method="GET", remote="", **fields):
 def request(path=SEGMENT, query="", method="GET", *, services=None, routing=None, **fields) -> Request:
     """A parsed request; for the arguments see `received`."""
     parser = RequestParser(
-        services or ServiceIndex(), Proxies(routing or RoutingConfig()), is_peer=lambda _: True
+        services or ServiceIndex(), Proxies(routing or RoutingConfig()), is_peer=lambda *_: True
     )
     asked = received(path, query, method, **fields)
     return parser.parse(asked, asked.remote)

@@ -157,8 +157,8 @@ async def test_nodes_authenticate_each_other_during_a_rotation(site):
     await until(lambda: len(pune.gossip.keys.ring.keys) == 2)
     pune.gossip.keys.rotate_to(pune.gossip.keys.ring.led_by(key_id(NEW)), 0.0, (key_id(NEW),))
     assert pune.gossip.keys.ring.keys[0] == NEW
-    assert delhi.serving.peer_auth.is_peer({"Edge-Peer": pune.serving.peer_auth.header_for("delhi")})
-    assert pune.serving.peer_auth.is_peer({"Edge-Peer": delhi.serving.peer_auth.header_for("pune")})
+    assert delhi.serving.peer_auth.is_peer(pune.serving.peer_auth.header_for("delhi"), "192.0.2.1")
+    assert pune.serving.peer_auth.is_peer(delhi.serving.peer_auth.header_for("pune"), "192.0.2.1")
 
 
 async def test_cluster_without_keys_refuses_commands(running, http):

@@ -1,10 +1,18 @@
-"""Choosing the nodes from which a missing object is requested."""
+"""Which requests are those of other nodes, and from which nodes a missing object is requested."""
 
-from cache.fake_origin import Clock
+import time
+
+import pytest
+
+from cache.fake_origin import SEGMENT, Clock
 from decide.views import node, view
 from edge.decide.placement import ORIGIN, FillSource, fill_sources
 from edge.public.peers import FillSources
 from edge.state.view import VIEW_AGE_S
+from edge.wire.keys import KeyRing
+from edge.wire.peer_auth import HEADER, create_header
+from http_client import fetch
+from public.signing.signer import Signer
 
 ALONE, BOTH = view(node("me")), view(node("me"), node("owner"))
 OWNER = FillSource("owner", "http://owner.example")
@@ -25,3 +33,27 @@ def test_view_is_reused_for_a_few_milliseconds():
 def test_failing_nodes_are_asked_last():
     sources = FillSources(lambda: BOTH)
     assert [source.node for source in sources(PATH, (), ["owner"])] == ["", "owner"]
+
+
+@pytest.mark.parametrize(
+    ("source", "viewer", "status"),
+    [
+        ("delhi", "127.0.0.1", 200),
+        ("delhi", "192.0.2.1", 403),
+        ("pune", "127.0.0.1", 403),
+        ("stranger", "127.0.0.1", 403),
+    ],
+)
+async def test_without_keys_only_members_on_this_machine_need_no_token(
+    running, http, tmp_path, source, viewer, status
+):
+    pune, _ = await running.start_nodes(
+        "pune",
+        "delhi",
+        signing__keys_file=str(Signer(tmp_path).file),
+        signing__required_prefixes="/",
+        routing__trusted_proxies="127.0.0.1/32",
+    )
+    field = create_header(KeyRing.insecure("edge"), "edge", source, "pune", time.time())
+    headers = {HEADER: field, "X-Forwarded-For": viewer}
+    assert (await fetch(http, pune.member.public + SEGMENT, headers=headers)).status == status
