@@ -91,8 +91,10 @@ def lacks_range(request: Request, stored: StoredResponse) -> bool:
         span = requested_range(request, stored, stored.headers, size) if stored.status == 200 else None
     except UnsatisfiableError:
         return True
-    # Another node may have requested more than there is, to learn the size.
-    return span is not None and request.client is not Client.PEER and size < bytes_needed(request) < math.inf
+    # Another node may request more than there is, to learn the size. nginx does so for the last slice.
+    if request.client is Client.PEER or (request.client is Client.FRONT and not may_grow(stored)):
+        return False
+    return span is not None and size < bytes_needed(request) < math.inf
 
 
 def bytes_needed(request: Request) -> float:

@@ -118,10 +118,11 @@ async def test_public_object_from_a_peer_is_stored_for_viewers_with_cookies(
             assert node.node.cache.holds(SEGMENT)
 
 
-async def test_every_slice_is_requested_with_the_forwarded_fields(subject, origin):
+async def test_every_slice_is_requested_with_the_forwarded_fields(subject, origin, monkeypatch):
+    monkeypatch.setattr("edge.cache.lookup._GROWTH_CHECK_S", 0.0)  # nginx's last slice exceeds the file
     film = LargeFile(9 * MIB)
     origin.on(FILM, film)
     answer = await subject.get(FILM, Range=f"bytes=1-{len(film.body) - 1}", X_Country="IN")
     assert answer.body == film.body[1:]
     assert {one.headers.get("X-Country") for one in origin.seen} == {"IN"}
-    assert len(origin.seen) >= 6  # one asks for the size
+    assert len(origin.seen) == 6  # one asks for the size

@@ -39,7 +39,6 @@ async def test_a_viewer_has_one_node_whichever_node_is_asked(backend, origin, ru
     for number in range(SEGMENTS):
         origin.serve(f"/live/v240/{number}.m4s", b"media", HOUR)
     hosts, settings = ["127.0.0.1"] * 3, {"node__capacity": "10", "monsoon__enabled": "false"}
-    settings["admission__enabled"] = "false"  # a busy machine must not look like a full node
     async with started_zone(
         backend, running, http, tmp_path, hosts, cache__origin=origin.url, **settings
     ) as nodes:
