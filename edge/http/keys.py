@@ -46,6 +46,8 @@ _is_directive = re.compile(r"_HLS_(?:msn|part|skip)=").match
 _UNRESERVED = frozenset(string.ascii_letters + string.digits + "-._~")
 _ESCAPE = re.compile(r"%([0-9A-Fa-f]{2})?")
 _NOT_IN_PATH = re.compile(r"[^\x21-\x7e]|[?#]")
+_PLAIN_NAME = re.compile(r"[\w-][\w.-]*", re.ASCII)
+_PLAIN_FOLDER = re.compile(r"(/(?:[\w@-][\w.@-]*/)*)[\w.-]*(?:\?|\Z)", re.ASCII)
 _CONTROL = re.compile(r"[\x00-\x1f\x7f\\]")
 
 
@@ -176,6 +178,10 @@ def linked_target(key: str, uri: str) -> str:
     """The target that a URI in the playlist of `key` leads to; with scheme and host if it names these."""
     if uri.startswith("//"):  # a host; the result could be mistaken for a path
         return f"http:{uri}"
+    if _PLAIN_NAME.fullmatch(uri) and (
+        folder := _PLAIN_FOLDER.match(key)
+    ):  # `urljoin` takes five times as long
+        return folder[1] + uri
     try:
         path, _, query = urljoin(key, uri).partition("#")[0].partition("?")
     except ValueError:  # e.g. a bracket that is not closed

@@ -106,6 +106,7 @@ class NginxBackend:
             cache,
             self._nginx,
             prefetcher=self._prefetcher,
+            demand=self.totals.demand,
             write_limiter=self._write_limiter,
             services=self.services,
             large=self._large,

@@ -22,7 +22,7 @@ from edge.nginx.headers import (
     storable_headers,
 )
 from edge.nginx.keys import SLICE, Fill, with_variant
-from edge.nginx.prefetch import Prefetcher
+from edge.nginx.prefetch import Demand, Prefetcher
 from edge.nginx.services import ServicesFile
 from edge.nginx.write_limit import WriteLimiter
 from edge.public.front import Send
@@ -35,6 +35,7 @@ class FillResponder:
         cache: this process's cache.
         nginx: state of nginx's cache.
         prefetcher: makes nginx fetch the newest segment before viewers request it.
+        demand: says for which streams that is of use.
         write_limiter: limits how much nginx stores.
         services: that nginx should know.
         large: the objects that nginx stores in slices.
@@ -46,6 +47,7 @@ class FillResponder:
         nginx: NginxCacheState,
         *,
         prefetcher: Prefetcher,
+        demand: Demand,
         write_limiter: WriteLimiter,
         services: ServicesFile,
         large: large_files.LargeFiles,
@@ -53,6 +55,7 @@ class FillResponder:
         self._cache = cache
         self._nginx = nginx
         self._prefetcher = prefetcher
+        self._demand = demand
         self._write_limiter = write_limiter
         self._services = services
         self._large = large
@@ -139,11 +142,15 @@ class FillResponder:
     async def _prefetch_newest(self, request: Request) -> None:
         """Let nginx have what the viewers of a playlist will request next, all at once."""
         live, target = self._cache.live, request.key.target
-        newest, upcoming = live.newest_parts(target) if "_HLS_part=" in target else (live.newest(target), "")
-        if upcoming and live.is_watched(upcoming):
-            # The origin holds it, so it arrives with the next playlist.
-            self._prefetcher.start_fetch(upcoming)
-        if newest and live.is_watched(newest) and not live.is_growing(newest):
+        if "_HLS_part=" in target:  # this process fetches no parts by itself, so one viewer is enough
+            newest, upcoming = live.newest_parts(target)
+            if upcoming and live.is_watched(upcoming):
+                # The origin holds it, so it arrives with the next playlist.
+                self._prefetcher.start_fetch(upcoming)
+            is_wanted = live.is_watched(newest)
+        else:
+            is_wanted = self._demand.is_high(newest := live.newest(target), time.monotonic())
+        if newest and is_wanted and not live.is_growing(newest):
             await self._prefetcher.prefetch(newest)
 
     def _may_be_stale(self, key: str) -> bool:

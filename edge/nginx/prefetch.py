@@ -1,6 +1,7 @@
 """Makes nginx fetch the newest segment or part before viewers request it.
 
 Otherwise all live viewers would request a new segment at the same time, and nginx would forward all of them.
+With few viewers that costs less than a prefetch, which passes the body through this process once more.
 """
 
 import asyncio
@@ -8,15 +9,37 @@ import asyncio
 import aiohttp
 from yarl import URL
 
+from edge.cache.live import PATTERNS_MAX
+from edge.http.keys import path_of
 from edge.http_client import create_client
 from edge.model import Address
 from edge.net.sockets import has_ipv6
 from edge.nginx.cache_index import NginxCacheIndex
+from edge.state.bounded import BoundedDict
+from edge.state.decaying_sum import DecayingSum
 
 WAIT_S = 0.2  # a playlist is delayed by at most this time
 _FETCH_MAX_S = 5.0
 _FETCHES_MAX = 256
-_PIECE_BYTES = 256 * 1024
+HIGH_RATE = 3.0  # requests per second for the segments of a rendition; six viewers with segments of 2 s
+
+
+class Demand:
+    """How often viewers request segments, by folder."""
+
+    def __init__(self) -> None:
+        self._requests = BoundedDict[str, DecayingSum](PATTERNS_MAX)
+
+    def add(self, folder: str, requests: int, now: float) -> None:
+        """Count requests in a folder, which ends with a slash."""
+        total = self._requests.get(folder) or DecayingSum()
+        total.add(requests, now)
+        self._requests.put(folder, total)
+
+    def is_high(self, target: str, now: float) -> bool:
+        """Whether several viewers will request a new segment at the same time."""
+        total = self._requests.get(path_of(target).rpartition("/")[0] + "/")
+        return total is not None and total.rate(now) >= HIGH_RATE
 
 
 class Prefetcher:
@@ -71,7 +94,7 @@ class Prefetcher:
         try:
             # The User-Agent replaces a token, so it must not reach the host of a redirect.
             async with http.get(URL(path, encoded=True), allow_redirects=False) as response:
-                async for _ in response.content.iter_chunked(_PIECE_BYTES):
+                async for _ in response.content.iter_any():
                     pass
                 self.fetched += response.status == 200
                 self.failed += response.status != 200

@@ -22,7 +22,7 @@ class HotSegments:
     the lower rates is removed, and a path that is added later starts with the highest rate that was removed. So no
     rate is ever too low, and none is too high by more than the sum of all rates over `capacity` + 1: at each removal
     that many paths had at least the new start value, from requests since the removal before. The bound also holds for
-    decaying sums, because all of them decay alike.
+    decaying sums, because all of them decay alike. For the same reason, only a request can move a path to the top.
     """
 
     def __init__(self, capacity: int = SEGMENTS_MAX) -> None:
@@ -31,6 +31,7 @@ class HotSegments:
         self._floor = DecayingSum()
         # The clients of each path with a query, until there are `CLIENTS_MIN`.
         self._few_clients: dict[str, set[str]] = {}
+        self._candidates: set[str] = set()  # the last top paths, and those requested since
 
     def add(self, path: str, now: float, count: int = 1, clients: Iterable[str] = ()) -> None:
         """Count requests for `path`; `clients` are the different ones that sent them, needed if it has a query."""
@@ -42,20 +43,21 @@ class HotSegments:
             if "?" in path:
                 self._few_clients[path] = set()
         requests.add(float(count), now)
+        self._candidates.add(path)
         if (known := self._few_clients.get(path)) is not None:
             known.update(islice(clients, CLIENTS_MIN))
             if len(known) >= CLIENTS_MIN:
                 del self._few_clients[path]
 
-    def top(self, now: float, count: int = TOP_SEGMENTS) -> TopSegments:
-        """Return the `count` paths with the highest rates, rounded to one decimal. Equal rates are in order of path."""
-        rates = (
-            (round(requests.rate(now), 1), path)
-            for path, requests in self._sums.items()
-            if path not in self._few_clients
-        )
-        highest = heapq.nsmallest(count, rates, key=lambda pair: (-pair[0], pair[1]))
-        return tuple(HotSegment(path, rate) for rate, path in highest if rate >= MIN_RATE)
+    def top(self, now: float) -> TopSegments:
+        """Return the paths with the highest rates, rounded to one decimal. Equal rates are in order of path."""
+        rates = [
+            (-self._sums[path].rate(now), path) for path in self._candidates if path not in self._few_clients
+        ]
+        highest = heapq.nsmallest(TOP_SEGMENTS, rates)
+        self._candidates = {path for _, path in highest}
+        rounded = sorted((round(rate, 1), path) for rate, path in highest)
+        return tuple(HotSegment(path, -rate) for rate, path in rounded if -rate >= MIN_RATE)
 
     def __contains__(self, path: str) -> bool:
         return path in self._sums
@@ -67,6 +69,7 @@ class HotSegments:
         by_rate = sorted(self._sums.items(), key=lambda item: (-item[1].rate(now), item[0]))
         self._sums = dict(by_rate[: self._capacity])
         self._few_clients = {path: known for path, known in self._few_clients.items() if path in self._sums}
+        self._candidates = set(self._sums)
         self._floor = by_rate[self._capacity][1]
 
 

@@ -1,12 +1,12 @@
 """Cache keys: normal paths without dot segments."""
 
-from urllib.parse import unquote
+from urllib.parse import unquote, urljoin
 
 import pytest
-from hypothesis import given
+from hypothesis import assume, given
 from hypothesis import strategies as st
 
-from edge.http.keys import TARGET_MAX_BYTES, BadTargetError, normal_path, normal_target
+from edge.http.keys import TARGET_MAX_BYTES, BadTargetError, linked_target, normal_path, normal_target
 
 
 @pytest.mark.parametrize(
@@ -67,3 +67,9 @@ def test_normal_paths_are_stable_and_have_no_dot_segments(tail):
     assert normal_path(normal) == normal
     assert unquote(normal) == unquote("/" + tail)
     assert not {".", ".."} & set(unquote(normal).split("/"))
+
+
+@given(st.text("ab./;:@%_", max_size=12), st.text("ab1./-_", min_size=1, max_size=6))
+def test_links_are_resolved_as_by_the_standard_library(path, uri):
+    assume(not uri.startswith("//"))
+    assert linked_target(f"/live/{path}", uri) == urljoin(f"/live/{path}", uri)

@@ -73,7 +73,7 @@ def test_only_served_viewers_and_sent_segments_are_counted(log):
 
 def test_segments_are_counted_by_their_encoded_path(log):
     report = log.write(line(path="/café 1/7.m4s") + line(path="/live/main.m3u8"))
-    assert (report.batch.segments, report.watched) == ({"/caf%C3%A9%201/7.m4s": 1}, ["/caf%C3%A9%201/7.m4s"])
+    assert (report.batch.segments, report.watched) == ({"/caf%C3%A9%201/7.m4s": 1}, {"/caf%C3%A9%201/": 1})
 
 
 def test_cmcd_data_is_reported(log):

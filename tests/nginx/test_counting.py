@@ -91,6 +91,7 @@ def playlist(first):
 
 async def test_first_viewer_of_a_new_segment_gets_a_hit(site, running, origin, monkeypatch):
     monkeypatch.setattr("edge.nginx.prefetch.WAIT_S", PATIENCE_S)  # the playlist waits, however slow nginx is
+    monkeypatch.setattr("edge.nginx.prefetch.HIGH_RATE", 0.0)
     for number in range(20):
         origin.serve(f"/live/v240/{number}.m4s", b"media", MEDIA)
     node = await site.start_node(running)
@@ -110,6 +111,19 @@ async def test_first_viewer_of_a_new_segment_gets_a_hit(site, running, origin, m
     figures = backend(node).figures().totals
     assert (figures["nginx_warmed"], figures["nginx_warm_errors"]) == (2, 0)
     assert node.traffic.viewer_count(time.monotonic()) == 1  # the prefetches are not counted
+
+
+async def test_nginx_prefetches_nothing_for_one_viewer(site, running, origin):
+    for number in range(5):
+        origin.serve(f"/live/v240/{number}.m4s", b"media", MEDIA)
+    node = await site.start_node(running)
+    await site.get("/live/v240/3.m4s")
+    await until(lambda: node.cache.live.is_watched("/live/v240/3.m4s"))
+    origin.serve(PLAYLIST, playlist(2))
+    await site.get(PLAYLIST)
+    await until(lambda: node.cache.holds("/live/v240/4.m4s"))
+    assert backend(node).figures().totals["nginx_warmed"] == 0
+    assert (await site.get("/live/v240/4.m4s")).cache.startswith("hit; ttl=")  # of the main process
 
 
 async def force_level(node, level):

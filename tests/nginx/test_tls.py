@@ -71,7 +71,8 @@ async def test_kernel_tls_is_used_only_if_the_kernel_has_it(origin, http, author
         await site.stop_nginx()
 
 
-async def test_prefetch_works_with_tls(site, running, origin):
+async def test_prefetch_works_with_tls(site, running, origin, monkeypatch):
+    monkeypatch.setattr("edge.nginx.prefetch.HIGH_RATE", 0.0)
     node = await site.start_node(running)
     newest = SEGMENT.replace("/7", "/8")
     origin.serve(newest, b"newer", {"Cache-Control": "max-age=300"})

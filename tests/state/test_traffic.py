@@ -38,6 +38,17 @@ def test_top_segments_are_sorted_by_rate_then_by_path():
     assert hot.top(60.0) == ()
 
 
+@given(st.lists(st.tuples(st.integers(0, 30), st.integers(1, 50), st.floats(0.01, 1)), max_size=100))
+def test_top_segments_do_not_depend_on_how_often_they_were_asked_for(steps):
+    asked, unasked, now = HotSegments(8), HotSegments(8), 0.0
+    for number, requests, pause_s in steps:
+        now += pause_s
+        for hot in (asked, unasked):
+            hot.add(f"/{number}", now, requests)
+        asked.top(now)
+    assert asked.top(now) == unasked.top(now)
+
+
 def true_rates(requests, now):
     """What a table without a limit would report."""
     rates = {}

@@ -20,7 +20,7 @@ from yarl import URL
 from edge.cache.lifetime import is_playlist
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
-from edge.http.body import LARGE_BYTES, ArrivingBody
+from edge.http.body import LARGE_BYTES, PIECE_BYTES, ArrivingBody
 from edge.http.keys import MEDIA, SLICE_BYTES, Kind
 from edge.http.ranges import parse_content_range
 from edge.http_client import ClientTls, create_client
@@ -28,7 +28,6 @@ from edge.playlists.parse import format_of
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
 SMALL_BYTES = 64 * 1024  # arrives in a few packets, so streaming it gains nothing
-_CHUNK_BYTES = 64 * 1024
 _FIELD_MAX_BYTES = 70 * 1024  # CDNs accept response headers of 69 KB, which may be one field
 _DNS_TTL_S = 60  # so that slow DNS servers do not delay fills
 
@@ -155,10 +154,10 @@ class UpstreamClient:
     async def _read_piece(self, response: aiohttp.ClientResponse, pause_s: float) -> bytes:
         """The next bytes of a body; empty at its end. The server may pause for `pause_s`."""
         try:
-            if (piece := response.content.read_nowait(_CHUNK_BYTES)) or response.content.at_eof():
+            if (piece := response.content.read_nowait(PIECE_BYTES)) or response.content.at_eof():
                 return piece
             async with asyncio.timeout(pause_s):
-                return await response.content.read(_CHUNK_BYTES)
+                return await response.content.read(PIECE_BYTES)
         except TimeoutError:
             raise UpstreamError(Failure.TIMEOUT) from None
         except aiohttp.ClientError:

@@ -88,8 +88,10 @@ class LogCounter:
             report.batch.segments[target] = count
             if query:
                 report.batch.clients[target] = self._clients[path, query]
-        by_folder = {path.rpartition("/")[0]: path for path, _ in self._objects}
-        report.watched = [encode_path(path) for path in list(by_folder.values())[:FOLDERS_MAX]]
+        folders = Counter[str]()
+        for (path, _), count in self._objects.items():
+            folders[path[: path.rfind("/") + 1]] += count
+        report.watched = {encode_path(folder): count for folder, count in folders.most_common(FOLDERS_MAX)}
         self._report, self._objects, self._clients = Report(), Counter(), {}
         return report
 

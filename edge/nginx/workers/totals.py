@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 from edge.cache.cache import EdgeCache
 from edge.nginx import access_log
+from edge.nginx.prefetch import Demand
 from edge.nginx.services import NO_SERVICE
 from edge.nginx.workers.grants import Grants
 from edge.nginx.workers.messages import Report
@@ -41,6 +42,7 @@ class Totals:
             grants,
             guard,
         )
+        self.demand = Demand()
         # By the names of metrics.
         self.totals = dict.fromkeys(access_log.METRICS, 0)
         self.reasons = {
@@ -50,11 +52,13 @@ class Totals:
 
     def add(self, worker: int, report: Report) -> None:
         """Count a report of the worker with a number."""
+        now = time.monotonic()
         self._traffic.set_viewers(worker, report.viewers, report.arrived)
-        self._traffic.record_batch(report.batch, time.monotonic())
+        self._traffic.record_batch(report.batch, now)
         self._grants.count(report.uses)
-        for path in report.watched:
-            self._cache.live.on_viewer_request(path)
+        for folder, requests in report.watched.items():
+            self._cache.live.on_viewer_request(folder)
+            self.demand.add(folder, requests, now)
         for place, sample in report.samples:
             self._quality.add(place, sample)
         services = self._cache.services
