@@ -82,7 +82,6 @@ class NginxBackend:
         self._folder = SharedFolder(Path(config.folder))
         self._nginx = NginxCacheState(self._folder, NginxCacheIndex(config.objects_max), clock)
         self.user_agent = f"edge-{secrets.token_hex(8)}"
-        self._purger = Purger(self._nginx)
         self._scanner = Scanner(self._nginx)
         url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
         self._prefetcher = Prefetcher(url, self.user_agent, self._nginx.index)
@@ -91,6 +90,7 @@ class NginxBackend:
         self.workers = WorkerPool(
             node_config, self.user_agent, gossip.member.public, self._state, self.totals.add
         )
+        self._purger = Purger(self._nginx, self.workers.end_reuse)
         self._flags = flags.FlagFiles(self._folder)
         self._heartbeat = Heartbeat(self._folder, lambda: neighbour_url(gossip.view()))
         self.services = ServicesFile(self._folder)
@@ -175,7 +175,6 @@ class NginxBackend:
         """Purge this process's cache at once, and start to purge nginx's. Return how many objects match."""
         if purge.what == "url":
             purge = replace(purge, value=self._cache.services.key_of(purge.value).target)
-        self.workers.end_reuse()
         own = self._cache.purge(purge, ident, issued_s)
         return max(own, self._purger.start(purge, issued_s))  # most objects are in both caches
 
@@ -278,7 +277,6 @@ class NginxBackend:
         return State(0, 0, self.services.protection, keys, self._gossip.keys.ring, node_urls)
 
     def _on_restart(self, purge: Purge) -> None:
-        self.workers.end_reuse()
         self._purger.start(replace(purge, soft=False))
 
     async def _scan_regularly(self) -> None:

@@ -56,10 +56,11 @@ class Purger:
 
     Args:
         cache: state of nginx's cache.
+        on_start: is called as each purge starts, to discard the responses that workers would give nginx again.
     """
 
-    def __init__(self, cache: NginxCacheState) -> None:
-        self._cache = cache
+    def __init__(self, cache: NginxCacheState, on_start: Callback = lambda: None) -> None:
+        self._cache, self._on_start = cache, on_start
         self._threads = Workers("edge-nginx-purge", 2, _JOBS_MAX)
         self._queue: deque[QueuedPurge] = deque()
         self._has_queued = asyncio.Event()
@@ -86,6 +87,7 @@ class Purger:
             purge: the paths or tags to purge.
             issued_s: seconds since the purge was ordered. A repeated purge spares objects that are newer than that.
         """
+        self._on_start()
         if len(self._queue) >= QUEUE_MAX:
             for queued in self._queue:
                 self._incomplete.pop(queued.number, None)
