@@ -31,7 +31,7 @@ class HotSegments:
         self._floor = DecayingSum()
         # The clients of each path with a query, until there are `CLIENTS_MIN`.
         self._few_clients: dict[str, set[str]] = {}
-        self._candidates: set[str] = set()  # the last top paths, and those requested since
+        self._candidates: dict[str, None] = {}  # the last top paths, and those requested since
 
     def add(self, path: str, now: float, count: int = 1, clients: Iterable[str] = ()) -> None:
         """Count requests for `path`; `clients` are the different ones that sent them, needed if it has a query."""
@@ -43,7 +43,7 @@ class HotSegments:
             if "?" in path:
                 self._few_clients[path] = set()
         requests.add(float(count), now)
-        self._candidates.add(path)
+        self._candidates[path] = None
         if (known := self._few_clients.get(path)) is not None:
             known.update(islice(clients, CLIENTS_MIN))
             if len(known) >= CLIENTS_MIN:
@@ -55,7 +55,7 @@ class HotSegments:
             (-self._sums[path].rate(now), path) for path in self._candidates if path not in self._few_clients
         ]
         highest = heapq.nsmallest(TOP_SEGMENTS, rates)
-        self._candidates = {path for _, path in highest}
+        self._candidates = dict.fromkeys(path for _, path in highest)
         rounded = sorted((round(rate, 1), path) for rate, path in highest)
         return tuple(HotSegment(path, -rate) for rate, path in rounded if -rate >= MIN_RATE)
 
@@ -69,7 +69,7 @@ class HotSegments:
         by_rate = sorted(self._sums.items(), key=lambda item: (-item[1].rate(now), item[0]))
         self._sums = dict(by_rate[: self._capacity])
         self._few_clients = {path: known for path, known in self._few_clients.items() if path in self._sums}
-        self._candidates = set(self._sums)
+        self._candidates = dict.fromkeys(self._sums)
         self._floor = by_rate[self._capacity][1]
 
 
