@@ -33,12 +33,18 @@ def live() -> Iterator[Row]:
             ("nginx", "time of plain nginx for each", nginx.all_us, "µs/s"),
             ("varnish", "time of Varnish for each", varnish.all_us, "µs/s"),
         )
+        steering = {"steering.enabled": "true"}
+        routed = replace(_LIVE, url=lambda server: f"{server}/v1/route{LIVE}")
+        signed_and_routed = replace(
+            _LIVE, url=lambda server: signed_url(server).replace(LIVE, f"/v1/route{LIVE}")
+        )
         for name, kind, audience, settings in (
             ("plain", "without CMCD", replace(_LIVE, sends_cmcd=False), {}),
             ("cmcd", "with CMCD", _LIVE, {}),
-            ("route", "at /v1/route", replace(_LIVE, url=lambda server: f"{server}/v1/route{LIVE}"), {}),
+            ("route", "at /v1/route", routed, {}),
             ("signed", "with signed URLs", replace(_LIVE, url=signed_url), keys),
-            ("steered", "with content steering", _LIVE, {"steering.enabled": "true"}),
+            ("steered", "with content steering", _LIVE, steering),
+            ("all", "at /v1/route, signed and steered", signed_and_routed, keys | steering),
         ):
             cost = _of_node(origin, audience, settings)
             yield from rows_about(
@@ -51,7 +57,7 @@ def live() -> Iterator[Row]:
                     _OVER_VARNISH,
                     cost.all_us / varnish.all_us,
                     "times",
-                    1.25 if settings is keys else 1.0,
+                    1.25 if keys.keys() <= settings.keys() else 1.0,
                 ),
                 *_times(cost, "µs/s"),
             )
@@ -108,11 +114,17 @@ def channels() -> Iterator[Row]:
     numbers = itertools.cycle(range(_CHANNELS))
     audience = Audience(lambda server: f"{server}/live/{next(numbers)}/main.m3u8", 2 * _CHANNELS)
     with paced_origin(2 * _FULL_KBPS) as origin:
-        cost = _of_node(origin, audience)
+        nginx, cost = _of_nginx(origin, audience), _of_node(origin, audience)
     yield from rows_about(
         f"{_CHANNELS} live channels at 4 Mb/s",
         "serve.viewers.channels",
-        ("main", _MAIN, cost.main_us / cost.cache_us, "times", 0.58),
+        (
+            "main",
+            "time of the main process over that of plain nginx",
+            cost.main_us / nginx.all_us,
+            "times",
+            0.58,
+        ),
         ("time", "time of the main process for each", 2 * cost.main_us, "µs/s"),
     )
 
