@@ -85,9 +85,7 @@ class Report:
     lag_s: float = 0.0
     arrived: list[str] = field(default_factory=list)  # some of the new viewers
     batch: Batch = field(default_factory=Batch)
-    watched: dict[str, int] = field(
-        default_factory=dict
-    )  # requests for segments, by their folder with its slash
+    watched: dict[str, int] = field(default_factory=dict)  # requests for segments, by folder/
     samples: list[tuple[Place, Sample]] = field(default_factory=list)
     service_hits: dict[str, tuple[int, int]] = field(default_factory=dict)  # number and bytes, by name
     uses: dict[int, Uses] = field(default_factory=dict)  # by `Sharing.number`
