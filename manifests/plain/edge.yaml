@@ -45,7 +45,8 @@ data:
     shift 2
     seen="" watch=""
 
-    sums() { cat "$conf" "$folder/services.conf" "$folder/secrets.conf" "$folder/elsewhere.conf" "$@" 2>/dev/null | cksum; }
+    # For a subshell, which it replaces.
+    sums() { exec cksum "$conf" "$folder/services.conf" "$folder/secrets.conf" "$folder/elsewhere.conf" "$@" 2>/dev/null; }
 
     # Lines that need a module end with a comment that names it.
     write_conf() {
@@ -71,14 +72,22 @@ data:
       written=$(stat -c %Y "$folder/heartbeat" 2>/dev/null) || return
       silent=$(($(date +%s) - written))
       if [ "$silent" -le "${HANG_AFTER_S:-3}" ]; then
-        rm -f "$folder/elsewhere.conf"
+        [ ! -e "$folder/elsewhere.conf" ] || rm -f "$folder/elsewhere.conf"
       elif [ "$silent" -lt 600 ] && [ ! -e "$folder/elsewhere.conf" ] && [ -s "$folder/heartbeat" ]; then # the URL is not outdated
         echo "nginx.sh: the node hangs or has ended, sending viewers to $(cat "$folder/heartbeat")" >&2
         printf 'map "" $edge_elsewhere { default "%s"; }\n' "$(cat "$folder/heartbeat")" >"$folder/elsewhere.conf"
       fi
     }
 
+    truncate_logs() {
+      stat -c '%s %n' "$folder"/access*.log 2>/dev/null | while read -r size log; do
+        if [ "$size" -gt "${LOG_MAX_BYTES:-134217728}" ]; then : >"$log"; fi
+      done
+    }
+
+    # Each program that it starts takes a millisecond or two, which an autoscaler takes for the load of viewers.
     watch() {
+      looks=0
       while sleep "${LOOK_EVERY_S:-1}"; do
         check_node
         write_processor_times
@@ -89,9 +98,8 @@ data:
           write_conf
           kill -HUP "$nginx"
         fi
-        stat -c '%s %n' "$folder"/access*.log 2>/dev/null | while read -r size log; do
-          if [ "$size" -gt "${LOG_MAX_BYTES:-134217728}" ]; then : >"$log"; fi
-        done
+        looks=$(((looks + 1) % 5))
+        [ "$looks" != 0 ] || truncate_logs
       done
     }
 
@@ -368,7 +376,7 @@ spec:
       annotations:
         kubectl.kubernetes.io/default-container: edge
         # Changed settings restart the pods, one after another.
-        checksum/config: 12a3a768be0a9da9dc63e38f94a7c2dd022f020a62328703d28684230f72f672
+        checksum/config: c1605e23c32e88c2cb906d556fb77510e5fa7febbf35fa3f5754a7444de8ae39
     spec:
       dnsPolicy: ClusterFirst
       topologySpreadConstraints:
