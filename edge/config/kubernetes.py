@@ -47,3 +47,12 @@ class KubernetesConfig:
     events: Annotated[
         bool, setting("With discovery, write important changes as Events of the pod (true or false).")
     ] = True
+    orders_config_map: Annotated[
+        str,
+        setting(
+            "With discovery, an existing ConfigMap in which the pods keep scheduled events, origins, CDNs and "
+            "overrides, so that these survive the loss of all pods. Needs `get` and `update` on it. Default: none.",
+            max_length=253,
+            examples=["edge-orders"],
+        ),
+    ] = ""

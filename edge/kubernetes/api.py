@@ -9,8 +9,10 @@ import math
 import os
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Iterator
 from contextlib import asynccontextmanager, contextmanager
+from email.utils import parsedate_to_datetime
 from typing import Any, Final
 
+import msgspec
 from aiohttp import ClientError, ClientResponse
 from aiohttp.http_exceptions import LineTooLong
 from kubernetes.aio.client import ApiClient, Configuration, CoreV1Api, DiscoveryV1Api
@@ -23,6 +25,8 @@ from edge.kubernetes.resources import (
     AnyResource,
     ApiError,
     Change,
+    ConfigMap,
+    ConfigMapBody,
     Resource,
     SliceList,
     UnreadableError,
@@ -94,6 +98,29 @@ class Api:
         )
         await _response(request, AnyResource)
 
+    async def config_map(self, name: str) -> ConfigMap:
+        """Read a ConfigMap."""
+        request = self._core.read_namespaced_config_map_without_preload_content(
+            name, self._namespace, _request_timeout=RESPONSE_MAX_S
+        )
+        with _as_api_error():
+            async with await request as response:
+                await _raise_for_status(response)
+                return ConfigMap(decode(await _body(response), ConfigMapBody), _date_s(response))
+
+    async def update_config_map(self, name: str, read: ConfigMap, data: dict[str, str]) -> None:
+        """Set keys of a ConfigMap. The status is 409 if it has changed since it was `read`."""
+        # Without managedFields the API server keeps its own record of them.
+        metadata = {key: value for key, value in read.body.metadata.items() if key != "managedFields"}
+        body = ConfigMapBody(metadata, read.data | data, read.body.binary_data)
+        request = self._core.replace_namespaced_config_map_without_preload_content(
+            name,
+            self._namespace,
+            {"apiVersion": "v1", "kind": "ConfigMap"} | msgspec.to_builtins(body),
+            _request_timeout=RESPONSE_MAX_S,
+        )
+        await _response(request, AnyResource)
+
 
 @asynccontextmanager
 async def connect(namespace: str) -> AsyncIterator[Api]:
@@ -145,6 +172,13 @@ async def _response(request: Awaitable[ClientResponse], kind: type[Resource]) ->
         async with await request as response:
             await _raise_for_status(response)
             return decode(await _body(response), kind)
+
+
+def _date_s(response: ClientResponse) -> float:
+    try:
+        return parsedate_to_datetime(response.headers.get("Date", "")).timestamp()
+    except ValueError:
+        return math.inf
 
 
 async def _raise_for_status(response: ClientResponse) -> None:

@@ -1,4 +1,4 @@
-"""Connects a node to Kubernetes: its zone, the addresses of other pods, deleted pods, and Events.
+"""Connects a node to Kubernetes: its zone, the addresses of other pods, deleted pods, Events, and saved orders.
 
 If gossip suspects a node and its pod was deleted, the suspicion is confirmed at once. If gossip does not suspect it, a
 deletion only causes an urgent probe: a wrong list must not remove nodes that answer.
@@ -10,6 +10,7 @@ import logging
 import pathlib
 import socket
 import time
+from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
@@ -20,9 +21,10 @@ from edge.config import Config, KubernetesConfig
 from edge.gossip import GossipNode
 from edge.kubernetes.endpoints import ServicePods
 from edge.kubernetes.events import EventType, EventWriter, Pod
+from edge.kubernetes.orders import OrderStore
 from edge.kubernetes.resources import ApiError
 from edge.kubernetes.watch import SliceWatcher
-from edge.model import Address, ConfigError, GossipEvent
+from edge.model import Address, ConfigError, Durable, GossipEvent
 from edge.net.sockets import resolve
 from edge.net.tasks import TaskSupervisor
 
@@ -49,7 +51,7 @@ class AttachedNode:
 
 
 class Kubernetes:
-    """Discovery and Events for one pod.
+    """Discovery, Events and saved orders for one pod.
 
     Args:
         api: the API server.
@@ -61,19 +63,32 @@ class Kubernetes:
         self._api = api
         self._config = config
         self._node: AttachedNode | None = None
+        self._orders: OrderStore | None = None
         self._deleted: dict[Address, float] = {}  # time of deletion, in this order
         self.pods = ServicePods(host, config.node_name)
         self.watch = SliceWatcher(api, config.service, self.pods, self._on_pods_changed)
         self.event_writer = EventWriter(api.create_event, self._pod)
         self.confirmed_suspicions = 0  # by a deleted pod
+        self.order_errors: Counter[str] = Counter()  # by one of `edge.kubernetes.orders.REASONS`
         self.tasks = TaskSupervisor()  # not the node's, because they start before it and end after it
         self.tasks.start("kubernetes-pods", self.watch.run)
         self.tasks.start("kubernetes-events", self.event_writer.run)
 
     def attach(self, node: AttachedNode) -> None:
-        """Start to report pods to a node."""
+        """Start to report pods to a node, and to restore and save its orders."""
         self._node = node
         self._on_pods_changed([])
+        if name := self._config.orders_config_map:
+            self._orders = OrderStore(self._api, name, node.gossip, node.pump, self.order_errors)
+            self.tasks.start("kubernetes-orders", self._orders.run)
+
+    async def save_orders(self, event: Durable) -> str:
+        """Write an operator's event to `kubernetes.orders_config_map`, within 3 s.
+
+        Returns:
+            "" if it is saved or need not be; else a sentence that says why it is not, and what to do.
+        """
+        return await self._orders.save(event) if self._orders else ""
 
     async def close(self) -> None:
         """Send the last Events, for up to `FLUSH_S`, and stop."""

@@ -1,6 +1,6 @@
 """The fields of Kubernetes resources that are used, and the errors of API requests. Other fields are ignored."""
 
-from typing import TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 from msgspec import Struct
@@ -28,6 +28,11 @@ class ApiError(Exception):
     def is_denied(self) -> bool:
         """Whether the service account lacks a permission, which only an operator can grant."""
         return self.status in (401, 403)
+
+    @property
+    def is_conflict(self) -> bool:
+        """Whether an update was refused because the resource has changed since it was read."""
+        return self.status == 409
 
     @property
     def is_expired(self) -> bool:
@@ -106,6 +111,26 @@ class AnyResource(Struct):
     """A resource of which only the metadata is used."""
 
     metadata: Metadata
+
+
+class ConfigMapBody(Struct):
+    """A ConfigMap. All of its metadata is kept, because an update replaces the whole resource."""
+
+    metadata: dict[str, Any]
+    data: dict[str, str] | None = None
+    binary_data: dict[str, str] | None = msgspec.field(default=None, name="binaryData")
+
+
+class ConfigMap(NamedTuple):
+    """A ConfigMap, and when it was read."""
+
+    body: ConfigMapBody
+    server_time_s: float  # Unix time by the API server's clock; infinite if the response has no date
+
+    @property
+    def data(self) -> dict[str, str]:
+        """Its keys and values."""
+        return self.body.data or {}
 
 
 def decode(data: bytes | msgspec.Raw, kind: type[Resource]) -> Resource:
