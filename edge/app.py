@@ -8,8 +8,9 @@ import logging
 import random
 import secrets
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack, ExitStack
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from edge.admin.app import AdminApi, AdminSources
@@ -38,6 +39,7 @@ from edge.net.udp import GossipTransport
 from edge.node.build import Serving, Surroundings
 from edge.node.cdn_purges import CdnPurges
 from edge.node.cdn_registry import CdnRegistry
+from edge.node.clock import SystemClock
 from edge.node.contact import ContactMonitor
 from edge.node.event_handlers import EventHandlers
 from edge.node.events import DurableEvents
@@ -46,10 +48,12 @@ from edge.node.keyring import KeyringManager
 from edge.node.listeners import bind_sockets, create_member
 from edge.node.load_visits import LoadVisitor
 from edge.node.monsoon import MonsoonRunner
+from edge.node.order_store import OrderStore
 from edge.node.origin_registry import OriginRegistry
 from edge.node.origins import OriginMonitor
 from edge.node.prewarm import Prewarmer
 from edge.node.publishing import LoadPublisher
+from edge.node.purges import PurgeRunner
 from edge.node.schedule import Schedule
 from edge.public.connections import ViewerConnections
 
@@ -72,7 +76,7 @@ class Node:
     Args:
         config: all settings.
         kubernetes: the platform of the node, if it runs in Kubernetes.
-        wall: seconds since 1970; read once, then the monotonic clock is used.
+        wall: seconds since 1970.
 
     Raises:
         ConfigError: a file cannot be read, or an address cannot be bound.
@@ -87,10 +91,11 @@ class Node:
         self.config = config
         self._kubernetes = kubernetes
         self._started_at = time.monotonic()
-        self._wall_offset_s = wall() - self._started_at
+        self._clock = SystemClock(wall)
         self._tasks = TaskSupervisor()
         self._history = EventHistory()
         self._name_conflict = asyncio.Event()
+        self._former_peers: list[Address] = []
         with ExitStack() as undo:
             self._sockets = bind_sockets(config, undo)
             self.member = create_member(config, self._sockets)
@@ -99,7 +104,7 @@ class Node:
             self._tls = PublicTls(config.public, peer_tls)
             self._tracing = _create_tracing(config) if config.tracing.enabled else None
 
-            identity = create_identity(config, self.member, self._wall_offset_s)
+            identity = create_identity(config, self.member, self._clock.offset_s)
             rng = random.Random(secrets.randbits(64))
             self.gossip = GossipNode(identity, config.gossip, rng, self._started_at)
             self._transport = GossipTransport(
@@ -119,9 +124,7 @@ class Node:
             self.services, self.cdns = serving.services, serving.cdns
             self._viewer_connections = self._create_viewer_connections()
             self._origins = OriginMonitor(self.cache.origins, config.origin, self._on_event)
-            self.cdn_purges = CdnPurges(self.backend, self.cdns, config.node.name)
-            purges = self._tracing.wrap_purges(self.cdn_purges) if self._tracing else self.cdn_purges
-            self.events = DurableEvents(self.gossip, purges, time.monotonic, send)
+            self.events = self._create_events()
             self._event_handlers = EventHandlers(config.node.event_handlers, self.events)
             self._origin_registry = OriginRegistry(
                 self.gossip, self.events, self.services, self.cache.origins.configured, self._origins.status
@@ -145,12 +148,23 @@ class Node:
             log.warning("%s", warning)
         return ViewerConnections(lambda: self._tls.server, self.serving.proxies.is_trusted)
 
+    def _create_events(self) -> DurableEvents:
+        gossip, send, kubernetes = self.gossip, self._transport.pump, self._kubernetes
+        self.store = OrderStore(self.config, gossip, self._on_event)
+        self.cdn_purges = CdnPurges(gossip, self.cdns, send)
+        cache = self._tracing.wrap_purges(self.backend) if self._tracing else self.backend
+        self._purges = PurgeRunner(gossip, cache, self.store, send)
+        elsewhere = kubernetes.save_orders if kubernetes else None
+        return DurableEvents(
+            gossip, self._purges, self.cdn_purges, self.store, send, save_elsewhere=elsewhere
+        )
+
     def _create_schedule(self) -> Schedule:
         return Schedule(
             self.config.schedule,
             view=self.gossip.view,
             events=self.events,
-            wall=self._wall,
+            wall=self._clock.wall_s,
             speed_up_gossip=lambda: self.gossip.hasten(time.monotonic()),
             on_event=self._on_event,
         )
@@ -166,7 +180,7 @@ class Node:
             policy=lambda: self.serving.audience.policy,
             events=self.events,
             schedule=self.schedule,
-            wall=self._wall,
+            wall=self._clock.wall_s,
         )
 
     def _create_monsoon(self) -> MonsoonRunner:
@@ -192,6 +206,7 @@ class Node:
             monsoon=self.monsoon,
             audience=self.serving.audience,
             pump=self._transport.pump,
+            is_current=lambda: self._purges.is_current,
         )
 
     def _create_collector(self) -> NodeCollector:
@@ -212,6 +227,7 @@ class Node:
             tracing=self._tracing,
             admin=self._admin,
             events=self.events,
+            store=self.store,
             event_handlers=self._event_handlers,
             keys=self._keys,
             tasks=self._tasks,
@@ -227,8 +243,11 @@ class Node:
         """
         async with AsyncExitStack() as stack:
             await self._start(stack)
-            on_ready()
-            await self._wait(stop)
+            # Until then, requests of viewers and of other nodes wait at the socket.
+            if await self._unless_ended(self._catch_up(), stop):
+                await self._open_public_port(stack)
+                on_ready()
+                await self._unless_ended(asyncio.Event().wait(), stop)
             if not self.gossip.conflict:
                 await self._leave()
         if self.gossip.conflict:
@@ -237,9 +256,14 @@ class Node:
             )
 
     async def _start(self, stack: AsyncExitStack) -> None:
-        """Start everything; `stack` ends it in reverse order."""
+        """Start everything but the public port; `stack` ends it in reverse order."""
         await self.backend.start()
         stack.push_async_callback(self.backend.close)
+        stack.push_async_callback(self.store.close)
+        restored = await self.store.open()
+        self._former_peers = [] if self._expects_others else restored.peers
+        has_objects = self.backend.has_earlier_objects
+        self._purges.start(restored, has_objects=has_objects, expects_others=self._expects_others)
         stack.push_async_callback(self._bulk.close)
         if self._tracing:
             stack.push_async_callback(self._tracing.close)
@@ -248,24 +272,29 @@ class Node:
         self._backup.start()
         stack.callback(self._backup.close)
         stack.push_async_callback(self._tasks.stop)
-        stack.push_async_callback(self.events.wait_until_recorded)  # purges need the tasks of the backend
+        stack.push_async_callback(self.events.finish)  # purges need the tasks of the backend
         for name, job in self._jobs().items():
             self._tasks.start(name, job)
         if self._kubernetes:
             self._kubernetes.attach(AttachedNode(self.gossip, self._on_pods, self._transport.pump))
-        close_s = max(CLOSE_S, self.config.node.drain_s)
-        await self._open_public_port(stack, close_s)
-        await self._open_admin_port(stack, close_s)
-        log.info(
-            "%s is running: public %s, admin %s, gossip %s",
-            *(self.member.name, self.member.public, self.member.admin, self.member.address),
-        )
+        await self._open_admin_port(stack)
+
+    async def _catch_up(self) -> None:
+        """Apply the purges that this node has missed. A node without seeds asks the members that it knew."""
+        if self._former_peers:
+            self._on_seeds(self._former_peers)
+        await self._purges.catch_up()
+        if self._former_peers:
+            self._on_seeds([])
+        self._publisher.publish()
 
     def _jobs(self) -> dict[str, Job]:
         """The background tasks, by name."""
         signing, front = self.serving.signing, self.serving.front
         jobs: dict[str, Job] = {
             "event-loop-lag": self._lag.run,
+            "clock": partial(self._clock.run, self.gossip, self._transport.pump),
+            "state-file": self.store.run,
             "event-handlers": self._event_handlers.run,
             "load": self._publisher.run,
             "strain": self._publisher.measure,
@@ -297,12 +326,18 @@ class Node:
     async def _renew_changes(self) -> None:
         await asyncio.gather(self._origin_registry.changes.run(), self._cdn_registry.changes.run())
 
-    async def _open_public_port(self, stack: AsyncExitStack, close_s: float) -> None:
+    async def _open_public_port(self, stack: AsyncExitStack) -> None:
         sockets, handler = self._sockets, self._server.handle
-        accept = await self._viewer_connections.open(stack, handler, sockets.public, close_s, sockets.proxied)
+        accept = await self._viewer_connections.open(
+            stack, handler, sockets.public, self._close_s, sockets.proxied
+        )
         stack.callback(self._tasks.start("public-connections", accept).cancel)
+        log.info(
+            "%s is running: public %s, admin %s, gossip %s",
+            *(self.member.name, self.member.public, self.member.admin, self.member.address),
+        )
 
-    async def _open_admin_port(self, stack: AsyncExitStack, close_s: float) -> None:
+    async def _open_admin_port(self, stack: AsyncExitStack) -> None:
         name = self.config.node.name
         sources = AdminSources(
             view=self._view,
@@ -322,16 +357,22 @@ class Node:
             history=self._history,
         )
         admin = AdminApi(sources, self._admin.authorizer, self.config.admin.page_origins)
-        accept = await self._admin.open(stack, admin.app(), self._sockets.admin, close_s)
+        accept = await self._admin.open(stack, admin.app(), self._sockets.admin, self._close_s)
         stack.callback(self._tasks.start("admin-connections", accept).cancel)
         stack.callback(admin.close)
 
-    async def _wait(self, stop: asyncio.Event) -> None:
-        """Wait until the node should end."""
-        events = [asyncio.create_task(event.wait()) for event in (stop, self._name_conflict)]
-        await asyncio.wait(events, return_when=asyncio.FIRST_COMPLETED)
-        for waiting in events:
-            waiting.cancel()
+    async def _unless_ended(self, work: Awaitable[object], stop: asyncio.Event) -> bool:
+        """Wait for some work. Return False if the node should end before it is done."""
+        task = asyncio.ensure_future(work)
+        tasks = [task, *(asyncio.create_task(event.wait()) for event in (stop, self._name_conflict))]
+        try:
+            done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            for waiting in tasks:
+                waiting.cancel()
+        if task in done:
+            task.result()
+        return task in done
 
     async def _leave(self) -> None:
         """Become unready, send viewers away for `node.drain_s`, then leave the cluster."""
@@ -367,10 +408,6 @@ class Node:
         if event.kind == "conflict":
             self._name_conflict.set()
 
-    def _wall(self) -> float:
-        """This node's clock, seconds since 1970."""
-        return time.monotonic() + self._wall_offset_s
-
     def _view(self) -> dict[str, Any]:
         now = time.monotonic()
         view = view_json(
@@ -384,10 +421,16 @@ class Node:
         """Why this node should get no viewers; empty if it is ready."""
         if self._publisher.draining:
             return "draining"
+        if not self._purges.is_current:
+            return "catching up on purges"
         is_joining = self._is_alone() and self._expects_others
         if is_joining and time.monotonic() - self._started_at < JOIN_PATIENCE_S:
             return "joining"
         return self.serving.front.trouble if self.serving.front else ""
+
+    @property
+    def _close_s(self) -> float:
+        return max(CLOSE_S, self.config.node.drain_s)
 
     @property
     def _expects_others(self) -> bool:

@@ -1,4 +1,4 @@
-"""The data types that all packages share: addresses, members, load, popularity, playback quality and durable events.
+"""The data types that all packages share: addresses, members, load, popularity, playback quality, events, purges.
 
 Imports nothing else of `edge`. Does no IO and has no clock or randomness.
 """
@@ -14,11 +14,14 @@ from msgspec import Meta, Struct
 NAME_MAX_BYTES = 63  # a Kubernetes pod name is a DNS label (RFC 1123)
 PATH_MAX_BYTES = 512
 BODY_MAX_BYTES = 512
+PURGE_MAX_BYTES = 8192  # of the key of a purge: more than the longest URL that can be served
+SOFT, HARD = "soft", "hard"  # bodies of purges
+CDN_OUTCOME = "cdn:"  # see `PurgeRecord`
 TOP_SEGMENTS = 5  # segments that a node reports
 TAGS_MAX = 16
 # The tag with `Member.peer_url`. As a tag, older nodes forward it, and the signature covers it.
 PEER_URL_TAG = "edge/url"
-MARKS_TAG = "edge/marks"  # of nodes that know the marks in paths (`edge.http.marks`)
+PROTOCOL_TAG = "edge/protocol"  # of nodes that know purge streams, and the marks in paths (`edge.http.marks`)
 
 _HOST = re.compile(r"[\w.-]+|[0-9A-Fa-f:.]+(?:%[\w.-]+)?")
 _HTTP_URL = re.compile(
@@ -298,6 +301,47 @@ class Durable(Struct, frozen=True, array_like=True, gc=False):
     def expires_ms(self) -> int:
         """Unix time at which it expires, milliseconds."""
         return (self.at >> 16) + 1000 * self.ttl_s
+
+
+class PurgeRecord(Struct, frozen=True, array_like=True, gc=False):
+    """One record of a purge stream (`edge.state.purges`).
+
+    It is a purge, such as `url:/a.m3u8`; or `cdn:NAME`, the outcome of purges at another CDN; or, with an empty key, a
+    gap, which stands for records that this node has missed and is never sent.
+    """
+
+    stream: Count  # random id; 0: a gap in unknown streams
+    number: Count  # within the stream, from 1 on
+    rank: Version  # higher than in all records that its node knew
+    origin: Name  # node that accepted it
+    at: Version  # as in `Durable`; only for lists and for copies as events
+    key: Annotated[str, Meta(max_length=PURGE_MAX_BYTES)]
+    body: Annotated[str, Meta(max_length=BODY_MAX_BYTES)]
+    ttl_s: Annotated[int, Meta(ge=1, le=7 * 86_400)] = 1  # for so long it is listed
+    cdns: Annotated[tuple[Name, ...], Meta(max_length=64)] = ()  # other CDNs that have to get it
+
+    @staticmethod
+    def names_purge(key: str) -> bool:
+        """Whether a record with this key is a purge."""
+        return key != "" and not key.startswith(CDN_OUTCOME)
+
+    @property
+    def is_purge(self) -> bool:
+        """Whether it names objects to purge."""
+        return self.names_purge(self.key)
+
+    @property
+    def is_gap(self) -> bool:
+        """Whether it stands for missed records."""
+        return not self.key
+
+
+class Head(Struct, frozen=True, array_like=True, gc=False):
+    """The last record that a node has of a purge stream."""
+
+    stream: Count
+    last: Count
+    rank: Version
 
 
 class GossipEvent(NamedTuple):

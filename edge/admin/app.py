@@ -43,6 +43,7 @@ STREAM_EVERY_S = 0.5
 STREAMS_MAX = 64
 _KEEPALIVE_EVERY = 8  # polls without data after which a comment keeps the connection alive
 _BODY_MAX_BYTES = 16 * 1024
+_PURGES_MAX_BYTES = 1024 * 1024
 BODY_S = 5.0
 _POLICY = (
     "default-src 'self'; connect-src *; media-src * blob:; img-src 'self' data:; worker-src blob:; "
@@ -113,7 +114,7 @@ class AdminApi:
             ("/v1/audit", _json_handler(self._audit)),
             ("/v1/members", _json_handler(self._members)),
             ("/v1/view", _json_handler(sources.view)),
-            ("/v1/events", _json_handler(self._events)),
+            ("/v1/events", self._events),
             ("/v1/route", self._route),
             ("/v1/monsoon", _json_handler(sources.monsoon.status)),
             ("/v1/prewarm", _json_handler(sources.prewarm.status)),
@@ -205,8 +206,10 @@ class AdminApi:
         view = self._sources.view()
         return {"self": view["self"], "cluster": view["cluster"], "members": view["members"]}
 
-    def _events(self) -> dict[str, Any]:
-        return {"events": self._sources.events.to_json(), "seen": self._sources.view()["events"]}
+    async def _events(self, request: web.Request) -> web.Response:
+        if "id" in request.query:
+            return _json({"events": self._sources.events.find_purges(request.query["id"]), "seen": []})
+        return _json({"events": self._sources.events.to_json(), "seen": self._sources.view()["events"]})
 
     def _quality(self) -> dict[str, Any]:
         return self._sources.sessions.status() if self._sources.sessions else {}
@@ -295,9 +298,10 @@ def _with_body(answer: Callable[[web.Request, dict[str, Any]], Awaitable[web.Res
             raise web.HTTPUnsupportedMediaType(
                 text="the request needs the header Content-Type: application/json"
             )
+        reader = request.clone(client_max_size=_PURGES_MAX_BYTES) if request.path == "/v1/purge" else request
         try:
             async with asyncio.timeout(BODY_S):
-                request[BODY] = body = orjson.loads(await request.read())
+                request[BODY] = body = orjson.loads(await reader.read())
         except TimeoutError:
             raise web.HTTPRequestTimeout(text=f"the body took more than {BODY_S:g} s") from None
         except (orjson.JSONDecodeError, web.RequestPayloadError) as error:

@@ -57,10 +57,11 @@ class AuditLog:
 
 
 def recorded_fields(body: object, names: tuple[str, ...]) -> dict[str, Any]:
-    """The named fields of a request body that have a scalar value; long strings are truncated."""
+    """The named fields of a request body that have a scalar value, and the length of lists. Long strings are cut."""
     if not isinstance(body, dict):
         return {}
     fields = {name: body[name] for name in names if isinstance(body.get(name, ()), str | int | float | None)}
+    fields |= {name: len(body[name]) for name in names if isinstance(body.get(name), list)}
     return {name: value[:_TEXT_MAX] if isinstance(value, str) else value for name, value in fields.items()}
 
 

@@ -10,7 +10,7 @@ import orjson
 from msgspec.structs import asdict
 
 from edge.admin.view_json import SeenEvent
-from edge.model import Durable, GossipEvent, UrgentEvent
+from edge.model import GossipEvent, UrgentEvent
 from edge.node.events import DurableEvents
 
 log = logging.getLogger("edge")
@@ -76,7 +76,7 @@ class EventStream:
         process, _, number = last_id.rpartition("-")
         is_valid = process == history.process and number.isascii() and number.isdigit()
         self._last = int(number[:18]) if is_valid else 0
-        self._sent: frozenset[Durable] = frozenset()
+        self._sent: frozenset[object] = frozenset()
         self._sent_known = False
 
     def read_new(self) -> bytes:

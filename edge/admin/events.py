@@ -29,13 +29,14 @@ async def create_event_response(
     """
     if fields.pop("majority", False) and (reason := events.minority_reason()):
         return web.Response(status=409, text=f"{reason}\n")
+    await events.wait_for_room(fields)
     try:
         event = accept(fields)
     except ConfigError as error:
         return web.Response(status=400, text=f"{error}\n")
     except EventRejectedError as refusal:
         return web.Response(status=503, text=f"{refusal}\n", headers={"Retry-After": "10"})
-    await events.wait_until_recorded()
+    event = await events.acknowledge(event)
     return web.Response(status=status, body=orjson.dumps(event), content_type="application/json")
 
 

@@ -17,6 +17,8 @@ from edge.cache.purge import TAG_MAX_BYTES
 from edge.config.origins import PRIORITY_MAX, WEIGHT_MAX
 from edge.decide.override import LEVEL_MAX
 from edge.decide.scheduled import DURATION_MAX_S
+from edge.model import PURGE_MAX_BYTES
+from edge.node.event_json import BATCH_MAX
 from edge.node.events import TTL_MAX_S
 
 _NAME_MAX = 63
@@ -27,12 +29,20 @@ def _seconds(maximum: int) -> Meta:
     return Meta(ge=1, le=maximum, description=f"whole seconds from 1 to {maximum}")
 
 
+def _batch(items: str) -> Meta:
+    return Meta(min_length=1, max_length=BATCH_MAX, description=f"a list of 1 to {BATCH_MAX} {items}")
+
+
 Flag = Annotated[bool, Meta(description="true or false")]
 Text = Annotated[str, Meta(description="a string")]
 Name = Annotated[str, Meta(max_length=_NAME_MAX, description="the name of a node or zone")]
 Zone = Annotated[str, Meta(max_length=_NAME_MAX, pattern="^[^:]*$", description="the name of a zone")]
 Path = Annotated[
     str, Meta(max_length=512, pattern="^/", description="an absolute path such as /live/v240/7.m4s")
+]
+Target = Annotated[
+    str,
+    Meta(max_length=PURGE_MAX_BYTES, pattern="^/", description="an absolute path such as /live/v240/7.m4s"),
 ]
 TagText = Annotated[
     str,
@@ -79,13 +89,16 @@ class EventRequest(Struct, forbid_unknown_fields=True, kw_only=True):
 
 
 class PurgeRequest(EventRequest):
-    """Purges one URL, all URLs with a prefix, or all objects with a tag."""
+    """Purges one URL, all URLs with a prefix, or all objects with a tag; or a batch of one of these."""
 
-    one_of = ("url", "prefix", "tag")
+    one_of = ("url", "prefix", "tag", "urls", "prefixes", "tags")
 
-    url: Path | UnsetType = UNSET
-    prefix: Path | UnsetType = UNSET
+    url: Target | UnsetType = UNSET
+    prefix: Target | UnsetType = UNSET
     tag: TagText | UnsetType = UNSET
+    urls: Annotated[list[Target], _batch("absolute paths")] | UnsetType = UNSET
+    prefixes: Annotated[list[Target], _batch("absolute paths")] | UnsetType = UNSET
+    tags: Annotated[list[TagText], _batch("tags without spaces and commas")] | UnsetType = UNSET
     soft: Flag | UnsetType = UNSET
     ttl_s: Lifetime | UnsetType = UNSET
 
@@ -218,9 +231,14 @@ def parse(kind: type[Struct], body: Any) -> dict[str, Any]:
 
 def _explain(kind: type[Struct], body: Any, problem: str) -> str:
     fields = schema_of(kind)["properties"]
-    invalid = re.search(r" - at `\$\.(\w+)", problem)
+    invalid = re.search(r" - at `\$\.(\w+)(?:\[(\d+)\])?", problem)
     if not invalid:
         return f"{problem}; the fields are {', '.join(fields)}"
     name = invalid[1]
-    value = "" if name in _SECRET else f" (got {reprlib.repr(body[name])})"
+    got = (
+        f"{reprlib.repr(body[name][int(invalid[2])])} at index {invalid[2]}"
+        if invalid[2]
+        else reprlib.repr(body[name])
+    )
+    value = "" if name in _SECRET else f" (got {got})"
     return f"{name} must be {fields[name]['description']}{value}"

@@ -14,6 +14,7 @@ Object = dict[str, Any]  # not described further
 Count = Annotated[int, Meta(ge=0)]
 KeyId = Annotated[str, Meta(max_length=2, pattern="^[0-9a-f]{2}$")]
 
+CdnPurge = TypedDict("CdnPurge", {"outcome": str, "problem": str})
 Event = TypedDict(
     "Event",
     {
@@ -28,6 +29,11 @@ Event = TypedDict(
         "missing": list[str],
         "unreachable": list[str],
         "acted_ms": dict[str, Count],
+        "id": NotRequired[str],  # this and the next two: of purges
+        "count": NotRequired[Count],
+        "cdns": NotRequired[dict[str, CdnPurge]],
+        "stored": NotRequired[bool],  # this and the next one: in the response to the order
+        "not_stored": NotRequired[str],
     },
 )
 Events = TypedDict("Events", {"events": list[Event], "seen": list[SeenEvent]})

@@ -84,7 +84,9 @@ RULES: dict[tuple[str, str], Rule] = {
         summary="The view as server-sent events, twice a second.", content_type=STREAM, errors=(503,)
     ),
     ("GET", "/v1/events"): Rule(
-        summary="Durable events, and what this node observed.", response=responses.Events
+        summary="Durable events, the latest purges, and what this node observed.",
+        response=responses.Events,
+        params=(Param("id", "Only the purges with this id."),),
     ),
     ("GET", "/v1/events/stream"): Rule(
         summary="The same as server-sent events.", content_type=STREAM, errors=(503,)
@@ -105,7 +107,7 @@ RULES: dict[tuple[str, str], Rule] = {
         request=requests.PurgeRequest,
         response=responses.Event,
         errors=_EVENT_ERRORS,
-        audited=("url", "prefix", "tag", "soft", "ttl_s"),
+        audited=("url", "prefix", "tag", "urls", "prefixes", "tags", "soft", "ttl_s"),
     ),
     ("GET", "/v1/route"): Rule(
         summary="The node to which a viewer would be sent, and why.",

@@ -8,7 +8,7 @@ from msgspec.structs import asdict
 
 from edge.cache.backend import Figures
 from edge.cache.counters import CacheCounters
-from edge.model import MARKS_TAG, RegionSum
+from edge.model import PROTOCOL_TAG, RegionSum
 from edge.state.view import ClusterView, NodeView, Partition
 from edge.wire.signatures import fingerprint
 
@@ -101,7 +101,7 @@ def node_json(node: NodeView, now: float) -> dict[str, Any]:
         "gossip": str(member.address),
         "admin": member.admin,
         "public": member.public,
-        "tags": {name: value for name, value in member.tags.items() if name != MARKS_TAG},
+        "tags": {name: value for name, value in member.tags.items() if name != PROTOCOL_TAG},
         "reputation": node.reputation,
         "quarantined": node.quarantined,
         "key": fingerprint(member.key) if member.key else "",

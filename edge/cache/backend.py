@@ -22,15 +22,15 @@ class Purges(Protocol):
     """The part that carries out purges."""
 
     @property
-    def recorded(self) -> bool:
-        """Whether all purges so far are complete and survive a restart."""
+    def backlog(self) -> int:
+        """Number of purges that are started, but wait for the disk."""
 
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
         """Start a purge and return how many stored objects it matches, as far as is known.
 
         Args:
             purge: the paths or tags to purge.
-            ident: id of the event that ordered it.
+            ident: id of the order.
             issued_s: seconds since it was ordered.
         """
 
@@ -40,6 +40,10 @@ class Purges(Protocol):
 
 class Backend(Purges, Protocol):
     """All caches of a node: `EdgeCache`, or a `FrontCache`."""
+
+    @property
+    def has_earlier_objects(self) -> bool:
+        """Whether it had objects of an earlier process when it was started."""
 
     async def start(self) -> None:
         """Open files and connections.

@@ -230,7 +230,7 @@ class EdgeCache:
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
         """See `Purges.purge`. It takes effect immediately, also for fills in flight and for recent failures.
 
-        After a restart, events are received again. Those that were applied to this disk already are skipped, so that
+        After a crash, the latest purges are repeated. Those that were applied to this disk already are skipped, so that
         newer responses stay.
         """
         if purge.what == "url":
@@ -248,6 +248,16 @@ class EdgeCache:
     def recorded(self) -> bool:
         """Whether all purges so far survive a restart. Always true without a disk."""
         return self.store.recorded
+
+    @property
+    def backlog(self) -> int:
+        """Number of purges that are started, but wait for the disk."""
+        return self.store.backlog
+
+    @property
+    def has_earlier_objects(self) -> bool:
+        """Whether the disk had objects at the start."""
+        return self.store.disk is not None and self.store.disk.had_files
 
     def when_recorded(self, callback: Callable[[], None]) -> None:
         """Call `callback` as soon as all purges so far survive a restart."""

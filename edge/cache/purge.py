@@ -12,6 +12,7 @@ from edge.http.keys import BadTargetError, normal_path, normal_target, path_of, 
 from edge.model import ConfigError
 
 What = Literal["url", "prefix", "tag"]
+Name = tuple[What, str]  # `what` and `value` of a purge
 
 KINDS: tuple[What, ...] = ("url", "prefix", "tag")
 TAGS_MAX = 64  # of one response
@@ -32,6 +33,7 @@ class Purge:
             leave out longer prefixes: `/ except /live/,/img/`. "tag" matches responses with this tag.
         value: a raw path or a tag. Tags are case-sensitive. Paths are normalised, so equal purges are equal values.
         soft: make responses stale instead of removing them.
+        strict: if it is soft, responses are never served before the origin has confirmed them.
 
     Raises:
         ConfigError: naming `purge.what` or `purge.<what>`.
@@ -40,6 +42,7 @@ class Purge:
     what: What
     value: str
     soft: bool = False
+    strict: bool = False
 
     def __post_init__(self) -> None:
         if self.what not in KINDS:
@@ -54,11 +57,48 @@ class Purge:
             raise ConfigError(field, f"{_shown(self.value)} is not a valid tag", hint)
 
 
+class PurgeNames:
+    """Finds the purges that may match a response, without comparing all of them."""
+
+    def __init__(self) -> None:
+        self._lengths: dict[int, None] = {}  # of prefixes
+        self._left_out: dict[str, tuple[str, tuple[str, ...]]] = {}  # purges by prefix that leave out others
+
+    def add(self, name: Name) -> None:
+        """Let `matching` find a purge."""
+        what, value = name
+        if what == "prefix" and _EXCEPT in value:
+            self._left_out[value] = split_prefix(value)
+        elif what == "prefix":
+            self._lengths[len(value)] = None
+
+    def discard(self, name: Name) -> None:
+        """A purge need no longer be found."""
+        self._left_out.pop(name[1], None)
+
+    def matching(self, key: str, tags: Iterable[str]) -> Iterator[Name]:
+        """Purges that match a response. All added ones that do are among them."""
+        yield "url", path_of(key)
+        yield "url", target_of(key)
+        for tag in tags:
+            yield "tag", tag
+        for length in self._lengths:
+            yield "prefix", key[:length]
+        for value, (prefix, left_out) in self._left_out.items():
+            if key.startswith(prefix) and not key.startswith(left_out):
+                yield "prefix", value
+
+
 class Tags(NamedTuple):
     """The tags of a response."""
 
     valid: tuple[str, ...] = ()  # without duplicates
     ignored: int = 0  # how many are invalid or too many
+
+
+def revalidate_all(strict: bool) -> Purge:
+    """The purge that stands for any that a node may have missed."""
+    return Purge("prefix", "/", soft=True, strict=strict)
 
 
 def is_tag(text: str) -> bool:

@@ -4,28 +4,25 @@ Another node may receive a purge later than this one. Without this check, this n
 version back from the other node, and store it again.
 """
 
-from collections import deque
+import math
+from collections import OrderedDict
 from collections.abc import Iterable
-from typing import NamedTuple
 
-from edge.cache.purge import Purge, matches
+from edge.cache.purge import Name, Purge, PurgeNames
 
-LOG_MAX = 4096
-_CLOCK_SKEW_S = 60.0  # the clocks of two nodes may differ so much
-
-
-class _Entry(NamedTuple):
-    applied_at: float
-    issued_at: float  # at the latest: responses from before this time are purged
-    purge: Purge
+LOG_MAX = 32_768
+_AGE_ERROR_S = 60.0  # of the age of a purge
 
 
 class PurgeLog:
-    """The last `LOG_MAX` purges of this node. Times are those of the cache's clock."""
+    """The last `LOG_MAX` different purges of this node. Times are those of the cache's clock."""
 
     def __init__(self) -> None:
-        self._entries: deque[_Entry] = deque()
-        self._dropped_at = float("-inf")  # when the latest purge was applied that is no longer in the log
+        self._issued_at: OrderedDict[Name, float] = (
+            OrderedDict()
+        )  # responses from before this time are purged
+        self._names = PurgeNames()
+        self._dropped_at = -math.inf  # the same for the purges that are no longer in the log
 
     def add(self, purge: Purge, now: float, issued_s: float = 0.0) -> None:
         """Note a purge that is applied now.
@@ -33,21 +30,19 @@ class PurgeLog:
         Args:
             purge: what is purged.
             now: the time.
-            issued_s: seconds since it was issued, by the cluster's time. A node that was unreachable or has restarted
-                applies purges late. They must not match responses that are much newer than the purge.
+            issued_s: seconds since it was issued. A node that was unreachable or has restarted applies purges late.
+                They must not match responses that are much newer than the purge.
         """
-        if len(self._entries) >= LOG_MAX:
-            self._dropped_at = self._entries.popleft().applied_at
-        self._entries.append(_Entry(now, min(now, now - issued_s + _CLOCK_SKEW_S), purge))
+        name, issued_at = (purge.what, purge.value), min(now, now - issued_s + _AGE_ERROR_S)
+        self._issued_at[name] = max(issued_at, self._issued_at.pop(name, -math.inf))
+        self._names.add(name)
+        if len(self._issued_at) > LOG_MAX:
+            name, issued_at = self._issued_at.popitem(last=False)
+            self._names.discard(name)
+            self._dropped_at = max(self._dropped_at, issued_at)
 
     def purged_since(self, key: str, tags: Iterable[str], generated_at: float) -> bool:
         """Whether a response was purged after it was generated. If the log does not reach back so far, it was."""
-        if generated_at <= self._dropped_at:
-            return True
-        tags = tuple(tags)
-        for entry in reversed(self._entries):
-            if entry.applied_at < generated_at:
-                return False
-            if generated_at <= entry.issued_at and matches(entry.purge, key, tags):
-                return True
-        return False
+        return generated_at <= self._dropped_at or any(
+            generated_at <= self._issued_at.get(name, -math.inf) for name in self._names.matching(key, tags)
+        )

@@ -22,6 +22,10 @@ from edge.http.response import StoredResponse
 
 Clock = Callable[[], float]
 
+_LONG_AGO_S = (
+    10 * 365 * 86_400.0
+)  # a response that has been stale for so long is not served, whatever it allows
+
 
 class Tier(NamedTuple):
     """The size of one tier."""
@@ -170,6 +174,7 @@ class TieredStore:
         Returns:
             The keys of the matching responses, as for `IndexedStore.purge`.
         """
+        now -= _LONG_AGO_S if purge.strict else 0.0
         if self.disk is None:
             matched = self.memory.purge(purge, now)
         elif ident and self.disk.recorder.was_applied(ident):
@@ -184,6 +189,11 @@ class TieredStore:
     def recorded(self) -> bool:
         """Whether all purges so far survive a restart."""
         return self.disk is None or self.disk.recorder.done
+
+    @property
+    def backlog(self) -> int:
+        """Number of purges that wait for the journal."""
+        return self.disk.recorder.backlog if self.disk else 0
 
     def when_recorded(self, callback: Callable[[], None]) -> None:
         """Call `callback` as soon as all purges so far survive a restart."""

@@ -266,7 +266,7 @@ class GossipConfig:
     events_max: Annotated[
         int,
         setting(
-            "Maximum number of stored events (purges, overrides, schedules). Further ones are rejected "
+            "Maximum number of durable events (overrides, schedules, custom events). Further ones are rejected "
             "until some expire.",
             ge=16,
             le=8192,

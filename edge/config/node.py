@@ -77,6 +77,14 @@ class NodeConfig:
             le=600,
         ),
     ] = 0.5
+    state_path: Annotated[
+        str,
+        setting(
+            "Folder where purges, the schedule and other orders are stored. Default: cache.disk_path, else "
+            "nginx.folder if nginx is used; else they are lost when all nodes restart.",
+            examples=["/var/lib/edge"],
+        ),
+    ] = ""
     tags: Annotated[
         dict[str, str],
         setting(

@@ -51,6 +51,17 @@ class Config:
     log: LogConfig = field(default_factory=LogConfig)
 
     @property
+    def cache_folders(self) -> list[str]:
+        """The folders with objects that outlive the process."""
+        nginx = self.nginx.folder if self.cache.backend == "nginx" else ""
+        return [folder for folder in (self.cache.disk_path, nginx) if folder]
+
+    @property
+    def state_folder(self) -> str:
+        """The folder for the state file; empty if there is none."""
+        return self.node.state_path or next(iter(self.cache_folders), "")
+
+    @property
     def may_need_tokens(self) -> bool:
         """Whether any request can need a token, also after the services file has changed."""
         return self.signing.enabled or self.cache.services_file != ""

@@ -148,7 +148,7 @@ class Backup:
             return []
         partition = self._partitions.partition
         since = partition.since - _BEFORE_PARTITION_S if partition else now - _RECENT_S
-        since_ms = (since + self._core.wall_offset_s) * 1000
+        since_ms = self._core.cluster_ms(since)
         recent = [event for event in reversed(self._events.events()) if event.at >> TICK_BITS >= since_ms]
         self._send_counts = {event: self._send_counts.get(event, 0) for event in recent}
         return sorted(recent, key=self._send_counts.__getitem__)
@@ -183,5 +183,7 @@ class Backup:
         if report is None:
             return []
         name, applied = self._core.name, self._events.applied
-        row = LoadRow(name, report.version, report.value, applied, self._core.keys.ids_for_row(name))
+        row = LoadRow(
+            name, report.version, report.value, applied, self._core.keys.ids_for_row(name), report.purges
+        )
         return [encode(Loads([row]))]

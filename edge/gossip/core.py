@@ -61,6 +61,7 @@ class Core:
     suppress_rebroadcast: bool = False  # while a bulk sync brings records that other nodes have already
     phi_threshold: PhiThreshold = field(default_factory=PhiThreshold)
     probe_success: ProbeSuccessRate = field(default_factory=ProbeSuccessRate)
+    cluster_offset_s: float = field(init=False)  # as `wall_offset_s`, by the clocks of most nodes
     emit: Emit = field(init=False)  # adds to `events`
     qualities: ReportTable[Quality] = field(init=False)
     reputation: Reputation = field(init=False)
@@ -70,6 +71,7 @@ class Core:
     capacity_max: float = math.inf  # reported capacities above it are replaced by `capacity_override`
 
     def __post_init__(self) -> None:
+        self.cluster_offset_s = self.wall_offset_s
         self.emit = self.events.emit
         self.reputation = Reputation(self.name, enforce=self.config.quarantine)
         self.qualities = ReportTable(self.config.members_max, self.members.lowest_report)
@@ -86,6 +88,10 @@ class Core:
     def version(self) -> int:
         """Rises with every change of a member or of its reputation."""
         return self.members.version + self.reputation.version
+
+    def cluster_ms(self, now: float) -> int:
+        """Return the Unix time of the cluster in milliseconds (`edge.gossip.cluster_clock`)."""
+        return max(0, int((now + self.cluster_offset_s) * 1000))
 
     def others(self, *statuses: Status) -> list[Member]:
         """Return the other members with one of these statuses, in the order in which they became known."""

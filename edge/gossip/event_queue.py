@@ -10,7 +10,7 @@ EVENTS_MAX = 1024
 _URGENT = frozenset(
     (
         *("conflict", "refused", "forged", "shared-name", "unknown-key"),
-        *("unreachable", "partition", "quarantined", "doubted", "flood", "storm"),
+        *("unreachable", "partition", "quarantined", "doubted", "flood", "storm", "clock", "purges"),
     )
 )
 

@@ -5,20 +5,21 @@ equals a digest that this node had at some time, the other node has applied all 
 """
 
 from collections import OrderedDict, deque
-from collections.abc import Callable, Mapping
-from statistics import median
+from collections.abc import Callable, Iterable, Mapping
+
+from msgspec import structs
 
 from edge.gossip.ack_latency import AckLatency
 from edge.gossip.core import Core
 from edge.gossip.outbox import MESSAGE_MAX_BYTES
 from edge.gossip.propagation import PropagationLatency
 from edge.model import Address, Durable, EventKind, Status
+from edge.state.bounded import BoundedDict
 from edge.state.events import AHEAD_MAX_MS, NEVER_EVICTED, TICK_BITS, EventLog, HybridClock, digest_of
 from edge.wire.messages import EventMessage, LoadRow, encode
 
 _PRESENT = (Status.ALIVE, Status.SUSPECT)
 _EXPIRE_EVERY_S = 1.0
-_AHEAD_MAX_S = AHEAD_MAX_MS / 2000  # half of what peers accept, because the measured offset is not exact
 _HISTORY = 256  # earlier digests of this node that acknowledgements are compared with
 _APPLIED_MASK = (1 << 32) - 1
 
@@ -51,7 +52,15 @@ class Events:
         self._propagation = PropagationLatency(core, now)
         self._removed_before = 0  # members that had been removed when `_applied_up_to` was last cleaned up
         self._applied_up_to: dict[str, int] = {}  # latest serial that each node is known to have applied
+        # Events that have expired, or were stored with a date in the future. The clock may turn out to be wrong.
+        self._set_aside = BoundedDict[tuple[EventKind, str], Durable](core.config.events_max)
+        self._created: dict[int, None] = {}  # digests of the events in the log that this process has created
         core.timers.at(now + _EXPIRE_EVERY_S, self._expire)
+
+    @property
+    def version(self) -> tuple[int, int]:
+        """Changes whenever `saved` does."""
+        return self._log.digest, self._serial
 
     @property
     def dropped(self) -> int:
@@ -67,13 +76,15 @@ class Events:
         """Create an event, and broadcast it. It does not expire before the event that it replaces.
 
         Raises:
-            EventRejectedError: it does not fit into a datagram, the log is full, or this node's clock is so far ahead
-                that peers would reject the event.
+            EventRejectedError: it does not fit into a datagram, the log is full, or the event that it replaces is
+                dated in the future.
         """
-        if (ahead_s := self._clock_ahead_s()) > _AHEAD_MAX_S:
-            text = f"this node's clock is {ahead_s:.0f} s ahead of its peers', which would reject the event"
-            raise EventRejectedError(f"{text}; correct the clock, or use another node")
         at, replaced = self._clock.next(self._wall_ms(now)), self._log.get(kind, key)
+        if replaced and replaced.at >= at:
+            text = f"{key} was last changed at {replaced.origin} by a clock that was ahead"
+            raise EventRejectedError(
+                f"{text}; try again in {replaced.created_s - (at >> TICK_BITS) / 1000:.0f} s"
+            )
         if replaced:  # else a node that was away would bring it back after the new event has expired
             ttl_s = max(ttl_s, -(-(replaced.expires_ms - (at >> TICK_BITS)) // 1000))
         event = Durable(kind, key, at, self._core.name, ttl_s, body)
@@ -89,20 +100,69 @@ class Events:
                 f"the event log is full ({len(self._log)} events); wait until some expire"
             )
         self._ack_latency.add_event(digest_of(event), now)
+        self._created[digest_of(event)] = None
         self._broadcast(event, None, now)
         return event
 
+    def add_copy(self, event: Durable, now: float) -> bool:
+        """Add the copy of a purge (`edge.gossip.purge_events`), and broadcast it. Return whether it is new."""
+        if is_new := self._merge(event, now):
+            if event.origin == self._core.name:
+                self._ack_latency.add_event(digest_of(event), now)
+            self._broadcast(event, None, now)
+        return is_new
+
+    def saved(self) -> list[Durable]:
+        """Return the events to store. Purges are among them only once they are applied."""
+        events = dict(self._set_aside)
+        for event in self._log.events():
+            if event.kind is not EventKind.PURGE or digest_of(event) in self._serials:
+                events[event.kind, event.key] = event
+        return list(events.values())
+
+    def restore(self, events: Iterable[Durable], now: float) -> None:
+        """Add stored events. They are not broadcast, because other nodes mostly have them; syncs find the rest."""
+        for event in sorted(events, key=lambda one: one.rank):
+            key = (event.kind, event.key)
+            if self._merge(event, now):
+                self._set_aside.pop(key, None)
+                if event.kind is EventKind.PURGE:
+                    self.mark_applied(event, now)
+                else:
+                    self._deliver(event, created_here=False, now=now)
+            elif all(
+                one is None or one.rank < event.rank
+                for one in (self._log.get(*key), self._set_aside.get(key))
+            ):
+                self._set_aside.put(key, event)
+
+    def on_clock_step(self, step_s: float, now: float) -> None:
+        """The cluster's time has jumped. Correct the dates of events that only this node has, and undo expiries."""
+        own = [
+            one
+            for one in self._log.events()
+            if digest_of(one) in self._created and len(self.applied_by(one)) <= 1
+        ]
+        for event in own:
+            self._log.remove(event)
+        self._clean_up_removed()
+        self._clock, latest = HybridClock(), self._wall_ms(now) + AHEAD_MAX_MS
+        for event in self._log.events():
+            if event.at >> TICK_BITS <= latest:
+                self._clock.observe(event.at)
+        for event in own:
+            at_ms = min(max(0, (event.at >> TICK_BITS) + int(1000 * step_s)), self._wall_ms(now))
+            corrected = structs.replace(event, at=at_ms << TICK_BITS)
+            if self._merge(corrected, now):
+                self._created[digest_of(corrected)] = None
+                self._broadcast(corrected, None, now)
+        self.restore(list(self._set_aside.values()), now)
+
     def on_event(self, event: Durable, source: Address, now: float) -> None:
         """Process a received event."""
-        if len(encode(EventMessage(event))) > MESSAGE_MAX_BYTES:
-            self._core.counters.oversize += 1
-            return
-        if self._log.merge(event, self._wall_ms(now)):
-            self._clock.observe(event.at)
+        if self._merge(event, now):
             self._propagation.on_event(event, now)
             self._broadcast(event, source, now)
-        else:
-            self._clean_up_removed()
 
     def next(self) -> Durable | None:
         """Return the next event to apply, if any. The application calls `mark_applied` when it is done."""
@@ -156,13 +216,26 @@ class Events:
         """Return all unexpired events, oldest first."""
         return self._log.events()
 
+    def _merge(self, event: Durable, now: float) -> bool:
+        """Add an event to the log. Return whether it is new there."""
+        if len(encode(EventMessage(event))) > MESSAGE_MAX_BYTES:
+            self._core.counters.oversize += 1
+            return False
+        if is_new := self._log.merge(event, self._wall_ms(now)):
+            self._clock.observe(event.at)
+        self._clean_up_removed()
+        return is_new
+
     def _broadcast(self, event: Durable, source: Address | None, now: float) -> None:
         self._core.interval.speed_up(now)
         self._core.broadcast_urgent(_broadcast_key(event), encode(EventMessage(event)), source, now)
+        self._deliver(event, created_here=source is None and event.origin == self._core.name, now=now)
+
+    def _deliver(self, event: Durable, *, created_here: bool, now: float) -> None:
         self._pending.append(event)
         self._clean_up_removed()
         for subscriber in self.on_new:
-            subscriber(event, source is None, now)
+            subscriber(event, created_here, now)
 
     def _set_applied_up_to(self, name: str, serial: int, now: float) -> None:
         self._applied_up_to[name] = serial
@@ -170,15 +243,10 @@ class Events:
             name, now, lambda digest: self._serials.get(digest, serial + 1) <= serial
         )
 
-    def _clock_ahead_s(self) -> float:
-        """Return how far this node's clock is ahead of the median of its peers; 0 if that is unknown."""
-        peers = (peer for peer in self._core.members.peers() if peer.member.status is Status.ALIVE)
-        offsets = [peer.clock_offset_s for peer in peers if peer.clock_offset_s is not None]
-        return -median(offsets) if offsets else 0.0
-
     def _clean_up_removed(self) -> None:
         """Remove events that have left the log from the acknowledgement and from the broadcast queue."""
         for event, digest in self._log.take_removed():
+            self._created.pop(digest, None)
             if self._serials.pop(digest, None) is not None:
                 self._toggle(digest)
             if self._log.get(event.kind, event.key) is None:
@@ -193,8 +261,13 @@ class Events:
             self._history.popitem(last=False)
 
     def _expire(self, now: float) -> None:
-        if self._log.expire(self._wall_ms(now)):
-            self._clean_up_removed()
+        wall_ms = self._wall_ms(now)
+        for event in self._log.expire(wall_ms):
+            self._set_aside.put((event.kind, event.key), event)
+        self._clean_up_removed()
+        self.restore(
+            [one for one in self._set_aside.values() if one.at >> TICK_BITS <= wall_ms < one.expires_ms], now
+        )
         members = self._core.members
         if members.removed != self._removed_before or len(self._applied_up_to) > len(members):
             self._removed_before = members.removed
@@ -203,7 +276,7 @@ class Events:
         self._core.timers.at(now + _EXPIRE_EVERY_S, self._expire)
 
     def _wall_ms(self, now: float) -> int:
-        return int((now + self._core.wall_offset_s) * 1000)
+        return self._core.cluster_ms(now)
 
 
 def _broadcast_key(event: Durable) -> str:

@@ -286,7 +286,7 @@ class Membership:
         core = self._core
         if load := core.loads.get(member.name):
             ids = core.keys.ids_for_row(member.name)
-            row = LoadRow(member.name, load.version, load.value, load.applied, ids)
+            row = LoadRow(member.name, load.version, load.value, load.applied, ids, load.purges)
             core.outbox.send(member.address, encode(Loads([row])))
         if top := core.popularity.get(member.name):
             core.outbox.send(member.address, encode(Tops([TopRow(member.name, top.version, top.value)])))

@@ -19,6 +19,8 @@ from edge.gossip.backup import Backup
 from edge.gossip.broadcast import Broadcasts
 from edge.gossip.bulk import Bulk
 from edge.gossip.bulk_server import BulkServer
+from edge.gossip.catch_up import CatchUp
+from edge.gossip.cluster_clock import ClusterClock
 from edge.gossip.core import Core
 from edge.gossip.counters import Counters
 from edge.gossip.detection.awareness import Awareness
@@ -38,6 +40,9 @@ from edge.gossip.name_guard import NameGuard
 from edge.gossip.outbox import Outbox
 from edge.gossip.peer_selector import PeerSelector
 from edge.gossip.publish import Publisher
+from edge.gossip.purge_events import PurgeEvents
+from edge.gossip.purge_sync import PurgeSync
+from edge.gossip.purges import Purges
 from edge.gossip.rate_limiter import AUTHENTICATED, REPORT_SHARE, RateLimiter
 from edge.gossip.region_sums import RegionSums
 from edge.gossip.regions import Regions
@@ -60,6 +65,7 @@ from edge.model import (
     TopSegments,
 )
 from edge.state.events import EventLog
+from edge.state.purges import Entry, SavedPurges
 from edge.state.reports import ReportTable
 from edge.state.view import ClusterView
 from edge.wire import messages
@@ -121,7 +127,10 @@ class GossipNode:
         self._partitions = PartitionDetector(core, now)
         self._names = NameGuard(core)
         self._membership = Membership(core, self._partitions, self._names, me, now)
-        log = EventLog(config.events_max, messages.BUCKETS)
+        self._create_protocols(core, now)
+
+    def _create_protocols(self, core: Core, now: float) -> None:
+        log = EventLog(core.config.events_max, messages.BUCKETS)
         self._events = Events(core, log, now)
         self._forgotten = ForgottenMembers(core, log, self._events)
         self.bulk = Bulk(core, lambda: self._sync.bucket_digests, self._apply)
@@ -133,7 +142,16 @@ class GossipNode:
         self._reconnector = PartitionReconnector(core, self._membership, self._sync, self._partitions, now)
         self._partitions.on_return = self._reconnector.on_return
         versions = VersionClock(core, now)
-        self._publisher = Publisher(core, self._events, versions, now)
+        self.purges = purges = Purges(core, now)
+        self._purge_sync = PurgeSync(core, purges, now)
+        self._purge_events = PurgeEvents(core, purges, self._events, log)
+        self._catch_up = CatchUp(core, purges, self._purge_sync, self._sync)
+        purges.on_applied = self._publish_applied
+        self._clock = ClusterClock(core, self._on_clock_step)
+        self._prober.on_clock = self._clock.on_probe
+        self._publisher = Publisher(
+            core, self._events, versions, now, purges=purges, purge_sync=self._purge_sync
+        )
         self._region_sums = RegionSums(core, versions, now)
         self.backup = Backup(core, self._publisher, self._partitions, now)
         self._reports_version = 0
@@ -163,7 +181,8 @@ class GossipNode:
             self._reconnector.on_datagram(peer.member, now)
         received = self.trust.filter_messages(received, peer, now)
         updates = len(core.broadcasts)
-        admitted = core.rate_limiter.admit(address, len(core.members), now)
+        was_requested = self._purge_sync.was_requested(received, address)
+        admitted = was_requested or core.rate_limiter.admit(address, len(core.members), now)
         for message in received:
             if admitted or not isinstance(message, _REPORTS) or core.rng.random() < REPORT_SHARE:
                 self._apply(message, address, now)
@@ -242,7 +261,7 @@ class GossipNode:
         """Create a durable event. All nodes apply it, also those that join or return before it expires.
 
         Raises:
-            EventRejectedError: the event is too large, the event log is full, or this node's clock is wrong.
+            EventRejectedError: the event is too large, or the event log is full.
         """
         return self._events.create(kind, key, body, ttl_s, now)
 
@@ -267,8 +286,58 @@ class GossipNode:
     def confirm_durable(self, event: Durable, now: float) -> None:
         """Note that this node has applied `event`. Other nodes learn it from the next load report."""
         if self._events.mark_applied(event, now):
-            self._publisher.publish_applied(now)
-            self._ticker.speed_up(now)
+            self._publish_applied(now)
+
+    def saved_events(self) -> list[Durable]:
+        """Return the durable events to store for `restore_events`; they change only with `events_version`."""
+        return self._events.saved()
+
+    @property
+    def events_version(self) -> object:
+        """Changes when durable events are added, applied or removed."""
+        return self._events.version
+
+    def restore_events(self, events: Iterable[Durable], now: float) -> None:
+        """Add stored events, unless newer ones are known. Purges among them count as applied."""
+        self._events.restore(events, now)
+
+    def start_purges(self, saved: SavedPurges, now: float, *, catch_up: bool, had_peers: bool) -> None:
+        """Take part in the purge streams; the application then serves `purges`. The record needs `PROTOCOL_TAG`.
+
+        Args:
+            saved: what an earlier process has stored.
+            now: the time.
+            catch_up: the cache has objects of an earlier process, and there may be other nodes.
+            had_peers: if no other node answers, revalidate these objects.
+        """
+        self.purges.start(saved, now)
+        self._purge_sync.start()
+        self._purge_events.start(now)
+        self._catch_up.start(now, is_needed=catch_up, had_peers=had_peers)
+
+    @property
+    def caught_up_at(self) -> int | None:
+        """Serial of the entry of `purges` that must be applied before this node serves; None: not known yet."""
+        return self._catch_up.serial
+
+    def purge_reached(self, entry: Entry) -> tuple[list[str], Mapping[str, float]]:
+        """Return the members that are known to have applied a purge, and as `acted_s` how soon."""
+        copy = self._purge_events.copy_of(entry.record)
+        by_copy, copy_s = (self.reached(copy), self.acted_s(copy)) if copy else ([], {})
+        names = [
+            name
+            for name in self.audience()
+            if name in by_copy or self.purges.applied_up_to(name) >= entry.serial
+        ]
+        return names, {**copy_s, **self.purges.ack_latency(entry)}
+
+    def set_wall_offset(self, offset_s: float, now: float) -> None:
+        """Report that this machine's clock was set: `Identity.wall_offset_s` has changed."""
+        self._clock.set_own(offset_s, now)
+
+    def wall_s(self, now: float) -> float:
+        """Return the Unix time of the cluster: by this node's clock, unless most others disagree with it."""
+        return now + self._core.cluster_offset_s
 
     def durables(self) -> list[Durable]:
         """Return all unexpired durable events, oldest first."""
@@ -358,6 +427,19 @@ class GossipNode:
         """Return the cluster as this node knows it. It is the same object until something changes."""
         return self._views.view(self._reports_version + self.backup.reports, self._now)
 
+    def _publish_applied(self, now: float) -> None:
+        self._publisher.publish_applied(now)
+        self._ticker.speed_up(now)
+
+    def _on_clock_step(self, step_s: float, now: float) -> None:
+        self._events.on_clock_step(step_s, now)
+        self.purges.on_clock_step()
+
+    def _on_ping(self, message: messages.Ping, address: Address, now: float) -> None:
+        self._prober.on_ping(message, address, now)
+        if message.target == self._core.name:
+            self._reports_version += self._publisher.on_known_version(message.load_version, now)
+
     def _apply(self, message: messages.AnyMessage, address: Address, now: float) -> None:
         match message:
             case messages.Loads():
@@ -368,9 +450,7 @@ class GossipNode:
             case messages.RootDigest():
                 self._sync.on_root(message, address, now)
             case messages.Ping():
-                self._prober.on_ping(message, address, now)
-                if message.target == self._core.name:
-                    self._reports_version += self._publisher.on_known_version(message.load_version, now)
+                self._on_ping(message, address, now)
             case messages.Ack():
                 if not self._names.on_ack(message, now):
                     self._prober.on_ack(message, now)
@@ -396,3 +476,5 @@ class GossipNode:
                 self._events.on_event(message.event, address, now)
             case messages.JoinReply():
                 self._joiner.on_join_reply(message, address, now)
+            case _:
+                self._purge_sync.receive(message, address, now)

@@ -6,7 +6,7 @@ older than this process, so they are not counted; neither are those of members t
 """
 
 from edge.gossip.core import Core
-from edge.model import REPORT_STEPS_PER_S, Durable
+from edge.model import REPORT_STEPS_PER_S, Durable, PurgeRecord
 from edge.state.events import TICK_BITS
 from edge.state.histogram import Histogram
 from edge.wire.messages import LoadRow
@@ -41,8 +41,8 @@ class PropagationLatency:
         age_s = now + core.wall_offset_s - row.version / REPORT_STEPS_PER_S + peer.clock_offset_s
         _observe(core.counters.regular_age, age_s)
 
-    def on_event(self, event: Durable, now: float) -> None:
-        """Measure an event that another node created."""
+    def on_event(self, event: Durable | PurgeRecord, now: float) -> None:
+        """Measure an event or a purge that another node created."""
         core, created_s = self._core, (event.at >> TICK_BITS) / 1000
         peer = core.members.get(event.origin)
         if core.suppress_rebroadcast or peer is None or peer.clock_offset_s is None:

@@ -5,6 +5,8 @@ from edge.gossip.core import Core
 from edge.gossip.events import Events
 from edge.gossip.outbox import MESSAGE_MAX_BYTES
 from edge.gossip.propagation import PropagationLatency
+from edge.gossip.purge_sync import PurgeSync
+from edge.gossip.purges import Purges
 from edge.gossip.regions import is_next_detail
 from edge.gossip.version_clock import VersionClock
 from edge.model import Load, Quality, TopSegments
@@ -33,9 +35,19 @@ assert len(LOADS_FRAME[0]) == len(TOPS_FRAME[0])
 class Publisher:
     """Versions this node's reports, and merges those of other nodes."""
 
-    def __init__(self, core: Core, events: Events, versions: VersionClock, now: float) -> None:
+    def __init__(
+        self,
+        core: Core,
+        events: Events,
+        versions: VersionClock,
+        now: float,
+        *,
+        purges: Purges,
+        purge_sync: PurgeSync,
+    ) -> None:
         self._core = core
         self.events = events
+        self._purges, self._purge_sync = purges, purge_sync
         self._propagation = PropagationLatency(core, now)
         self._versions = versions
         self._load_version = 0
@@ -51,7 +63,7 @@ class Publisher:
         unchanged = (
             last
             and last.value == load
-            and last.applied == self.events.applied
+            and (last.applied, last.purges) == (self.events.applied, self._purges.applied)
             and self._published_keys == core.keys.ids_for_row(core.name)
         )
         if last and unchanged and now - last.at < core.config.load_every_s:
@@ -60,7 +72,7 @@ class Publisher:
         return True
 
     def publish_applied(self, now: float) -> None:
-        """Publish the present load again if the digest of applied events has changed."""
+        """Publish the present load again if the digest of applied events or purges has changed."""
         if last := self._core.loads.get(self._core.name):
             self.publish_load(last.value, now)
 
@@ -124,7 +136,7 @@ class Publisher:
                 republished += self.on_known_version(row.version, now)
                 continue
             before = core.loads.get(row.node) if are_summed or row.load.health == 0 else None
-            if put(row.node, Report(row.version, row.load, now, row.applied)):
+            if put(row.node, Report(row.version, row.load, now, row.applied, row.purges)):
                 newer.append(row)
                 if row.keys:
                     core.keys.on_load_row(row.node, row.keys, row.version)
@@ -135,6 +147,7 @@ class Publisher:
         if newer:
             self._broadcast_stopped(stopped, now)
             self.events.on_acknowledgements(newer, now)
+            self._purge_sync.on_rows(newer, now)
             self._propagation.on_loads(newer, now)
             if not core.suppress_rebroadcast:
                 self._forward_loads(newer, detail, now)
@@ -184,12 +197,12 @@ class Publisher:
             queue.put(row.node, encoded, core.retransmit_limit())
 
     def _broadcast_load(self, load: Load, now: float) -> None:
-        core, applied = self._core, self.events.applied
+        core, applied, purges = self._core, self.events.applied, self._purges.applied
         last = core.loads.get(core.name)
         self._load_version = self._versions.next(self._load_version, now)
-        core.loads.put(core.name, Report(self._load_version, load, now, applied))
+        core.loads.put(core.name, Report(self._load_version, load, now, applied, purges))
         self._published_keys = core.keys.ids_for_row(core.name)
-        row = LoadRow(core.name, self._load_version, load, applied, self._published_keys)
+        row = LoadRow(core.name, self._load_version, load, applied, self._published_keys, purges)
         encoded = encode_row(row)
         core.broadcasts.regular.put(core.name, encoded, self._load_sends(now))
         if core.regions.are_summed and is_next_detail(core.name, last.version if last else 0, row.version):

@@ -50,6 +50,7 @@ class Sync:
         self._peer: Address | None = None  # of the latest sync that this node started
         self._compared = self._missing = 0  # records in that sync, and those of them that this node lacks
         self._reminded: tuple[Address | None, float] = (None, now)
+        self.was_equal = False  # this node has had all members and events of a peer
 
     @property
     def digest(self) -> bytes:
@@ -69,6 +70,7 @@ class Sync:
         """Start a sync if a peer's digest differs."""
         if message.digest == self.digest:
             self._core.signatures.accepted = True  # equal digests mean that the peer has this node's record
+            self.was_equal = True
         elif now >= self._not_before and not self._bulk.busy:
             self.start(source, now)
 
@@ -144,7 +146,9 @@ class Sync:
             if peer.member.status is not Status.ALIVE:
                 continue
             if load := core.loads.get(name):
-                row = LoadRow(name, load.version, load.value, load.applied, core.keys.ids_of(name))
+                row = LoadRow(
+                    name, load.version, load.value, load.applied, core.keys.ids_of(name), load.purges
+                )
                 encoded.append(encode(Loads([row])))
             if quality := core.qualities.get(name):
                 encoded.append(encode(Loads([], [QualityRow(name, quality.version, quality.value)])))

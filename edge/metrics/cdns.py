@@ -66,3 +66,16 @@ def cdn_metrics(cdns: Cdns, purges: CdnPurges) -> Iterator[Metric]:
     yield counter(
         "edge_cdn_purges", "Purges passed on to another CDN, by outcome.", purges.results, "cdn", "outcome"
     )
+    waiting = purges.waiting()
+    yield gauge(
+        "edge_cdn_purges_pending",
+        "Purges of the whole cluster that another CDN has not confirmed yet.",
+        {name: count for name, (count, _) in waiting.items()},
+        "cdn",
+    )
+    yield gauge(
+        "edge_cdn_purge_oldest_seconds",
+        "Seconds for which the oldest of these has waited.",
+        {name: round(waited_s, 3) for name, (_, waited_s) in waiting.items()},
+        "cdn",
+    )

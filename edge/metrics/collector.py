@@ -27,6 +27,7 @@ from edge.node.event_handlers import EventHandlers
 from edge.node.events import DurableEvents
 from edge.node.keyring import KeyringManager
 from edge.node.monsoon import MonsoonRunner
+from edge.node.order_store import OrderStore
 from edge.node.prewarm import Prewarmer
 from edge.node.schedule import Schedule
 from edge.public.connections import ViewerConnections
@@ -55,6 +56,7 @@ class MetricSources:
     tracing: "Tracing | None"
     admin: AdminPort
     events: DurableEvents
+    store: OrderStore
     event_handlers: EventHandlers
     keys: KeyringManager
     tasks: TaskSupervisor
@@ -113,6 +115,7 @@ class NodeCollector(Collector):
         if serving.signing:
             yield from viewers.signing_metrics(serving.signing)
         yield from operations.event_metrics(sources.events, sources.event_handlers)
+        yield from operations.order_metrics(node, sources.store)
         yield from operations.admin_metrics(sources.admin)
         yield from operations.monsoon_metrics(sources.monsoon)
         yield from operations.schedule_metrics(sources.schedule)

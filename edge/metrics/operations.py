@@ -5,12 +5,14 @@ from collections.abc import Iterator
 from prometheus_client.core import Metric
 
 from edge.admin.port import AdminPort
+from edge.gossip import GossipNode
 from edge.kubernetes.platform import Kubernetes
 from edge.kubernetes.watch import REASONS
 from edge.metrics.families import counter, gauge
 from edge.node.event_handlers import EventHandlers
 from edge.node.events import DurableEvents
 from edge.node.monsoon import MonsoonRunner
+from edge.node.order_store import OrderStore
 from edge.node.schedule import Schedule
 
 
@@ -18,7 +20,7 @@ def event_metrics(events: DurableEvents, handlers: EventHandlers) -> Iterator[Me
     """Durable events, and the handlers of custom events."""
     yield counter(
         "edge_events_acted",
-        "Durable events applied, by the node that accepted them.",
+        "Durable events and purges applied, by the node that accepted them.",
         events.origins,
         "accepted_by",
     )
@@ -28,6 +30,19 @@ def event_metrics(events: DurableEvents, handlers: EventHandlers) -> Iterator[Me
         handlers.results,
         "outcome",
     )
+
+
+def order_metrics(node: GossipNode, store: OrderStore) -> Iterator[Metric]:
+    """The purge streams, and the state file."""
+    purges = node.purges
+    pending = purges.streams.serial - purges.confirmed
+    yield gauge("edge_purges_pending", "Purges that are received, but not yet applied and stored.", pending)
+    yield counter(
+        "edge_purge_gaps", "Times that all objects were revalidated because of missed purges.", purges.gaps
+    )
+    yield counter("edge_state_errors", "Failures to read or write the state file.", store.errors)
+    if store.is_configured:
+        yield gauge("edge_state_stored", "1 if orders are written to the state file.", int(not store.problem))
 
 
 def admin_metrics(port: AdminPort) -> Iterator[Metric]:

@@ -7,6 +7,7 @@ import secrets
 import time
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -114,6 +115,7 @@ class NginxBackend:
         self.route_cache = RouteCache(self._nginx, self._purger.start)
         self._was_volume_full = False
         self._lock_fd = -1
+        self._had_files = self._is_bypassed = False
         self._may_have_missed_purges = False
         self._evicted_files = self._partial_files = 0
 
@@ -134,6 +136,16 @@ class NginxBackend:
         return self._nginx.was_scanned.is_set() and self._purger.is_idle and self._cache.recorded
 
     @property
+    def backlog(self) -> int:
+        """Number of purges that are started, but wait for the disk."""
+        return max(self._purger.backlog, self._cache.backlog)
+
+    @property
+    def has_earlier_objects(self) -> bool:
+        """Whether nginx or this process's disk had objects at the start."""
+        return self._had_files or self._cache.has_earlier_objects
+
+    @property
     def trouble(self) -> str:
         """Why this node cannot serve viewers; empty if it can."""
         if not self.status.is_up:
@@ -146,7 +158,7 @@ class NginxBackend:
         Raises:
             ConfigError: the folder cannot be used, or another process uses it.
         """
-        self._lock_fd, missed_purges = await asyncio.to_thread(open_folder, self._folder)
+        self._lock_fd, self._had_files, missed_purges = await asyncio.to_thread(open_folder, self._folder)
         await self._check_volume()
         await asyncio.to_thread(self._large.clear)
         self._update_files()  # so that an nginx that starts after this process needs no reload
@@ -158,7 +170,7 @@ class NginxBackend:
                 "%s is emptied, because it may have missed purges: %s", self._folder.cache, missed_purges
             )
             self._may_have_missed_purges = True
-            self._purger.start(EVERYTHING)
+            self._start_purge(EVERYTHING)
             self._purger.call_when_idle(self._on_emptied)
 
     async def close(self) -> None:
@@ -176,7 +188,7 @@ class NginxBackend:
         if purge.what == "url":
             purge = replace(purge, value=self._cache.services.key_of(purge.value).target)
         own = self._cache.purge(purge, ident, issued_s)
-        return max(own, self._purger.start(purge, issued_s))  # most objects are in both caches
+        return max(own, self._start_purge(purge))  # most objects are in both caches
 
     def update_services(self, protection: Protection) -> None:
         """Let nginx store nothing until it knows these services, and forget what needs a token only now."""
@@ -272,6 +284,22 @@ class NginxBackend:
         self.workers.end_reuse()
         self.workers.inform()  # tokens for a new node are valid here at once
 
+    def _start_purge(self, purge: Purge) -> int:
+        """Purge nginx's files. If it is not known yet which ones match, nginx serves none until they are purged."""
+        # A strict purge removes the files, because nginx would fetch them whole in any case.
+        count = self._purger.start(Purge(purge.what, purge.value) if purge.strict else purge)
+        is_slow = (
+            self._had_files and not self._nginx.was_scanned.is_set() and (purge.strict or not purge.soft)
+        )
+        if is_slow and not self._is_bypassed:
+            self._set_bypassed(True)
+            self._purger.call_when_idle(partial(self._set_bypassed, False))
+        return count
+
+    def _set_bypassed(self, is_bypassed: bool) -> None:
+        self._is_bypassed = is_bypassed
+        self._update_files()
+
     def _state(self) -> State:
         keys, node_urls = (self._guard.verifiers.contents, self._node_urls()) if self._guard else ({}, {})
         return State(0, 0, self.services.protection, keys, self._gossip.keys.ring, node_urls)
@@ -331,6 +359,7 @@ class NginxBackend:
                 self.secrets.update(current.values() if current else ())
                 self._written_secrets = current
             self._flags.set(flags.RECORDED, self._audience.policy.shed_recorded)
+            self._flags.set(flags.PURGING, self._is_bypassed)
             self._flags.set(flags.CACHED_ONLY, False)
             for file, version in ((self.services, status.services), (self.secrets, status.secrets)):
                 file.write(now)

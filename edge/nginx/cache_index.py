@@ -24,18 +24,10 @@ class CacheEntry(msgspec.Struct, frozen=True, eq=False, gc=False):
     file_name: str
     tags: tuple[str, ...]
     serial: int  # of the response that it was created from; 0: a response of an earlier process
-    created_at: int  # seconds since 1970; 0: not known
     may_be_stale: bool = True  # nginx may serve it stale; true for files of an earlier process
 
     def expire(self, now: float) -> None:
         """Do nothing: only the cache file tells whether an object is stale."""
-
-
-class PurgeScope(NamedTuple):
-    """What a purge applies to, by time: it does not match objects that are newer than the purge."""
-
-    serial_max: int  # of responses that this process had begun
-    created_until: float  # seconds since 1970
 
 
 class PurgeMatches(NamedTuple):
@@ -74,15 +66,15 @@ class NginxCacheIndex(IndexedStore[CacheEntry]):
     def __contains__(self, key: str) -> bool:
         return self.peek(key) is not None
 
-    def match(self, keys: Sequence[str], scope: PurgeScope) -> PurgeMatches:
-        """Compare the entries of some keys with the time of a purge."""
+    def match(self, keys: Sequence[str], serial_max: int) -> PurgeMatches:
+        """Compare the entries of some keys with the serial of the last response before a purge."""
         matches = PurgeMatches({}, [])
         for key in keys:
             if (entry := self.peek(key)) is None:
                 continue
-            if entry.serial > scope.serial_max:
+            if entry.serial > serial_max:
                 matches.newer.append(entry.file_name)
-            elif entry.created_at <= scope.created_until:
+            else:
                 matches.purged[key] = entry.file_name
         return matches
 

@@ -106,6 +106,6 @@ class NginxCacheState:
         response_id = ResponseId(self.session, serial, int(time.time() - age_s))
         write = PendingWrite(key, cache_file_name(key), tags, response_id, size_bytes)
         self.pending_writes.add(write, self.clock())
-        entry = CacheEntry(write.file_name, tags, serial, response_id.created_at, may_be_stale)
+        entry = CacheEntry(write.file_name, tags, serial, may_be_stale)
         self.index.put(key, entry, size_bytes)
         return write

@@ -127,6 +127,7 @@ def _http(config: Config, folder: SharedFolder, sizing: NginxSizing) -> list[str
         "map_hash_max_size 8192;",
         "variables_hash_max_size 4096;",  # for many services
         *keys.KEY_MAPS,
+        'map "" $edge_purging { default ""; }',
         *services.http_directives(folder),
         *heartbeat.http_directives(folder),
         *http3.http_directives(config),
@@ -170,7 +171,7 @@ def _cache(config: Config, folder: SharedFolder) -> list[str]:
         f"proxy_cache_path {folder.cache} levels=1:2 use_temp_path=off keys_zone=edge:{zone_mib}m "
         f"max_size={nginx.max_bytes} inactive={nginx.inactive_s}s manager_files=10000 manager_threshold=1s;",
         f'proxy_cache_key "{keys.CACHE_KEY}";',
-        "proxy_cache_bypass $edge_empty_segment;",
+        "proxy_cache_bypass $edge_empty_segment $edge_purging;",
         "proxy_cache_lock off;",
         f"proxy_ignore_headers {_IGNORED_HEADERS};",
         "proxy_force_ranges on;",
@@ -284,6 +285,7 @@ def _public_server(config: Config, folder: SharedFolder, sizing: NginxSizing) ->
         "if ($request_method = OPTIONS) { return 418; }",
         'if ($request_method !~ "^(GET|HEAD)$") { return 419; }',
         f"if ($http_{_variable(PEER_HEADER)}) {{ return 419; }}",
+        f"if (-f {folder.flags}/{flags.PURGING}) {{ set $edge_purging 1; }}",
         *routes.server_directives(),
         *auth_request.server_directives(config, folder),
         "if ($edge_redirects) { return 424; }",

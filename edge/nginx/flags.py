@@ -5,6 +5,7 @@ from collections.abc import Collection
 from edge.nginx.shared_folder import SharedFolder
 
 RECORDED = "recorded"  # from level 3: nginx refuses paths below `nginx.recorded`
+PURGING = "purging"  # nginx serves no stored object, because some are purged, and their files not found yet
 CACHED_ONLY = "cached-only"  # only ever removed: with it, configurations of earlier versions fill no segments
 
 

@@ -18,7 +18,7 @@ from edge.cache.purge import Purge
 from edge.http.keys import target_of
 from edge.nginx import cache_files
 from edge.nginx.cache_file_header import ResponseId
-from edge.nginx.cache_index import EVERYTHING, PurgeScope
+from edge.nginx.cache_index import EVERYTHING
 from edge.nginx.cache_state import NginxCacheState, PendingWrite
 
 log = logging.getLogger(__name__)
@@ -35,7 +35,6 @@ _COMPLETE_AFTER_S = 30.0
 _SENDING_MAX_S = 3600.0
 _PATIENCE_S = 0.5  # after which the next purge begins
 _CONCURRENT_MAX = 64
-_CLOCK_SKEW_S = 60.0  # between two nodes
 _JOBS_MAX = 16_384
 _SLICE_OBJECTS = 512
 
@@ -47,7 +46,7 @@ class QueuedPurge(NamedTuple):
 
     number: int
     purge: Purge
-    scope: PurgeScope
+    serial_max: int  # of the responses that this process had begun
     pending_writes: list[PendingWrite]  # matching responses that nginx had not stored by then
 
 
@@ -66,9 +65,7 @@ class Purger:
         self._has_queued = asyncio.Event()
         self._last_number = 0
         self._incomplete: dict[int, None] = {}  # numbers of purges, ascending
-        self._callbacks: list[
-            tuple[int, Callback]
-        ] = []  # with the number of the last purge that they wait for
+        self._callbacks: list[tuple[int, Callback]] = []  # each with the last purge that it waits for
         self._watches: set[asyncio.Task[None]] = set()
         self._applying: set[asyncio.Task[None]] = set()
         self.removed_files = 0
@@ -80,30 +77,24 @@ class Purger:
         """Whether all purges so far are complete."""
         return not self._incomplete
 
-    def start(self, purge: Purge, issued_s: float = 0.0) -> int:
-        """Start a purge and return how many objects it matches, as far as is known.
+    @property
+    def backlog(self) -> int:
+        """Number of purges that have not begun."""
+        return len(self._queue)
 
-        Args:
-            purge: the paths or tags to purge.
-            issued_s: seconds since the purge was ordered. A repeated purge spares objects that are newer than that.
-        """
+    def start(self, purge: Purge) -> int:
+        """Start a purge and return how many objects it matches, as far as is known."""
         self._on_start()
         if len(self._queue) >= QUEUE_MAX:
             for queued in self._queue:
                 self._incomplete.pop(queued.number, None)
             self._queue.clear()
             self._callbacks = [(self._last_number + 1, callback) for _, callback in self._callbacks]
-            purge, issued_s = EVERYTHING, 0.0
+            purge = EVERYTHING
         self._last_number += 1
         pending_writes = self._cache.pending_writes
-        created_until = time.time() - max(0.0, issued_s - _CLOCK_SKEW_S)
-        pending = [
-            write
-            for write in pending_writes.matching(purge, self._cache.clock())
-            if write.response_id.created_at <= created_until
-        ]
-        scope = PurgeScope(pending_writes.last_serial, created_until)
-        self._queue.append(QueuedPurge(self._last_number, purge, scope, pending))
+        pending = pending_writes.matching(purge, self._cache.clock())
+        self._queue.append(QueuedPurge(self._last_number, purge, pending_writes.last_serial, pending))
         self._incomplete[self._last_number] = None
         self._has_queued.set()
         return len({target_of(key) if "#" in key else key for key in self._cache.index.find(purge)})
@@ -167,9 +158,9 @@ class Purger:
     async def _apply_to(self, keys: list[str], queued: QueuedPurge) -> None:
         """Purge the files of some keys, and of newer entries whose file on disk is still an older one."""
         index, soft = self._cache.index, queued.purge.soft
-        purged, newer = index.match(keys, queued.scope)
+        purged, newer = index.match(keys, queued.serial_max)
         on_disk = await self._read_response_ids(newer)
-        older = [name for name, found in on_disk.items() if self._is_older(found, queued.scope.serial_max)]
+        older = [name for name, found in on_disk.items() if self._is_older(found, queued.serial_max)]
         if not soft:
             for key in purged:
                 index.remove(key)

@@ -66,11 +66,10 @@ class Scanner:
         key = node_key(header.key) if header else ""
         if header is None or not key or cache_file_name(key) != name or self._cache.index.peek(key):
             return
-        serial, created_at = 0, 0
-        if header.response_id:
-            created_at = header.response_id.created_at
-            serial = header.response_id.serial if header.response_id.session == self._cache.session else 0
-        entry = CacheEntry(name, header.tags, serial, created_at)
+        found = header.response_id
+        entry = CacheEntry(
+            name, header.tags, found.serial if found and found.session == self._cache.session else 0
+        )
         self._cache.index.put(key, entry, max(0, header.body_bytes) + HEADER_BYTES)
 
     def _remove_entries(self, keys: list[str], serial_max: int) -> int:

@@ -12,7 +12,9 @@ from typing import NamedTuple
 from edge.model import ConfigError
 
 FIELD = "nginx.folder"
-OFFLINE_MAX_S = 82_800.0  # nodes repeat purges for a day; a cache that was offline for longer is emptied
+OFFLINE_MAX_S = (
+    82_800.0  # earlier versions repeat purges for a day, so a cache that was unused for longer is emptied
+)
 _ALIVE = "alive"
 
 
@@ -78,6 +80,7 @@ class OpenedFolder(NamedTuple):
     """The result of `open_folder`."""
 
     lock_fd: int  # the kernel releases the lock when the process ends, however it ends
+    has_files: bool  # in nginx's cache
     missed_purges: str  # why the cache may have missed purges; empty if it has not
 
 
@@ -100,7 +103,8 @@ def open_folder(folder: SharedFolder) -> OpenedFolder:
         os.close(lock_fd)
         hint = "give each node its own folder"
         raise ConfigError(FIELD, f"{folder.root} is used by another process", hint) from None
-    return OpenedFolder(lock_fd, _missed_purges(folder))
+    has_files = folder.cache.is_dir() and any(folder.cache.iterdir())
+    return OpenedFolder(lock_fd, has_files, _missed_purges(folder) if has_files else "")
 
 
 def touch_alive_file(folder: SharedFolder) -> None:
@@ -115,11 +119,6 @@ def touch_alive_file(folder: SharedFolder) -> None:
 
 
 def _missed_purges(folder: SharedFolder) -> str:
-    try:
-        if not any(folder.cache.iterdir()):
-            return ""
-    except FileNotFoundError:
-        return ""
     try:
         offline_s = time.time() - (folder.root / _ALIVE).stat().st_mtime
     except FileNotFoundError:

@@ -83,7 +83,9 @@ class Serving:
         self.services = self._create_services(settings, verifiers)
         self.cdns.refresh()
         self.traffic, self.proxies = Traffic(), Proxies(config.routing)
-        self.peer_auth = PeerAuth(config.node.name, config.node.cluster, gossip.keys, view)
+        self.peer_auth = PeerAuth(
+            config.node.name, config.node.cluster, gossip.keys, view, lambda: gossip.wall_s(time.monotonic())
+        )
         self.popularity = Popularity(view, config.prewarm.prefer)
         self.fill_sources = FillSources(view, self.popularity, config.cache.hot_rate)
         self.cache = self._create_cache(settings, rng)

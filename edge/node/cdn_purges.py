@@ -1,175 +1,253 @@
-"""Passes purges on to the other CDNs that accept them. Only the node that received a purge's order does it."""
+"""Passes purges on to the other CDNs that their records name.
+
+Outcomes are records of the purge streams, too. So every node knows and stores what is still to do. The node that
+accepted a purge sends it; while that node is not alive, the first live member does. A CDN may get a purge twice.
+"""
 
 import asyncio
 import logging
-from collections import Counter
-from collections.abc import Callable
-from typing import NamedTuple
-from urllib.parse import quote, urlsplit
+import time
+from collections import Counter, OrderedDict
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from itertools import islice
+from typing import Any, NamedTuple
 
 import aiohttp
-from yarl import URL
+import msgspec
 
-from edge.cache.backend import Purges
-from edge.cache.purge import Purge, split_prefix
+from edge.cache.purge import Purge
 from edge.config.cdns import Cdn
-from edge.config.services import ServiceTable
+from edge.gossip import GossipNode
+from edge.gossip.events import EventRejectedError
+from edge.gossip.purges import Order
 from edge.http_client import create_client
-from edge.model import ConfigError
-from edge.net.text_files import read_text
+from edge.model import CDN_OUTCOME, PROTOCOL_TAG, ConfigError, PurgeRecord
+from edge.node.cdn_requests import DONE, DROPPED, FAILED, OUTCOMES, TIMEOUT_S, Attempt, concerns, send
 from edge.node.cdns import Cdns
+from edge.node.purges import purge_of
+from edge.state.bounded import BoundedDict
+from edge.state.purges import RECORDS_MAX
 
 log = logging.getLogger(__name__)
 
-PENDING_MAX = 1000  # purges of all CDNs together; further ones are dropped
-REQUESTS_MAX = 8  # at a time
-TIMEOUT_S = 10.0  # of one request
-RETRY_S = (1, 2, 5, 10, 30, 60)  # pauses after failed requests; then the purge has failed
-FRESH_S = 600.0  # older purges are repetitions, for example after a restart
-FASTLY_API = "https://api.fastly.com"
-_TRY_AGAIN = frozenset((408, 429))  # and all errors of the server
+PENDING_MAX = RECORDS_MAX  # for each CDN; then the oldest purge is dropped
+REQUESTS_MAX = 8  # at a time, to each CDN
+RETRY_S = (1, 2, 5, 10, 30, 60)  # pauses after failed requests; the last one is repeated
+GIVE_UP_S = 6 * 3600.0
+SETTLE_S = 3.0  # after its start, a node sends only new purges, until it has learned what others have done
+_CHECK_EVERY_S = 0.25
+_PROBLEM_MAX = 72  # characters, so that the body of an outcome fits
+_CDNS_MAX = 128
+
+Position = tuple[int, int]  # stream and number of a purge
 
 
-class PurgeRequest(NamedTuple):
-    """The HTTP request that purges something at a CDN."""
+class Outcome(NamedTuple):
+    """The body of a record about consecutive purges of one stream."""
 
-    method: str
-    url: str
-    headers: dict[str, str]
+    stream: int
+    first: int
+    last: int
+    outcome: str
+    problem: str
 
 
-def purge_request(cdn: Cdn, purge: Purge, token: str) -> PurgeRequest | None:
-    """The request for a purge, whose path is the one that viewers use; None if the CDN has none for it.
+@dataclass(slots=True)
+class _Queue:
+    """What one CDN still has to get."""
 
-    Fastly cannot purge a prefix, so everything in its service is purged then. The CDNs with `purge = "http"` get
-    `PURGE /folder/*`, as nodes do; they cannot purge tags.
-    """
-    soft = {"Fastly-Soft-Purge": "1"} if purge.soft else {}
-    if cdn.purge == "http":
-        if purge.what == "tag":
-            return None
-        headers = {"Authorization": f"Bearer {token}"} if token else {}
-        path = purge.value + ("*" if purge.what == "prefix" else "")
-        return PurgeRequest("PURGE", (cdn.purge_url or cdn.url).rstrip("/") + path, headers | soft)
-    api, headers = (cdn.purge_url or FASTLY_API).rstrip("/"), {"Fastly-Key": token}
-    if purge.what == "url":
-        url = urlsplit(cdn.url)
-        return PurgeRequest(
-            "POST", f"{api}/purge/{url.netloc}{url.path.rstrip('/')}{purge.value}", headers | soft
-        )
-    if not cdn.fastly_service:
-        return None
-    service = f"{api}/service/{cdn.fastly_service}"
-    if purge.what == "tag":
-        return PurgeRequest("POST", f"{service}/purge/{quote(purge.value, safe='')}", headers | soft)
-    return PurgeRequest("POST", f"{service}/purge_all", headers)
+    # Each purge with the time since when this node knows it; the next one first.
+    pending: OrderedDict[Position, tuple[PurgeRecord, float]] = field(default_factory=OrderedDict)
+    # Also of purges that have not arrived yet: they are in another stream.
+    finished: BoundedDict[Position, Outcome] = field(default_factory=lambda: BoundedDict(RECORDS_MAX))
+    failures: int = 0  # rounds of requests without a success, in a row
+    problem: str = ""  # of the last one
+    not_before: float = 0.0
+    task: asyncio.Task[None] | None = None
 
 
 class CdnPurges:
-    """Carries out purges in the cache of this node and at other CDNs.
+    """The purges of the whole cluster at other CDNs, as this node knows them.
 
     Args:
-        cache: carries out those in the cache.
+        node: the gossip core, which has the streams.
         cdns: the other CDNs.
-        node: name of this node.
+        flush: processes new records, and sends them.
     """
 
-    def __init__(self, cache: Purges, cdns: Cdns, node: str) -> None:
-        self._cache = cache
-        self._cdns = cdns
-        self._node = node
-        self._waiting: asyncio.Queue[tuple[Cdn, Purge]] = asyncio.Queue()
-        self._slots = asyncio.Semaphore(REQUESTS_MAX)
-        self.pending = 0
-        self.results: Counter[tuple[str, str]] = Counter()  # by CDN and done, failed, dropped or unsupported
+    def __init__(self, node: GossipNode, cdns: Cdns, flush: Callable[[], None]) -> None:
+        self._node, self._cdns, self._flush = node, cdns, flush
+        self._queues = BoundedDict[str, _Queue](_CDNS_MAX)
+        self._serial = 0  # of the last entry that was read
+        self._changed = asyncio.Event()
+        self._started_at = time.monotonic()
+        self._results: Counter[tuple[str, str]] = Counter()
 
     @property
-    def recorded(self) -> bool:
-        """Whether all purges so far are complete in the cache and survive a restart."""
-        return self._cache.recorded
+    def results(self) -> Counter[tuple[str, str]]:
+        """Purges that this node has finished, by CDN and outcome."""
+        return Counter({(name, one): 0 for name in self._purging() for one in OUTCOMES} | self._results)
 
-    def when_recorded(self, callback: Callable[[], None]) -> None:
-        """Call `callback` once all purges so far are complete in the cache and survive a restart."""
-        self._cache.when_recorded(callback)
+    def waiting(self) -> dict[str, tuple[int, float]]:
+        """By CDN: how many purges wait, and the seconds for which the oldest one has."""
+        now, waiting = time.monotonic(), dict.fromkeys(self._purging(), (0, 0.0))
+        for name, queue in self._queues.items():
+            if queue.pending:
+                waiting[name] = len(queue.pending), now - min(since for _, since in queue.pending.values())
+        return waiting
 
-    def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
-        """Start a purge in the cache, and at the CDNs if this node received the order."""
-        if ident.rpartition(" ")[0] == self._node and issued_s < FRESH_S:
-            self._enqueue(purge)
-        return self._cache.purge(purge, ident, issued_s)
+    def names_for(self, purge: Purge) -> tuple[str, ...]:
+        """The CDNs that have to get a purge."""
+        return tuple(
+            name for name, cdn in self._purging().items() if concerns(cdn, purge, self._cdns.services)
+        )
+
+    def describe(self, records: Iterable[PurgeRecord]) -> dict[str, dict[str, Any]]:
+        """The state of some purges at each of their CDNs: pending while one is, else the first failure, or done."""
+        states: dict[str, dict[str, Any]] = {}
+        for record in records:
+            for name in record.cdns:
+                queue, position = self._queue(name), (record.stream, record.number)
+                if (found := queue.finished.get(position)) is None:
+                    states[name] = {"outcome": "pending", "problem": queue.problem}
+                elif states.get(name, {"outcome": DONE})["outcome"] == DONE:
+                    states[name] = {"outcome": found.outcome, "problem": found.problem}
+        return states
+
+    def process(self) -> None:
+        """Read the new entries of the streams, before they are applied and may be removed."""
+        streams = self._node.purges.streams
+        if self._serial == streams.serial:
+            return
+        entries, self._serial = streams.after(self._serial, len(streams)), streams.serial
+        for entry in entries:
+            record = entry.record
+            for name in record.cdns:
+                self._add(name, record)
+            if record.key.startswith(CDN_OUTCOME):
+                with suppress(msgspec.DecodeError):  # it may need a newer version
+                    self._finish(
+                        record.key.removeprefix(CDN_OUTCOME), msgspec.json.decode(record.body, type=Outcome)
+                    )
 
     async def run(self) -> None:
         """Send purges to the CDNs until cancelled."""
         timeout = aiohttp.ClientTimeout(total=TIMEOUT_S)
         async with create_client(timeout=timeout) as http, asyncio.TaskGroup() as tasks:
             while True:
-                tasks.create_task(self._purge_at(http, *await self._waiting.get()))
+                for name, queue in self._queues.items():
+                    is_free = queue.task is None or queue.task.done()
+                    if is_free and time.monotonic() >= queue.not_before and (records := self._own(queue)):
+                        queue.task = tasks.create_task(self._send(http, name, queue, records))
+                        queue.task.add_done_callback(lambda _: self._changed.set())
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(_CHECK_EVERY_S):
+                        await self._changed.wait()
+                self._changed.clear()
 
-    def _enqueue(self, purge: Purge) -> None:
-        for state in self._cdns.selector.states:
-            cdn = state.cdn
-            if cdn.purge == "none" or (seen := _as_viewers_see_it(purge, cdn, self._cdns.services)) is None:
+    def _purging(self) -> dict[str, Cdn]:
+        return {
+            state.cdn.name: state.cdn for state in self._cdns.selector.states if state.cdn.purge != "none"
+        }
+
+    def _queue(self, name: str) -> _Queue:
+        if name not in self._queues:
+            self._queues.put(name, _Queue())
+        return self._queues[name]
+
+    def _add(self, name: str, record: PurgeRecord) -> None:
+        queue, position = self._queue(name), (record.stream, record.number)
+        if position in queue.finished:
+            return
+        queue.pending[position] = record, time.monotonic()
+        self._changed.set()
+        if len(queue.pending) > PENDING_MAX:
+            (stream, number), (oldest, _) = queue.pending.popitem(last=False)
+            problem = f"{PENDING_MAX} others are waiting"
+            self._finish(name, Outcome(stream, number, number, DROPPED, problem))
+            if self._senders()(oldest):
+                self._count(name, oldest, Attempt(DROPPED, problem))
+
+    def _finish(self, name: str, outcome: Outcome) -> None:
+        queue = self._queue(name)
+        for number in range(max(outcome.first, outcome.last - REQUESTS_MAX), outcome.last + 1):
+            position = (outcome.stream, number)
+            queue.pending.pop(position, None)
+            if outcome.outcome == DONE or position not in queue.finished:
+                queue.finished.put(position, outcome)
+
+    def _senders(self) -> Callable[[PurgeRecord], bool]:
+        """A function that says whether this node has to send a purge."""
+        node, me = self._node, self._node.member.name
+        if time.monotonic() < self._started_at + SETTLE_S or node.caught_up_at is None:
+            return lambda record: record.stream == node.purges.stream
+        alive = {one.name for one in node.view().alive if PROTOCOL_TAG in one.member.tags} | {me}
+        is_first = me == min(alive)
+        return lambda record: record.origin == me or (is_first and record.origin not in alive)
+
+    def _own(self, queue: _Queue) -> list[PurgeRecord]:
+        """The next purges that this node has to send."""
+        if not queue.pending:
+            return []
+        records = filter(self._senders(), (record for record, _ in queue.pending.values()))
+        return list(islice(records, 1 if queue.failures else REQUESTS_MAX))
+
+    async def _send(
+        self, http: aiohttp.ClientSession, name: str, queue: _Queue, records: list[PurgeRecord]
+    ) -> None:
+        """Send some purges, and tell all nodes their outcomes. After a failure the whole CDN gets a pause."""
+        attempts = await asyncio.gather(*(self._attempt(http, name, record) for record in records))
+        now, ended = time.monotonic(), list[tuple[PurgeRecord, Attempt]]()
+        for record, attempt in zip(records, attempts, strict=True):
+            if (waiting := queue.pending.get((record.stream, record.number))) is None:
                 continue
-            if self.pending >= PENDING_MAX:
-                self._finish(cdn, seen, "dropped", f"{PENDING_MAX} others are waiting")
-                continue
-            self.pending += 1
-            self._waiting.put_nowait((cdn, seen))
-
-    async def _purge_at(self, http: aiohttp.ClientSession, cdn: Cdn, purge: Purge) -> None:
-        """Send one purge to one CDN, and repeat it if it fails."""
-        result = problem = ""
-        for pause_s in (*RETRY_S, 0):
-            async with self._slots:
-                result, problem = await _send(http, cdn, purge)
-            if result:
-                break
-            await asyncio.sleep(pause_s)
-        self.pending -= 1
-        self._finish(cdn, purge, result or "failed", problem)
-
-    def _finish(self, cdn: Cdn, purge: Purge, result: str, problem: str) -> None:
-        self.results[cdn.name, result] += 1
-        if result == "done":
-            log.info("purged %s:%s at CDN %s", purge.what, purge.value, cdn.name)
+            if attempt.outcome or now - waiting[1] >= GIVE_UP_S:
+                ended.append((record, attempt._replace(outcome=attempt.outcome or FAILED)))
+            else:  # so that a purge that always fails does not hold up the others
+                queue.pending.move_to_end((record.stream, record.number))
+        if failed := [attempt for attempt in attempts if not attempt.outcome]:
+            pause_s = RETRY_S[min(queue.failures, len(RETRY_S) - 1)]
+            queue.not_before = now + max(pause_s, *(attempt.retry_after_s for attempt in failed))
+            queue.failures, queue.problem = queue.failures + 1, failed[0].problem
+            log.warning("purges at CDN %s wait for %.0f s: %s", name, queue.not_before - now, queue.problem)
         else:
-            log.warning("%s:%s is not purged at CDN %s: %s", purge.what, purge.value, cdn.name, problem)
+            queue.failures, queue.problem = 0, ""
+        if ended:
+            self._publish(name, queue, ended)
 
+    async def _attempt(self, http: aiohttp.ClientSession, name: str, record: PurgeRecord) -> Attempt:
+        if (cdn := self._purging().get(name)) is None:
+            return Attempt(FAILED, "this node does not know how to purge there")
+        try:
+            return await send(http, cdn, purge_of(record), self._cdns.services)
+        except ConfigError:
+            return Attempt(FAILED, "it needs a newer version")
 
-async def _send(http: aiohttp.ClientSession, cdn: Cdn, purge: Purge) -> tuple[str, str]:
-    """Send a purge once. The result is empty if it may succeed later; then comes the problem."""
-    try:
-        token = ""
-        if cdn.purge_token_file:
-            text = await asyncio.to_thread(
-                read_text, cdn.purge_token_file, f"cdns.{cdn.name}.purge_token_file"
+    def _publish(self, name: str, queue: _Queue, ended: list[tuple[PurgeRecord, Attempt]]) -> None:
+        outcomes: list[Outcome] = []
+        for record, attempt in ended:
+            one = Outcome(
+                record.stream, record.number, record.number, attempt.outcome, attempt.problem[:_PROBLEM_MAX]
             )
-            token = text.strip()
-        if (wanted := purge_request(cdn, purge, token)) is None:
-            return "unsupported", f"it cannot purge by {purge.what}"
-        url = URL(wanted.url, encoded=True)
-        async with http.request(
-            wanted.method, url, headers=wanted.headers, allow_redirects=False
-        ) as response:
-            status = response.status
-    except TimeoutError:
-        return "", f"no answer within {TIMEOUT_S:g} s"
-    except (aiohttp.ClientError, ConfigError, ValueError) as error:  # ValueError: a line break in the token
-        return "", str(error) or type(error).__name__
-    if status < 300 or (status == 404 and cdn.purge == "http"):  # some servers say so if nothing was stored
-        return "done", ""
-    return ("" if status >= 500 or status in _TRY_AGAIN else "failed"), f"status {status}"
+            if outcomes and outcomes[-1]._replace(first=one.first, last=outcomes[-1].last + 1) == one:
+                one = one._replace(first=outcomes.pop().first)
+            outcomes.append(one)
+        orders = [Order(CDN_OUTCOME + name, msgspec.json.encode(one).decode()) for one in outcomes]
+        try:
+            self._node.purges.create(orders, time.monotonic())
+        except EventRejectedError:  # this node is behind with its own cache; the purges are sent again
+            queue.not_before = max(queue.not_before, time.monotonic() + RETRY_S[0])
+            return
+        for record, attempt in ended:
+            self._count(name, record, attempt)
+        self.process()
+        self._flush()
 
-
-def _as_viewers_see_it(purge: Purge, cdn: Cdn, services: ServiceTable) -> Purge | None:
-    """The purge with the path that viewers use; None if the CDN has no objects of its service.
-
-    CDNs cannot leave out longer prefixes, so these are purged as well.
-    """
-    if purge.what == "tag":
-        return purge
-    path = split_prefix(purge.value)[0] if purge.what == "prefix" else purge.value
-    service = services.of_path(path)
-    if not (cdn.serves(service.name if service else "") or (service is None and purge.what == "prefix")):
-        return None
-    return Purge(purge.what, path.removeprefix(service.scope if service else "") or "/", purge.soft)
+    def _count(self, name: str, record: PurgeRecord, attempt: Attempt) -> None:
+        self._results[name, attempt.outcome] += 1
+        if attempt.outcome == DONE:
+            log.info("purged %s at CDN %s", record.key, name)
+        else:
+            log.warning("%s is not purged at CDN %s: %s", record.key, name, attempt.problem)

@@ -1,84 +1,116 @@
-"""Durable events on this node: created for operators' requests, and passed on to the cache and to subscribers."""
+"""Orders at this node: durable events and purges that operators' requests create, and their subscribers."""
 
 import asyncio
 import logging
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from edge.cache.backend import Purges
-from edge.cache.purge import KINDS, Purge
+from edge.cache.purge import KINDS, Purge, What
 from edge.gossip import GossipNode
-from edge.model import PATH_MAX_BYTES, ConfigError, Durable, EventKind, Status
-from edge.wire.key_commands import PREFIX as KEY_COMMANDS
+from edge.gossip.purges import Order
+from edge.model import HARD, PATH_MAX_BYTES, PURGE_MAX_BYTES, SOFT, ConfigError, Durable, EventKind
+from edge.node.cdn_purges import CdnPurges
+from edge.node.event_json import entries_of, event_json, purge_json
+from edge.node.order_store import OrderStore, is_stored
+from edge.node.purges import PurgeRunner
+from edge.state.purges import Entry
 from edge.wire.key_commands import KeyCommand
 
 log = logging.getLogger(__name__)
 
-PURGE_TTL_S = 86_400  # long enough for a node that was away for a day
+PURGE_TTL_S = 86_400  # for so long a purge is listed, and members of an earlier version get it
 EVENT_TTL_S = 3600
 TTL_MAX_S = 7 * 86_400
-RECORD_TIMEOUT_S = 2.0
+STORE_TIMEOUT_S = 3.0
+APPLY_TIMEOUT_S = 2.0
+LISTED_MAX = 1024  # purges
 ORIGINS_MAX = 64
 OTHERS = "others"
-_SOFT, _HARD = "soft", "hard"
+BATCHES: dict[str, What] = {"urls": "url", "prefixes": "prefix", "tags": "tag"}
 
 Handler = Callable[[Durable], None]
+SaveElsewhere = Callable[[Durable], Awaitable[str]]  # returns why it has failed; empty if it has not
 
 
 class DurableEvents:
-    """The durable events of one node.
+    """The durable events and purges of one node.
 
     Args:
-        node: the gossip core, which stores and distributes the events.
-        cache: carries out purges.
-        now: the monotonic clock of the gossip core.
+        node: the gossip core, which distributes them.
+        purges: carries out purges here.
+        cdns: carries them out at other CDNs.
+        store: stores all of them.
         flush: sends pending datagrams.
+        save_elsewhere: a further place for events, outside this machine.
     """
 
     def __init__(
-        self, node: GossipNode, cache: Purges, now: Callable[[], float], flush: Callable[[], None]
+        self,
+        node: GossipNode,
+        purges: PurgeRunner,
+        cdns: CdnPurges,
+        store: OrderStore,
+        flush: Callable[[], None],
+        *,
+        save_elsewhere: SaveElsewhere | None = None,
     ) -> None:
         self._node = node
-        self._cache = cache
-        self._now = now
+        self._purges, self._cdns, self._store = purges, cdns, store
         self._flush = flush
+        self._save_elsewhere = save_elsewhere
         self._handlers: list[tuple[EventKind, str, Handler]] = []
         self.failures = 0  # exceptions in handlers
-        self.origins: Counter[str] = Counter()  # processed events, by the node that created them
+        self.origins: Counter[str] = Counter()  # processed events and purges, by the node that created them
+        purges.on_applied = self._count
 
     def subscribe(self, kind: EventKind, prefix: str, handler: Handler) -> None:
         """Call `handler` for each event of a kind whose key starts with `prefix`, also after a restart."""
         self._handlers.append((kind, prefix, handler))
 
     def process(self) -> None:
-        """Process all new events and acknowledge them; a purge only once it would survive a restart."""
-        while event := self._node.next_durable():
-            self._count(event.origin)
+        """Process all new events and purges. Each is acknowledged once it would survive a restart."""
+        self._cdns.process()
+        self._purges.process()
+        events = list(iter(self._node.next_durable, None))  # all at once, because `flush` calls this again
+        for event in events:
             if event.kind is EventKind.PURGE:
-                self._purge(event)
-                if not self._cache.recorded:
-                    self._cache.when_recorded(partial(self._acknowledge_purge, event))
-                    continue
+                self._purges.apply_event(event, partial(self._confirm, event))
             else:
+                self._count(event.origin)
                 self._call_handlers(event)
-            self._node.confirm_durable(event, self._now())
+                self._store.when_stored(partial(self._confirm, event))
 
     def create_purge(self, fields: dict[str, Any]) -> dict[str, Any]:
-        """Create a purge from one of `url`, `prefix` and `tag`, and perhaps `soft` and `ttl_s`.
+        """Create purges from one of `KINDS` or `BATCHES`, and perhaps `soft` and `ttl_s`: all of them, or none.
 
         Raises:
-            ConfigError: the path or tag cannot be purged.
-            EventRejectedError: the event log is full.
+            ConfigError: a path or tag cannot be purged.
+            EventRejectedError: this node, or a member of an earlier version, cannot take so many now.
         """
-        [kind] = [kind for kind in KINDS if kind in fields]
-        purge = Purge(kind, fields[kind], fields.get("soft", False))
-        body = _SOFT if purge.soft else _HARD
-        ttl_s = fields.get("ttl_s", PURGE_TTL_S)
-        return self._create(EventKind.PURGE, f"{purge.what}:{purge.value}", body, ttl_s)
+        soft, ttl_s, orders = fields.get("soft", False), fields.get("ttl_s", PURGE_TTL_S), []
+        named = [(what, fields[what]) for what in KINDS if what in fields]
+        for what, value in named + [
+            (what, one) for name, what in BATCHES.items() for one in fields.get(name, ())
+        ]:
+            purge = Purge(what, value, soft)
+            if len(key := f"{what}:{purge.value}") > PURGE_MAX_BYTES:
+                raise ConfigError(what, f"has {len(key)} characters", f"use at most {PURGE_MAX_BYTES}")
+            orders.append(Order(key, SOFT if soft else HARD, ttl_s, self._cdns.names_for(purge)))
+        entries = self._node.purges.create(orders, time.monotonic())
+        self.process()
+        self._flush()
+        return self._purges_json(entries)
+
+    async def wait_for_room(self, fields: dict[str, Any]) -> None:
+        """Wait a moment if this node has not yet applied enough earlier purges to accept those of a request."""
+        count = sum(len(fields.get(name, ())) for name in BATCHES) + sum(what in fields for what in KINDS)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(APPLY_TIMEOUT_S):
+                await self._purges.wait_for_room(count)
 
     def create_user_event(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Create a custom event from `key`, and perhaps `body` and `ttl_s`.
@@ -124,7 +156,7 @@ class DurableEvents:
             ConfigError: there is no such member, or it is alive.
             EventRejectedError: the event log is full.
         """
-        return self._on_created(self._node.forget_member(fields["name"], self._now()))
+        return self._on_created(self._node.forget_member(fields["name"], time.monotonic()))
 
     def minority_reason(self) -> str:
         """Why this node may be on the minority side of a partition; empty if it is not."""
@@ -137,22 +169,52 @@ class DurableEvents:
             return f"a network partition has just begun, and {reachable} so far; try again in a few seconds"
         return f"this node is on the minority side of a partition: {reachable}; use a node on the other side"
 
-    async def wait_until_recorded(self) -> None:
-        """Wait until all purges so far would survive a restart, but at most `RECORD_TIMEOUT_S`."""
-        recorded = asyncio.Event()
-        self._cache.when_recorded(recorded.set)
-        with suppress(TimeoutError):
-            async with asyncio.timeout(RECORD_TIMEOUT_S):
-                await recorded.wait()
+    async def acknowledge(self, created: dict[str, Any]) -> dict[str, Any]:
+        """Wait until what was just created is stored, and a purge applied. Return its description for the response."""
+        entries = entries_of(self._node, created.get("id", ""))
+        event = None if entries else self._find(created["kind"], created["key"])
+        if event and not is_stored(event):
+            return created
+        stored, saved, _ = await asyncio.gather(
+            self._wait_until_stored(),
+            self._save(event),
+            self._wait_until_applied(entries[-1].serial if entries else 0),
+        )
+        now = self._purges_json(entries) if entries else event_json(self._node, event) if event else {}
+        problem = "; ".join(filter(None, (stored, saved)))
+        return created | now | {"stored": not problem} | ({"not_stored": problem} if problem else {})
+
+    async def finish(self) -> None:
+        """Wait a moment until all purges so far are applied, at the end of the process."""
+        await self._wait_until_applied(self._node.purges.streams.serial)
+        self._purges.close()
 
     def to_json(self) -> list[dict[str, Any]]:
-        """All current events, oldest first, each with the nodes that have acknowledged it."""
-        return [self._event_json(event) for event in self._node.durables()]
+        """All current events and the latest purges, oldest first, each with the nodes that have acknowledged it."""
+        return self.changes_since(frozenset())[0]
 
-    def changes_since(self, known: frozenset[Durable]) -> tuple[list[dict[str, Any]], frozenset[Durable]]:
-        """The current events that are not in `known`, as in `to_json`, and the set of all current events."""
-        events = self._node.durables()
-        return [self._event_json(event) for event in events if event not in known], frozenset(events)
+    def find_purges(self, ident: str) -> list[dict[str, Any]]:
+        """As `to_json`, but only the purges with this `id`, if this node keeps them."""
+        return [self._purges_json(entries)] if (entries := entries_of(self._node, ident)) else []
+
+    def changes_since(self, known: frozenset[object]) -> tuple[list[dict[str, Any]], frozenset[object]]:
+        """What is not in `known`, as in `to_json`; and the value of `known` for the next call."""
+        entries = self._node.purges.latest(LISTED_MAX, time.monotonic())
+        copied = {(entry.record.origin, entry.record.at) for entry in entries}
+        events = [
+            event
+            for event in self._node.durables()
+            if event.kind is not EventKind.PURGE or (event.origin, event.at) not in copied
+        ]
+        new = [event_json(self._node, event) for event in events if event not in known]
+        new += [self._purges_json([entry]) for entry in entries if entry.serial not in known]
+        return sorted(new, key=lambda one: one["time"]), frozenset(
+            (*events, *(entry.serial for entry in entries))
+        )
+
+    def wall_s(self) -> float:
+        """The cluster's time, by which events expire; seconds since 1970."""
+        return self._node.wall_s(time.monotonic())
 
     @property
     def node_name(self) -> str:
@@ -164,53 +226,50 @@ class DurableEvents:
             raise ConfigError(
                 kind.name.lower(), f"has {len(key)} characters", f"use at most {PATH_MAX_BYTES}"
             )
-        return self._on_created(self._node.create_event(kind, key, body, ttl_s, self._now()))
+        return self._on_created(self._node.create_event(kind, key, body, ttl_s, time.monotonic()))
 
     def _on_created(self, event: Durable) -> dict[str, Any]:
         """Process an event that this node has created, and describe it."""
         self.process()
         self._flush()
-        return self._event_json(event)
+        return event_json(self._node, event)
 
-    def _event_json(self, event: Durable) -> dict[str, Any]:
-        reached, audience = self._node.reached(event), self._node.audience()
-        members = (node.member for node in self._node.view().nodes)
-        unreachable = [member.name for member in members if member.status is Status.UNREACHABLE]
-        return {
-            "kind": event.kind.name.lower(),
-            "key": event.key,
-            "body": "" if _is_key_command(event) else event.body,  # may contain an encrypted key
-            "origin": event.origin,
-            "time": event.created_s,
-            "ttl_s": event.ttl_s,
-            "reached": sorted(reached),
-            "members": len(audience),
-            "missing": sorted(set(audience).difference(reached)),
-            "unreachable": sorted(set(unreachable).difference(audience)),
-            "acted_ms": {name: round(1000 * s) for name, s in sorted(self._node.acted_s(event).items())},
-        }
+    def _purges_json(self, entries: list[Entry]) -> dict[str, Any]:
+        cdns = self._cdns.describe(entry.record for entry in entries)
+        return purge_json(self._node, entries[-1], len(entries)) | {"cdns": cdns}
+
+    def _find(self, kind: str, key: str) -> Durable | None:
+        return next(
+            (one for one in self._node.durables() if (one.kind.name.lower(), one.key) == (kind, key)), None
+        )
+
+    async def _wait_until_stored(self) -> str:
+        """Return why the orders so far are not stored; empty once they are."""
+        stored = asyncio.Event()
+        self._store.when_stored(stored.set)
+        try:
+            async with asyncio.timeout(STORE_TIMEOUT_S):
+                await stored.wait()
+        except TimeoutError:
+            return f"this node's disk has not stored it within {STORE_TIMEOUT_S:g} s"
+        return self._store.problem
+
+    async def _wait_until_applied(self, serial: int) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(APPLY_TIMEOUT_S):
+                await self._purges.wait_until_applied(serial)
+
+    async def _save(self, event: Durable | None) -> str:
+        return await self._save_elsewhere(event) if event and self._save_elsewhere else ""
 
     def _count(self, origin: str) -> None:
         """Count events by origin, to find a node that creates too many; beyond `ORIGINS_MAX` nodes as `OTHERS`."""
         known = origin in self.origins or len(self.origins) < ORIGINS_MAX
         self.origins[origin if known else OTHERS] += 1
 
-    def _acknowledge_purge(self, event: Durable) -> None:
-        self._node.confirm_durable(event, self._now())
+    def _confirm(self, event: Durable) -> None:
+        self._node.confirm_durable(event, time.monotonic())
         self._flush()
-
-    def _purge(self, event: Durable) -> None:
-        what, _, value = event.key.partition(":")
-        try:
-            purge = Purge(what, value, event.body == _SOFT)  # type: ignore[arg-type]  # Purge checks it
-        except ConfigError as error:
-            log.warning(
-                "purge %s by %s is ignored; it may need a newer version: %s", event.key, event.origin, error
-            )
-            return
-        issued_s = time.time() - event.created_s
-        count = self._cache.purge(purge, f"{event.origin} {event.at}", issued_s)
-        log.info("purged %s (%s): %d objects, requested at %s", event.key, event.body, count, event.origin)
 
     def _call_handlers(self, event: Durable) -> None:
         for kind, prefix, handler in self._handlers:
@@ -222,7 +281,3 @@ class DurableEvents:
                     log.exception(
                         "the handler of %s events %s* failed on %s", kind.name.lower(), prefix, event.key
                     )
-
-
-def _is_key_command(event: Durable) -> bool:
-    return event.kind is EventKind.OVERRIDE and event.key.startswith(KEY_COMMANDS)

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 
 from edge.config import Config
-from edge.model import MARKS_TAG, PEER_URL_TAG, TAGS_MAX, Address, Member, Status, first_incarnation
+from edge.model import PEER_URL_TAG, PROTOCOL_TAG, TAGS_MAX, Address, Member, Status, first_incarnation
 from edge.net.sockets import bind, local_address, resolve
 
 log = logging.getLogger(__name__)
@@ -66,11 +66,12 @@ def create_member(config: Config, sockets: Sockets) -> Member:
     peer_url = {PEER_URL_TAG: config.public.peer_advertise} if config.public.peer_advertise else {}
     tags = node.tags | peer_url
     if len(tags) < TAGS_MAX:
-        tags[MARKS_TAG] = "1"
+        tags[PROTOCOL_TAG] = "1"
     else:
         log.warning(
-            "node.tags leaves no room for %s, so no node can put tokens or nodes into paths; remove a tag",
-            MARKS_TAG,
+            "node.tags leaves no room for %s, so other nodes take this one for an earlier version: they put no "
+            "tokens or nodes into paths, and accept fewer purges; remove a tag",
+            PROTOCOL_TAG,
         )
     return Member(
         name=node.name,

@@ -102,7 +102,7 @@ class MonsoonRunner:
 
     def update(self) -> None:
         """Collect the signals, and apply a new policy if they change the level."""
-        now, wall_ms = time.monotonic(), _wall_ms()
+        now, wall_ms = time.monotonic(), int(1000 * self._events.wall_s())
         for key in [one.key for one in self._overrides.values() if not one.is_active(wall_ms)]:
             del self._overrides[key]
         member = self._node.member
@@ -122,7 +122,7 @@ class MonsoonRunner:
         """
         level, for_s = fields["level"], fields.get("for_s", OVERRIDE_DEFAULT_S)
         scope, name = fields.get("scope", "cluster"), fields.get("name", "")
-        override = create_override(scope, name, level, _wall_ms() + 1000 * for_s)
+        override = create_override(scope, name, level, int(1000 * self._events.wall_s()) + 1000 * for_s)
         self._check_name(override)
         ttl_s = _WITHDRAWAL_S if level is None else for_s
         event = self._events.create_override(override.key, override.body, ttl_s)
@@ -214,7 +214,3 @@ def _override_json(override: Override) -> dict[str, Any]:
 
 def _round(value: object) -> object:
     return round(value, 4) if isinstance(value, float) else value
-
-
-def _wall_ms() -> int:
-    return int(time.time() * 1000)

@@ -2,7 +2,6 @@
 
 import asyncio
 import random
-import time
 from collections.abc import Callable
 from typing import Any, Generic, Protocol, TypeVar
 
@@ -41,7 +40,7 @@ def stored_changes(node: GossipNode, parse: Callable[[Durable], AnyChange | None
 class OperatorChanges(Generic[AnyChange]):
     """All changes of one kind, as this node knows them.
 
-    They last as long as a node of the cluster runs: the first live member renews them.
+    The first live member renews them, so they last unless no node runs for half a week.
 
     Args:
         node: stores and distributes the events.
@@ -85,7 +84,7 @@ class OperatorChanges(Generic[AnyChange]):
         """Renew changes until cancelled."""
         while True:
             await asyncio.sleep(_RENEW_EVERY_S * random.uniform(0.9, 1.1))
-            self.renew(time.time())
+            self.renew(self._events.wall_s())
 
     def renew(self, now: float) -> None:
         """Renew the changes that would expire soon, if this is the first live member; `now` is the Unix time."""

@@ -37,6 +37,7 @@ class LoadPublisher:
         monsoon: MonsoonRunner,
         audience: Audience,
         pump: Callable[[], None],
+        is_current: Callable[[], bool],  # False: it has not yet caught up on purges
     ) -> None:
         self._node = node
         self._traffic = traffic
@@ -47,6 +48,7 @@ class LoadPublisher:
         self._pump = pump
         self._capacity = capacity
         self._processor, self._cores = ProcessorMeter(), cores_limit()
+        self._is_current = is_current
         self.draining = False  # True: other nodes send no viewers here
 
     async def run(self) -> None:
@@ -74,7 +76,7 @@ class LoadPublisher:
             capacity=self._capacity,
             lag_s=lag_s,
             fill_failures=1.0 if self._monsoon.origin_health.is_failing(now) else 0.0,
-            draining=self.draining or bool(self._front and self._front.trouble),
+            draining=self.draining or not self._is_current() or bool(self._front and self._front.trouble),
             level=self._monsoon.level,
         )
         load = self._audience.with_safe_capacity(self._traffic.load(vitals, now), lag_s)

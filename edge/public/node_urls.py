@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 
-from edge.model import MARKS_TAG, Status
+from edge.model import PROTOCOL_TAG, Status
 from edge.playlists.uris import normal_authority
 from edge.state.view import ClusterView
 
@@ -25,7 +25,9 @@ class NodeUrls:
     def all_know_marks(self) -> bool:
         """Whether every node that a viewer may reach knows the marks in paths. Those before 0.3.0 do not."""
         present = (Status.ALIVE, Status.SUSPECT)
-        return all(MARKS_TAG in one.member.tags for one in self._view().nodes if one.member.status in present)
+        return all(
+            PROTOCOL_TAG in one.member.tags for one in self._view().nodes if one.member.status in present
+        )
 
     def __call__(self) -> Mapping[str, set[str]]:
         """The URLs for the current view."""

@@ -22,9 +22,18 @@ class PeerAuth:
         cluster: name of the cluster.
         keys: the cluster's keys, and which of them each node has.
         view: the current state of the cluster.
+        wall: the cluster's time, seconds since 1970.
     """
 
-    def __init__(self, name: str, cluster: str, keys: Keys, view: Callable[[], ClusterView]) -> None:
+    def __init__(
+        self,
+        name: str,
+        cluster: str,
+        keys: Keys,
+        view: Callable[[], ClusterView],
+        wall: Callable[[], float] = time.time,
+    ) -> None:
+        self._wall = wall
         self._name = name
         self._cluster = cluster
         self._keys = keys
@@ -33,7 +42,7 @@ class PeerAuth:
     def header_for(self, target: str) -> str:
         """The value of the `peer_auth.HEADER` field in a request to the node `target`."""
         return peer_auth.create_header(
-            self._keys.ring_for(target), self._cluster, self._name, target, time.time()
+            self._keys.ring_for(target), self._cluster, self._name, target, self._wall()
         )
 
     def is_peer(self, field: str, address: str) -> bool:
@@ -42,7 +51,7 @@ class PeerAuth:
         Without keys, anybody can compute the value. But then all nodes are on one machine.
         """
         ring = self._keys.ring
-        source = peer_auth.verify_header(field, ring, self._cluster, self._name, time.time())
+        source = peer_auth.verify_header(field, ring, self._cluster, self._name, self._wall())
         if ring.secret or not source:
             return source != ""
         view = self._view()

@@ -1,4 +1,4 @@
-"""Durable events (purges, schedules, overrides and user events): the newest of each key, until it expires.
+"""Durable events (schedules, overrides, user events, copies of purges): the newest of each key, until it expires.
 
 This is a last-writer-wins map with hybrid logical clocks (Kulkarni et al. 2014). Merging is commutative, associative
 and idempotent, so events may arrive in any order and repeatedly. Nodes compare digests of their maps and exchange the
@@ -105,8 +105,12 @@ class EventLog:
         """Remove the expired events and return them."""
         expired = [entry.event for entry in self._entries.values() if entry.event.expires_ms <= wall_ms]
         for event in expired:
-            self._remove((event.kind, event.key))
+            self.remove(event)
         return expired
+
+    def remove(self, event: Durable) -> None:
+        """Remove an event that the log has."""
+        self._remove((event.kind, event.key))
 
     def get(self, kind: EventKind, key: str) -> Durable | None:
         """Return the event of a key."""

@@ -30,6 +30,7 @@ class Report(Struct, Generic[Value], frozen=True, gc=False):
     value: Value
     at: float  # arrival time at this node, seconds
     applied: int = 0  # for loads: digest of the durable events that the node has applied
+    purges: int = 0  # and of the purges
 
 
 class ReportTable(Generic[Value]):

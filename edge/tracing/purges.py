@@ -32,9 +32,9 @@ class TracedPurges:
         self._node = node
 
     @property
-    def recorded(self) -> bool:
-        """Whether all purges so far are complete and survive a restart."""
-        return self._backend.recorded
+    def backlog(self) -> int:
+        """Number of purges that are started, but wait for the disk."""
+        return self._backend.backlog
 
     def when_recorded(self, callback: Callable[[], None]) -> None:
         """Call `callback` once all purges so far are complete and survive a restart."""

@@ -22,6 +22,7 @@ from edge.model import (
     Name,
     Percent,
     Port,
+    PurgeRecord,
     Quality,
     RegionSum,
     Status,
@@ -37,8 +38,12 @@ ROWS_MAX = 1024
 EVENT_BYTES = 8  # digest of a durable event
 EVENTS_BYTES = 64 * EVENT_BYTES
 PEER_SCORES_MAX = 8
+HEADS_MAX = 12  # in one message; with the largest numbers they fit a datagram
+PART_BYTES = 750  # of a long purge record; in Base64 they fit a datagram
+AGE_MAX_MS = 2**40
 
 Host = Annotated[str, Meta(min_length=1, max_length=253)]
+Age = Annotated[int, Meta(ge=0, le=AGE_MAX_MS)]  # milliseconds, measured by monotonic clocks
 
 
 class Ping(Struct, frozen=True, array_like=True, tag=0):
@@ -103,6 +108,7 @@ class LoadRow(Struct, frozen=True, array_like=True, gc=False):
     load: Load
     applied: Count = 0  # digest of the durable events that the node has applied, which acknowledges them
     keys: KeyIds = b""
+    purges: Count = 0  # digest of the purge streams as far as the node has applied them
 
 
 class QualityRow(Struct, frozen=True, array_like=True, gc=False):
@@ -212,6 +218,57 @@ class Pull(Struct, frozen=True, array_like=True, tag=15):
     """Asks for the updates that the receiver would gossip next (pull and push-pull gossip)."""
 
 
+# Earlier versions drop a datagram with one of the following messages, so only members with `PROTOCOL_TAG` get them.
+# Tag 16 is that of `edge.wire.bulk.BulkRequest`.
+
+
+class PurgeMessage(Struct, frozen=True, array_like=True, tag=17):
+    """A record of a purge stream."""
+
+    record: PurgeRecord
+    age_ms: Age = 0  # it was ordered at least so long ago
+
+
+class PurgePart(Struct, frozen=True, array_like=True, tag=18):
+    """Some bytes of an encoded `PurgeMessage` that is too long for a datagram."""
+
+    stream: Count
+    number: Count
+    offset: Count
+    size: Annotated[int, Meta(ge=1, le=32_768)]  # of the whole message
+    data: Annotated[bytes, Meta(min_length=1, max_length=PART_BYTES)]
+    age_ms: Age = 0
+
+
+class PurgeQuery(Struct, frozen=True, array_like=True, tag=19):
+    """Asks for records, and for the `PurgeHeads` of the streams from `low` on."""
+
+    serial: Count
+    low: Count
+    # Streams, each with the last number that the sender has.
+    wanted: Annotated[list[tuple[Count, Count]], Meta(max_length=HEADS_MAX)]
+
+
+class StreamRange(Struct, frozen=True, array_like=True, gc=False):
+    """The records of a stream that a node can send; none if `first` is above `last`."""
+
+    stream: Count
+    first: Count
+    last: Count
+    rank: Version
+
+
+class PurgeHeads(Struct, frozen=True, array_like=True, tag=20):
+    """Ends the answer to a `PurgeQuery`."""
+
+    serial: Count
+    digest: Count  # of all streams of the sender
+    floor: Version  # it may have forgotten streams with a lower rank
+    trimmed_ms: Age  # the records that it no longer has were ordered at least so long ago
+    next_low: Count  # the first stream of the next page; 0: this is the last one
+    ranges: Annotated[list[StreamRange], Meta(max_length=HEADS_MAX)]
+
+
 AnyMessage = (
     Ping
     | Ack
@@ -229,6 +286,10 @@ AnyMessage = (
     | JoinReply
     | EventMessage
     | Pull
+    | PurgeMessage
+    | PurgePart
+    | PurgeQuery
+    | PurgeHeads
 )
 
 _encoder = msgspec.json.Encoder()
@@ -253,9 +314,9 @@ def encode_record(member: Member, away_s: int = 0) -> bytes:
 
 
 def encode_row(row: LoadRow) -> bytes:
-    """Encode a row of `Loads`. An empty list of keys is left out."""
+    """Encode a row of `Loads`. Empty fields at its end are left out."""
     encoded = encode(row)
-    return encoded if row.keys else encoded.removesuffix(_EMPTY_LAST_FIELD) + b"]"
+    return encoded if row.purges else encoded.removesuffix(b",0]" if row.keys else b',"",0]') + b"]"
 
 
 def encode(message: object) -> bytes:

@@ -23,14 +23,17 @@ from edge.decide.popularity import Popularity
 from edge.http.services import ServiceIndex
 from edge.net.bulk import BulkHandler
 from edge.net.lag import LagMeter
+from edge.node.cdn_purges import CdnPurges
 from edge.node.cdn_registry import CdnRegistry
 from edge.node.cdns import Cdns
 from edge.node.events import DurableEvents
 from edge.node.keyring import KeyringManager
 from edge.node.monsoon import MonsoonRunner
+from edge.node.order_store import NOTHING, OrderStore
 from edge.node.origin_registry import OriginRegistry
 from edge.node.origins import OriginMonitor
 from edge.node.prewarm import Prewarmer
+from edge.node.purges import PurgeRunner
 from edge.node.schedule import Schedule
 from edge.node.services import Services
 from edge.public.audience import Audience
@@ -59,7 +62,12 @@ def durable_events(bench=None):
 
 def durable_events_of(node):
     """The same for a given node."""
-    return DurableEvents(node, _cache(), time.monotonic, lambda: None)
+    store = OrderStore(Config(node=NodeConfig(name="pune")), node, lambda _: None)
+    purges = PurgeRunner(node, _cache(), store, lambda: None)
+    purges.start(NOTHING, has_objects=False, expects_others=False)
+    return DurableEvents(
+        node, purges, CdnPurges(node, Cdns(lambda _: None), lambda: None), store, lambda: None
+    )
 
 
 def monsoon_runner(bench, events, emitted=None, kubernetes=None):

@@ -85,7 +85,7 @@ async def test_media_without_a_mark_have_one_node_for_each_viewer(subject, origi
 async def test_no_marks_are_written_while_a_node_would_not_know_them(subject, origin, running, monkeypatch):
     origin.serve("/live/main.m3u8", body := b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\na.m3u8\n", HOUR)
     assert b"edge-node=" in (await subject.get(MAIN)).body
-    monkeypatch.setattr("edge.node.listeners.MARKS_TAG", "earlier")
+    monkeypatch.setattr("edge.node.listeners.PROTOCOL_TAG", "earlier")
     await running.start("old")
     await until(lambda: len(subject.node.gossip.view().alive) == 2)
     assert (await subject.get(MAIN)).body == body
@@ -94,4 +94,4 @@ async def test_no_marks_are_written_while_a_node_would_not_know_them(subject, or
 async def test_a_node_says_when_its_tags_leave_no_room_for_marks(running, caplog):
     node = await running.start("pune", node__tags=",".join(f"t{number}=1" for number in range(TAGS_MAX)))
     assert len(node.member.tags) == TAGS_MAX
-    assert "node.tags leaves no room for edge/marks" in caplog.text
+    assert "node.tags leaves no room for edge/protocol" in caplog.text

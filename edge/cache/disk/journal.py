@@ -13,15 +13,14 @@ recorded. So an incomplete last line can be ignored, but any other damaged line 
 
 import os
 import zlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
 
 from edge.cache.disk.layout import DamagedError
-from edge.cache.purge import What, split_prefix
-from edge.http.keys import path_of
+from edge.cache.purge import Name, PurgeNames, What
 
 REMOVED = float("-inf")
 UNTOUCHED = float("inf")
@@ -143,15 +142,12 @@ class Journal:
 
 
 class PurgeTable:
-    """Finds the purges that match a response, without comparing all of them."""
+    """The purges of the journal, by what they match."""
 
     def __init__(self, records: Iterable[Record] = ()) -> None:
-        self._hard: dict[tuple[What, str], int] = {}  # number of the latest one
-        self._soft: dict[
-            tuple[What, str], list[tuple[int, float]]
-        ] = {}  # numbers in ascending order, and times
-        self._lengths: dict[int, None] = {}  # of prefixes
-        self._left_out: dict[str, tuple[str, tuple[str, ...]]] = {}  # purges by prefix that leave out others
+        self._hard: dict[Name, int] = {}  # number of the latest one
+        self._soft: dict[Name, list[tuple[int, float]]] = {}  # numbers and times
+        self._names = PurgeNames()
         for record in records:
             self.add(record)
 
@@ -162,12 +158,7 @@ class PurgeTable:
             self._soft.setdefault(name, []).append((record.number, record.at))
         else:
             self._hard[name] = record.number
-        if record.what == "prefix":
-            prefix, left_out = split_prefix(record.value)
-            if left_out:
-                self._left_out[record.value] = prefix, left_out
-            else:
-                self._lengths[len(prefix)] = None
+        self._names.add(name)
 
     def stale_from(self, key: str, tags: Iterable[str], purges: int) -> float:
         """Since when a response is stale, wall clock; `REMOVED` or `UNTOUCHED`.
@@ -178,24 +169,13 @@ class PurgeTable:
             purges: the number of the latest purge when it was stored.
         """
         stale_from = UNTOUCHED
-        for name in self._names(key, tags):
+        for name in self._names.matching(key, tags):
             if self._hard.get(name, 0) > purges:
                 return REMOVED
             for number, at in self._soft.get(name, ()):
                 if number > purges:
                     stale_from = min(stale_from, at)
-                    break
         return stale_from
-
-    def _names(self, key: str, tags: Iterable[str]) -> Iterator[tuple[What, str]]:
-        yield "url", path_of(key)
-        for tag in tags:
-            yield "tag", tag
-        for length in self._lengths:
-            yield "prefix", key[:length]
-        for value, (prefix, left_out) in self._left_out.items():
-            if key.startswith(prefix) and not key.startswith(left_out):
-                yield "prefix", value
 
 
 def _line(record: msgspec.Struct) -> bytes:

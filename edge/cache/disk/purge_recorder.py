@@ -67,6 +67,11 @@ class PurgeRecorder:
         """Whether all purges so far are recorded."""
         return self._recorded_number == self.last_number
 
+    @property
+    def backlog(self) -> int:
+        """Number of purges that are not recorded yet."""
+        return len(self._waiting)
+
     def was_applied(self, ident: str) -> bool:
         """Whether an earlier process has applied the purge of this event to this disk."""
         return ident in self._applied_before

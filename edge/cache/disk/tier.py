@@ -98,6 +98,7 @@ class DiskTier:
         disk_sync = DiskSync(self._flush_purges, os.sync)
         self.recorder = PurgeRecorder(folder.journal, folder.contents, disk_sync, self._health.failed)
         self._serial = folder.serial
+        self.had_files = bool(folder.serials)  # at the start
         self._purges: PurgeTable | None = PurgeTable(folder.contents.records)  # only until the scan ends
         self._tasks: list[asyncio.Task[None]] = []
         self._scanned = asyncio.Event()

@@ -5,6 +5,7 @@ ping, or at once when the datagram is refused (ICMP port unreachable).
 """
 
 import itertools
+from collections.abc import Callable
 
 from edge.gossip.adaptive_interval import link_quality
 from edge.gossip.core import Core
@@ -23,6 +24,7 @@ _EXTRA_PROBES = 3  # started early when neither a member nor any helper answered
 _PROBES_MAX = 8  # unless this many are in flight
 ZONES_MAX = 1024
 _PRESENT = (Status.ALIVE, Status.SUSPECT)
+_CLOCK_STEP_S = 5.0  # a larger change of a measured offset means that the clock was set
 
 
 class Probe:
@@ -63,6 +65,7 @@ class Prober:
         self._sync = sync
         self._seqs = itertools.count(1)
         self._link_checker = LinkChecker(core, self._seqs, now)
+        self.on_clock: Callable[[str, float, float], None] = lambda _name, _offset_s, _now: None
         self._round: list[str] = []
         self._probes: dict[int, Probe] = {}
         self._in_flight: dict[str, Probe] = {}
@@ -98,6 +101,7 @@ class Prober:
                 self._core.counters.probe_rtt.observe(rtt_s)
                 if message.wall_ms:
                     self._update_clock_offset(peer, message.wall_ms - self._wall_ms(now - rtt_s / 2))
+                    self.on_clock(probe.name, message.wall_ms / 1000 - (now - rtt_s / 2), now)
             self._core.probe_success.add(now, answered=first_ping)
             if not probe.helpers:  # otherwise the ack may have come through a helper, not on the direct path
                 peer.rtt.on_answer(rtt_s)
@@ -175,12 +179,12 @@ class Prober:
         ahead_s = ahead_ms / 1000
         peer.clock_offset_s = (
             ahead_s
-            if peer.clock_offset_s is None
+            if peer.clock_offset_s is None or abs(ahead_s - peer.clock_offset_s) > _CLOCK_STEP_S
             else peer.clock_offset_s + (ahead_s - peer.clock_offset_s) / 8
         )
 
     def _wall_ms(self, now: float) -> int:
-        return int((now + self._core.wall_offset_s) * 1000)
+        return max(0, int((now + self._core.wall_offset_s) * 1000))
 
     @property
     def _timeout_min_s(self) -> float:

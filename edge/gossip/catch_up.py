@@ -1,0 +1,72 @@
+"""At the start of a node whose cache outlived the last process: learn of missed purges, or revalidate everything."""
+
+from edge.gossip.core import Core
+from edge.gossip.purge_sync import PurgeSync
+from edge.gossip.purges import Purges
+from edge.gossip.sync import Sync
+from edge.model import HARD, PROTOCOL_TAG, SOFT, Status
+
+PATIENCE_S = 3.0  # for a first peer, and for equal tables of members and events
+CATCH_UP_MAX_S = 30.0
+_ASKED_MAX = 8  # members; the load rows of the others show whether they have more
+_CHECK_EVERY_S = 0.02
+
+
+class CatchUp:
+    """Decides when this node has learned all that it can.
+
+    Args:
+        core: shared state.
+        purges: gets a gap if the node cannot catch up.
+        purge_sync: asks the peers.
+        sync: knows whether all members and durable events have arrived.
+    """
+
+    def __init__(self, core: Core, purges: Purges, purge_sync: PurgeSync, sync: Sync) -> None:
+        self._core = core
+        self._purges = purges
+        self._purge_sync = purge_sync
+        self._sync = sync
+        self._asked: dict[str, None] = {}
+        self._started_at = 0.0
+        self._had_peers = False
+        self.serial: int | None = (
+            None  # the node may serve once it has applied this entry; None: not known yet
+        )
+
+    def start(self, now: float, *, is_needed: bool, had_peers: bool) -> None:
+        """Begin. `had_peers`: other nodes may have accepted purges, so finding none is a reason to revalidate."""
+        self._started_at, self._had_peers = now, had_peers
+        if is_needed:
+            self._core.timers.at(now, self._check)
+        else:
+            self.serial = self._purges.streams.serial
+
+    def _check(self, now: float) -> None:
+        core, waited_s = self._core, now - self._started_at
+        members = core.others(Status.ALIVE, Status.SUSPECT)
+        for member in members:
+            if (
+                len(self._asked) < _ASKED_MAX
+                and member.name not in self._asked
+                and PROTOCOL_TAG in member.tags
+            ):
+                self._asked[member.name] = None
+                self._purge_sync.ask(member.address, now)
+        has_answers = self._purge_sync.completed > 0 if self._asked else bool(members)
+        if self._purge_sync.is_idle and has_answers and (self._sync.was_equal or waited_s >= PATIENCE_S):
+            self._end("", "", now)
+        elif self._purge_sync.is_idle and waited_s >= PATIENCE_S:
+            # Soft, because a node that is cut off may have lost the origin too, and stale objects then help.
+            self._end(SOFT if self._had_peers or members else "", "no other node answers", now)
+        elif waited_s >= CATCH_UP_MAX_S:
+            self._end(HARD, f"fetching them took more than {CATCH_UP_MAX_S:g} s", now)
+        else:
+            core.timers.at(now + _CHECK_EVERY_S, self._check)
+
+    def _end(self, gap: str, reason: str, now: float) -> None:
+        if gap:
+            self._purges.add_gap(gap, self._started_at)
+            text = f"this node cannot learn which purges it has missed, because {reason}"
+            self._core.emit("purges", self._core.name, text, now)
+        self.serial = self._purges.streams.serial

@@ -1,0 +1,219 @@
+"""Purges: created here or received, forwarded, handed to the application, acknowledged (PROTOCOL.md, Purges).
+
+As for durable events, a digest in each load row acknowledges them. A row with an unknown digest shows that its node has
+purges that this one may lack; `edge.gossip.purge_sync` fetches them.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple
+
+from edge.gossip.ack_latency import AckLatency
+from edge.gossip.core import Core
+from edge.gossip.events import EventRejectedError
+from edge.gossip.propagation import PropagationLatency
+from edge.model import HARD, PROTOCOL_TAG, Address, PurgeRecord, Status
+from edge.state.events import TICK_BITS, HybridClock
+from edge.state.purges import Entry, PurgeStreams, SavedPurges
+from edge.wire.purges import encode_purge
+
+PENDING_MAX = 8192  # entries that the application has not taken; further ones wait at their senders
+_STREAM_IDS = 1 << 48
+_PAUSE_S = 0.05  # between two forwards, and between two acknowledgements
+_FORWARD_MAX_BYTES = (
+    4096  # before compression; of more, the receiver gets the last record and fetches the others
+)
+_FRESH_S = 30.0  # older records were fetched by a node that was away, and the others have them
+
+
+class Order(NamedTuple):
+    """A record without its place in a stream."""
+
+    key: str
+    body: str
+    ttl_s: int = 1
+    cdns: tuple[str, ...] = ()
+
+
+class Purges:
+    """The purges of one node. It receives none before `start`.
+
+    Args:
+        core: shared state.
+        now: the time.
+    """
+
+    def __init__(self, core: Core, now: float) -> None:
+        self._core = core
+        self.streams = PurgeStreams()
+        self.is_started = False
+        self.taken = 0  # serial of the last entry that the application has taken
+        self.confirmed = 0  # and of the last one that it has applied and stored
+        self.applied = 0  # digest at that entry
+        self.gaps = 0
+        self.on_created: Callable[[float], None] = lambda _: None
+        self.on_applied: Callable[[float], None] = lambda _: None  # `applied` is to be published
+        self.check_room: Callable[[Sequence[Order]], None] = lambda _: None
+        self.stream = 0  # of this process; 0: none yet
+        self._clock = HybridClock()
+        self._applied_up_to: dict[str, int] = {}  # latest serial that each node is known to have applied
+        self._ack_latency = AckLatency()
+        self._propagation = PropagationLatency(core, now)
+        self._forwarded = 0  # serial
+        self._source: Address | None = None  # of the latest received record
+        self._forwarding = _Paced(core, self._forward)
+        self._acknowledging = _Paced(core, self._acknowledge)
+
+    def start(self, saved: SavedPurges, now: float) -> None:
+        """Begin, with what an earlier process has stored. Entries that it had not applied are handed out again."""
+        streams = self.streams
+        streams.restore(saved)
+        self.is_started, self._forwarded = True, streams.serial
+        self.taken = self.confirmed = min(max(saved.applied, streams.oldest - 1), streams.serial)
+        if saved.applied < streams.oldest - 1:
+            self.add_gap(HARD, now)
+        if self.confirmed == streams.serial:
+            self.applied = streams.digest
+
+    @property
+    def room(self) -> int:
+        """How many more entries may wait for the application."""
+        return PENDING_MAX - (self.streams.serial - self.taken)
+
+    def create(self, orders: Sequence[Order], now: float) -> list[Entry]:
+        """Append records to this process's stream, and send them to other nodes.
+
+        Raises:
+            EventRejectedError: too many purges wait to be applied, or members of an earlier version cannot take more.
+        """
+        if len(orders) > self.room:
+            raise EventRejectedError(f"{PENDING_MAX - self.room} purges wait to be applied at this node")
+        self.check_room(orders)
+        core, streams, entries = self._core, self.streams, []
+        if not streams.last(self.stream):  # none yet, or forgotten
+            self.stream = core.rng.randrange(1, _STREAM_IDS)
+        wall_ms = core.cluster_ms(now)
+        for key, body, ttl_s, cdns in orders:
+            number, rank = streams.last(self.stream) + 1, max(streams.rank + 1, wall_ms)
+            at = self._clock.next(wall_ms)
+            record = PurgeRecord(self.stream, number, rank, core.name, at, key, body, ttl_s, cdns)
+            entries.append(streams.add(record, now))
+        if entries[-1].record.is_purge:
+            self._ack_latency.add_event(streams.serial, now)
+        self._source = None
+        self._forwarding.request(now)
+        self.on_created(now)
+        return entries
+
+    def on_clock_step(self) -> None:
+        """Date further records by the new time, even if that is earlier."""
+        self._clock = HybridClock()
+
+    def on_record(self, record: PurgeRecord, age_s: float, source: Address, now: float) -> None:
+        """Add a received record, which is the next one of its stream."""
+        self.streams.add(record, now - age_s)
+        if age_s < _FRESH_S:
+            self._propagation.on_event(record, now)
+            self._source = source
+            self._forwarding.request(now)
+
+    def add_gap(self, body: str, ordered_at: float, stream: int = 0, number: int = 0, rank: int = 0) -> None:
+        """Let the application revalidate everything, instead of purges up to a number, or of unknown ones."""
+        self.gaps += 1
+        self.streams.add(PurgeRecord(stream, number, rank, self._core.name, 0, "", body), ordered_at)
+
+    def take(self, count_max: int) -> list[Entry]:
+        """Return the next entries to apply. The application calls `confirm` once they are applied and stored."""
+        entries = self.streams.after(self.taken, count_max)
+        self.taken += len(entries)
+        self.streams.trim(self.taken)
+        return entries
+
+    def confirm(self, entry: Entry, now: float) -> None:
+        """Note that all entries up to this one are applied. Other nodes learn it from the next load report."""
+        if entry.serial > self.confirmed:
+            self.confirmed, self.applied = entry.serial, entry.digest
+            self._set_applied_up_to(self._core.name, entry.serial, now)
+            self._acknowledging.request(now)
+
+    def on_acknowledgement(self, name: str, digest: int, now: float) -> bool:
+        """Note the digest that a node has applied. Return False if it may have purges that this node lacks."""
+        serial = self.streams.serial_at(digest)
+        if serial is not None and serial > self._applied_up_to.get(name, 0) and self._core.members.get(name):
+            self._set_applied_up_to(name, serial, now)
+        return serial is not None
+
+    def applied_up_to(self, name: str) -> int:
+        """The serial of the latest entry that a member is known to have applied, with all before it."""
+        return self.confirmed if name == self._core.name else self._applied_up_to.get(name, 0)
+
+    def ack_latency(self, entry: Entry) -> Mapping[str, float]:
+        """Return the seconds until each member had applied a purge. Empty unless this node created it recently."""
+        return self._ack_latency.get(entry.serial)
+
+    def latest(self, count_max: int, now: float) -> list[Entry]:
+        """The unexpired purges among the latest `count_max` entries, the newest one for each key; oldest first."""
+        wall_ms, entries = (
+            self._core.cluster_ms(now),
+            self.streams.after(self.streams.serial - count_max, count_max),
+        )
+        newest = {one.record.key: one for one in sorted(entries, key=lambda one: one.record.rank)}
+        return [
+            one
+            for one in entries
+            if newest[one.record.key] is one
+            and one.record.is_purge
+            and (one.record.at >> TICK_BITS) + 1000 * one.record.ttl_s > wall_ms
+        ]
+
+    def _set_applied_up_to(self, name: str, serial: int, now: float) -> None:
+        self._applied_up_to[name] = serial
+        self._ack_latency.on_applied(name, now, lambda created: created <= serial)
+
+    def _acknowledge(self, now: float) -> None:
+        core = self._core
+        self._applied_up_to = {
+            name: one for name, one in self._applied_up_to.items() if core.members.get(name)
+        }
+        for name in core.loads.nodes():  # nodes that have applied the purges before this one
+            if report := core.loads.get(name):
+                self.on_acknowledgement(name, report.purges, now)
+        self.on_applied(now)
+
+    def _forward(self, now: float) -> None:
+        core, messages, size = self._core, list[bytes](), 0
+        entries = [
+            one for one in self.streams.after(self._forwarded, len(self.streams)) if not one.record.is_gap
+        ]
+        self._forwarded = self.streams.serial
+        for entry in entries:
+            parts = encode_purge(entry.record, now - entry.ordered_at)
+            messages, size = messages + parts, size + sum(map(len, parts))
+            if size > _FORWARD_MAX_BYTES:
+                lasts = {one.record.stream: one for one in entries}.values()
+                messages = [encode_purge(one.record, now - one.ordered_at)[-1] for one in lasts]
+                break
+        excluded = (self._source,) if self._source else ()
+        for member in (
+            core.sample(core.config.eager_fanout, Status.ALIVE, exclude=excluded) if messages else ()
+        ):
+            if PROTOCOL_TAG in member.tags:  # earlier versions would drop the whole datagram
+                core.outbox.send(member.address, *messages)
+
+
+class _Paced:
+    """Runs an action with the next timers, but at most every `_PAUSE_S`."""
+
+    def __init__(self, core: Core, action: Callable[[float], None]) -> None:
+        self._core = core
+        self._action = action
+        self._not_before = float("-inf")
+        self._is_due = False
+
+    def request(self, now: float) -> None:
+        if not self._is_due:
+            self._is_due = True
+            self._core.timers.at(max(now, self._not_before), self._run)
+
+    def _run(self, now: float) -> None:
+        self._is_due, self._not_before = False, now + _PAUSE_S
+        self._action(now)

@@ -1,0 +1,151 @@
+"""The HTTP requests that purge objects at other CDNs, and what their responses mean."""
+
+import asyncio
+import time
+from email.utils import parsedate_to_datetime
+from typing import NamedTuple
+from urllib.parse import quote, urlsplit
+
+import aiohttp
+from yarl import URL
+
+from edge.cache.purge import Purge, split_prefix
+from edge.config.cdns import Cdn
+from edge.config.service_prefixes import service_prefixes
+from edge.config.services import SCOPE, ServiceTable
+from edge.model import ConfigError
+from edge.net.text_files import read_text
+
+TIMEOUT_S = 10.0  # of one request
+RETRY_AFTER_MAX_S = 3600.0
+FASTLY_API = "https://api.fastly.com"
+DONE, FAILED, DROPPED, UNSUPPORTED = OUTCOMES = ("done", "failed", "dropped", "unsupported")
+_TRY_AGAIN = frozenset((408, 429))  # and all errors of the server
+
+
+class PurgeRequest(NamedTuple):
+    """The HTTP request that purges something at a CDN."""
+
+    method: str
+    url: str
+    headers: dict[str, str]
+
+
+class Attempt(NamedTuple):
+    """The result of one request."""
+
+    outcome: str  # one of `OUTCOMES`; empty if it may succeed later
+    problem: str = ""
+    retry_after_s: float = 0.0  # as the CDN demands
+
+
+class UnsupportedError(Exception):
+    """A CDN has no request for a purge. The text says why, and what to do instead."""
+
+
+def concerns(cdn: Cdn, purge: Purge, services: ServiceTable) -> bool:
+    """Whether a CDN takes purges, and may have objects that this one matches."""
+    if cdn.purge == "none" or purge.what == "tag":
+        return cdn.purge != "none"
+    path, left_out = split_prefix(purge.value) if purge.what == "prefix" else (purge.value, ())
+    if cdn.serves(_service_name(path, services)):
+        return True
+    below = (
+        prefix
+        for one in services.services
+        if cdn.serves(one.name)
+        for prefix in service_prefixes(services, one, "/")
+    )
+    return purge.what == "prefix" and any(
+        one.startswith(path) and not one.startswith(left_out) for one in below
+    )
+
+
+def purge_request(cdn: Cdn, purge: Purge, services: ServiceTable, token: str) -> PurgeRequest:
+    """The request for a purge. CDNs with `purge = "http"` get `PURGE /folder/*`, as nodes do.
+
+    Raises:
+        UnsupportedError: there is none, or only one that would empty the CDN although that was not asked for.
+    """
+    path = "" if purge.what == "tag" else _as_viewers_see_it(purge, services)
+    is_everything = purge.what == "prefix" and path == "/"
+    if is_everything and (purge.soft or not _covers(purge, cdn, services)):
+        raise UnsupportedError("it would have to remove all of its objects; purge tags or URLs instead")
+    soft = {"Fastly-Soft-Purge": "1"} if purge.soft else {}
+    if cdn.purge == "http":
+        if purge.what == "tag":
+            raise UnsupportedError("it cannot purge by tag")
+        headers = {"Authorization": f"Bearer {token}"} if token else {}
+        target = path + ("*" if purge.what == "prefix" else "")
+        return PurgeRequest("PURGE", (cdn.purge_url or cdn.url).rstrip("/") + target, headers | soft)
+    api, headers = (cdn.purge_url or FASTLY_API).rstrip("/"), {"Fastly-Key": token}
+    if purge.what == "url":
+        url = urlsplit(cdn.url)
+        return PurgeRequest("POST", f"{api}/purge/{url.netloc}{url.path.rstrip('/')}{path}", headers | soft)
+    if purge.what == "prefix" and not is_everything:
+        raise UnsupportedError("it cannot purge by prefix; purge tags or URLs instead")
+    if not cdn.fastly_service:
+        raise UnsupportedError(f"it cannot purge by {purge.what} without fastly_service")
+    service = f"{api}/service/{cdn.fastly_service}"
+    if purge.what == "tag":
+        return PurgeRequest("POST", f"{service}/purge/{quote(purge.value, safe='')}", headers | soft)
+    return PurgeRequest("POST", f"{service}/purge_all", headers)
+
+
+async def send(http: aiohttp.ClientSession, cdn: Cdn, purge: Purge, services: ServiceTable) -> Attempt:
+    """Send a purge once."""
+    try:
+        token = ""
+        if cdn.purge_token_file:
+            text = await asyncio.to_thread(
+                read_text, cdn.purge_token_file, f"cdns.{cdn.name}.purge_token_file"
+            )
+            token = text.strip()
+        wanted = purge_request(cdn, purge, services, token)
+        url = URL(wanted.url, encoded=True)
+        async with http.request(
+            wanted.method, url, headers=wanted.headers, allow_redirects=False
+        ) as response:
+            status, retry_after = response.status, response.headers.get("Retry-After", "")
+    except UnsupportedError as error:
+        return Attempt(UNSUPPORTED, str(error))
+    except TimeoutError:
+        return Attempt("", f"no answer within {TIMEOUT_S:g} s")
+    except (aiohttp.ClientError, ConfigError, ValueError) as error:  # ValueError: a line break in the token
+        return Attempt("", str(error) or type(error).__name__)
+    if status < 300 or (status == 404 and cdn.purge == "http"):  # some servers say so if nothing was stored
+        return Attempt(DONE)
+    if status >= 500 or status in _TRY_AGAIN:
+        return Attempt("", f"status {status}", min(RETRY_AFTER_MAX_S, _seconds_of(retry_after)))
+    return Attempt(FAILED, f"status {status}")
+
+
+def _seconds_of(retry_after: str) -> float:
+    """Read Retry-After, which has seconds or a date (RFC 9110 §10.2.3); 0 if it is invalid."""
+    if retry_after.isascii() and retry_after.isdigit():
+        return float(retry_after)
+    try:
+        return max(0.0, parsedate_to_datetime(retry_after).timestamp() - time.time())
+    except (ValueError, OverflowError):
+        return 0.0
+
+
+def _as_viewers_see_it(purge: Purge, services: ServiceTable) -> str:
+    """The path of a purge without the scope of its service. CDNs cannot leave out longer prefixes."""
+    path = split_prefix(purge.value)[0] if purge.what == "prefix" else purge.value
+    service = services.of_path(path)
+    return path.removeprefix(service.scope if service else "") or "/"
+
+
+def _covers(purge: Purge, cdn: Cdn, services: ServiceTable) -> bool:
+    """Whether a purge by prefix matches all objects that a CDN may have."""
+    prefix, left_out = split_prefix(purge.value)
+    if any(cdn.serves(_service_name(path, services)) for path in left_out):
+        return False
+    served = cdn.services or [service.name for service in services.services]
+    return not prefix.startswith(SCOPE) or list(served) == [_service_name(prefix, services)]
+
+
+def _service_name(path: str, services: ServiceTable) -> str:
+    service = services.of_path(path)
+    return service.name if service else ""

@@ -1,0 +1,208 @@
+"""The SQLite file in which a node stores orders: durable events and purges (docs/orders.md has the format).
+
+Every value is JSON with a CRC-32, because SQLite checks only its own structure. The purges of one transaction share one
+row: a thread needs the interpreter's lock again after each statement, and waits for it while the node is busy.
+
+Everything here blocks, and runs in a thread.
+"""
+
+import sqlite3
+import zlib
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+from typing import NamedTuple, TypeVar
+
+import msgspec
+
+from edge.model import Address, ConfigError, Durable, EventKind, Head, PurgeRecord
+
+NAME = "state.db"
+FORMAT = 1
+_SCHEMA = f"""
+BEGIN;
+CREATE TABLE node (id INTEGER PRIMARY KEY CHECK (id = 1), json BLOB NOT NULL, crc INTEGER NOT NULL);
+CREATE TABLE events (kind INTEGER, key TEXT, json BLOB NOT NULL, crc INTEGER NOT NULL, PRIMARY KEY (kind, key));
+CREATE TABLE purges (last INTEGER PRIMARY KEY, json BLOB NOT NULL, crc INTEGER NOT NULL);
+PRAGMA user_version = {FORMAT};
+COMMIT;
+"""
+_DAMAGED = (
+    sqlite3.SQLITE_CORRUPT,
+    sqlite3.SQLITE_NOTADB,
+    sqlite3.SQLITE_ERROR,
+)  # the last: a table is missing
+
+Value = TypeVar("Value")
+Row = tuple[PurgeRecord, float]  # with the time at which it was ordered at the latest
+
+
+class DamagedStateError(Exception):
+    """The file is not as a node has written it."""
+
+
+class UnusableStateError(Exception):
+    """The file cannot be read or written now. The text gives the reason."""
+
+
+class Summary(msgspec.Struct, frozen=True):
+    """The row of table `node`. Times count the seconds for which nodes have run with this file."""
+
+    cluster: str
+    caches: list[str]  # folders to which the purges were applied
+    peers: list[Address]  # some other members
+    heads: list[Head]
+    applied: int  # serial of the last purge that is applied to the caches
+    now: float
+    trimmed_at: float | None  # see `edge.state.purges.PurgeStreams`
+
+
+class Contents(NamedTuple):
+    """What the file holds."""
+
+    summary: Summary
+    events: list[Durable]
+    purges: list[Row]
+    last: int  # serial of the last one; the others precede it without a gap
+
+
+class Changes(NamedTuple):
+    """One transaction."""
+
+    added: Contents
+    removed_events: list[tuple[EventKind, str]]
+    oldest: int  # purges with a lower serial may be removed
+    replaces_all: bool
+
+
+class StateFile:
+    """The file in a folder. While it is open, no other process can use it."""
+
+    def __init__(self, folder: Path) -> None:
+        self.path = folder / NAME
+        self._db: sqlite3.Connection | None = None
+
+    def read(self) -> Contents | None:
+        """Open the file, or create it. Return its contents, if it has any.
+
+        Raises:
+            DamagedStateError, UnusableStateError: as their names say.
+            ConfigError: another process uses it.
+        """
+        with self._errors():
+            return _read(self._open())
+
+    def read_only(self) -> Contents | None:
+        """Read a file that cannot be written, as far as possible. Its latest transactions may be missing."""
+        uri = f"{self.path.absolute().as_uri()}?immutable=1"
+        with suppress(DamagedStateError, UnusableStateError), self._errors():
+            if self.path.is_file():
+                with closing(sqlite3.connect(uri, uri=True)) as db:
+                    return _read(db) if _format_of(db) == FORMAT else None
+        return None
+
+    def write(self, changes: Changes) -> None:
+        """Write changes, and sync them. Raises as `read` does."""
+        added = changes.added
+        with self._errors():
+            db = self._db or self._open()
+            db.execute("BEGIN")
+            if changes.replaces_all:
+                db.execute("DELETE FROM events")
+                db.execute("DELETE FROM purges")
+            db.execute("REPLACE INTO node VALUES (1, ?, ?)", _encode(added.summary))
+            if changes.removed_events:
+                db.executemany("DELETE FROM events WHERE kind = ? AND key = ?", changes.removed_events)
+            if added.events:
+                rows = [(int(event.kind), event.key, *_encode(event)) for event in added.events]
+                db.executemany("REPLACE INTO events VALUES (?, ?, ?, ?)", rows)
+            if added.purges:
+                db.execute("INSERT INTO purges VALUES (?, ?, ?)", (added.last, *_encode(added.purges)))
+                db.execute("DELETE FROM purges WHERE last < ?", (changes.oldest,))
+            db.execute("COMMIT")
+
+    def set_aside(self) -> Path:
+        """Rename the file, so that a new one can be created. Return its new name.
+
+        Raises:
+            UnusableStateError: the folder cannot be written.
+        """
+        self.close()
+        with self._errors():
+            self.path.with_name(f"{NAME}-wal").unlink(missing_ok=True)
+            return self.path.replace(self.path.with_name(f"{NAME}.unused"))
+
+    def close(self) -> None:
+        """Close the file, if it is open."""
+        db, self._db = self._db, None
+        if db:
+            with suppress(sqlite3.Error):
+                db.close()
+
+    def _open(self) -> sqlite3.Connection:
+        self.path.parent.mkdir(parents=True, exist_ok=True)
+        if not self.path.exists():
+            self.path.touch(mode=0o600)
+        db = self._db = sqlite3.connect(self.path, timeout=0, isolation_level=None, check_same_thread=False)
+        db.execute(
+            "PRAGMA locking_mode = EXCLUSIVE"
+        )  # so it needs no shared memory, which network disks lack
+        if (found := _format_of(db)) > FORMAT:
+            raise UnusableStateError(f"it has format {found}, which needs a newer version")
+        db.execute("PRAGMA journal_mode = WAL")
+        db.execute("PRAGMA synchronous = FULL")
+        db.executescript("BEGIN IMMEDIATE; COMMIT;" if found else _SCHEMA)  # fails if the file is read-only
+        return db
+
+    @contextmanager
+    def _errors(self) -> Iterator[None]:
+        """Close the file after an error, and tell the kinds of errors apart."""
+        try:
+            try:
+                yield
+            except BaseException:
+                self.close()
+                raise
+        except sqlite3.Error as error:
+            code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_CORRUPT) & 0xFF
+            if code == sqlite3.SQLITE_BUSY:
+                problem = f"{self.path} is used by another process"
+                raise ConfigError("node.state_path", problem, "give each node a folder of its own") from None
+            raise (DamagedStateError if code in _DAMAGED else UnusableStateError)(str(error)) from None
+        except OSError as error:
+            raise UnusableStateError(error.strerror) from None
+        except UnicodeDecodeError:  # in SQLite's message about a damaged schema
+            raise DamagedStateError("its schema is malformed") from None
+
+
+def _format_of(db: sqlite3.Connection) -> int:
+    return int(db.execute("PRAGMA user_version").fetchone()[0])
+
+
+def _read(db: sqlite3.Connection) -> Contents | None:
+    if db.execute("PRAGMA quick_check(1)").fetchone()[0] != "ok":
+        raise DamagedStateError("its pages do not fit together")
+    if (row := db.execute("SELECT json, crc FROM node").fetchone()) is None:
+        return None
+    events = [_decode(one, Durable) for one in db.execute("SELECT json, crc FROM events")]
+    purges, last = list[Row](), 0
+    for serial, *value in db.execute("SELECT last, json, crc FROM purges ORDER BY last"):
+        rows = _decode(tuple(value), list[Row])
+        if purges and serial != last + len(rows):
+            raise DamagedStateError(f"purges before number {serial} are missing")
+        purges += rows
+        last = serial
+    return Contents(_decode(row, Summary), events, purges, last)
+
+
+def _encode(value: object) -> tuple[bytes, int]:
+    data = msgspec.json.encode(value)
+    return data, zlib.crc32(data)
+
+
+def _decode(row: tuple[object, ...], kind: type[Value]) -> Value:
+    data, crc = row
+    with suppress(msgspec.DecodeError):
+        if isinstance(data, bytes) and zlib.crc32(data) == crc:
+            return msgspec.json.decode(data, type=kind)
+    raise DamagedStateError("a row has a wrong checksum")
