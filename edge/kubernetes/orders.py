@@ -57,7 +57,7 @@ class _Problem(NamedTuple):
     text: str  # what is wrong, and what to do
 
 
-class OrderStore:
+class OrdersConfigMap:
     """The ConfigMap with the orders, as one pod uses it.
 
     Args:

@@ -21,7 +21,7 @@ from edge.config import Config, KubernetesConfig
 from edge.gossip import GossipNode
 from edge.kubernetes.endpoints import ServicePods
 from edge.kubernetes.events import EventType, EventWriter, Pod
-from edge.kubernetes.orders import OrderStore
+from edge.kubernetes.orders import OrdersConfigMap
 from edge.kubernetes.resources import ApiError
 from edge.kubernetes.watch import SliceWatcher
 from edge.model import Address, ConfigError, Durable, GossipEvent
@@ -63,7 +63,7 @@ class Kubernetes:
         self._api = api
         self._config = config
         self._node: AttachedNode | None = None
-        self._orders: OrderStore | None = None
+        self._orders: OrdersConfigMap | None = None
         self._deleted: dict[Address, float] = {}  # time of deletion, in this order
         self.pods = ServicePods(host, config.node_name)
         self.watch = SliceWatcher(api, config.service, self.pods, self._on_pods_changed)
@@ -79,7 +79,7 @@ class Kubernetes:
         self._node = node
         self._on_pods_changed([])
         if name := self._config.orders_config_map:
-            self._orders = OrderStore(self._api, name, node.gossip, node.pump, self.order_errors)
+            self._orders = OrdersConfigMap(self._api, name, node.gossip, node.pump, self.order_errors)
             self.tasks.start("kubernetes-orders", self._orders.run)
 
     async def save_orders(self, event: Durable) -> str:
