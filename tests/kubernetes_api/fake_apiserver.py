@@ -13,6 +13,7 @@ from edge.demo.reserved_ports import reserve_port
 
 NAMESPACE = "live"
 SERVICE = "edge-gossip"
+CONFIG_MAP = "edge-orders"
 
 
 def pod(host, zone="", machine="", uid=""):
@@ -23,15 +24,18 @@ def pod(host, zone="", machine="", uid=""):
 
 
 class FakeApiServer:
-    """Lists and watches EndpointSlices, and receives Events. At first there are no slices."""
+    """Lists and watches EndpointSlices, receives Events, and has an empty ConfigMap. At first there are no slices."""
 
     def __init__(self):
         self.url = ""
         self.slices: dict[str, dict[str, Any]] = {}
         self.machines: dict[str, dict[str, str]] = {}  # labels
         self.events: list[dict[str, Any]] = []
-        self.requests: list[str] = []  # "list", "watch from 7", "node x", "event"
-        self.errors: dict[str, int] = {}  # error status for "list", "watch", "node" or "event"
+        self.requests: list[str] = []  # "list", "watch from 7", "node x", "event", "get", "update"
+        self.errors: dict[
+            str, int
+        ] = {}  # error status for "list", "watch", "node", "event", "get" or "update"
+        self.config_map: dict[str, Any] = {"metadata": {"name": CONFIG_MAP, "resourceVersion": "1"}}
         self.is_silent = asyncio.Event()  # set: requests get no response
         self.piece_bytes = 1 << 30  # a line of a watch is sent in pieces of this size
         self.every_s = 0.0  # pause between the pieces
@@ -60,6 +64,9 @@ class FakeApiServer:
         app.router.add_get(slices, self._slices)
         app.router.add_get("/api/v1/nodes/{name}", self._machine)
         app.router.add_post(f"/api/v1/namespaces/{NAMESPACE}/events", self._event)
+        config_map = f"/api/v1/namespaces/{NAMESPACE}/configmaps/{CONFIG_MAP}"
+        app.router.add_get(config_map, self._get_config_map)
+        app.router.add_put(config_map, self._update_config_map)
         self._runner = web.AppRunner(app, shutdown_timeout=0.1)
         await self._runner.setup()
         await web.TCPSite(self._runner, "127.0.0.1", self._port).start()
@@ -174,6 +181,23 @@ class FakeApiServer:
             return error
         self.events.append(await request.json())
         return web.json_response(self.events[-1], status=201)
+
+    async def _get_config_map(self, _):
+        if self.is_silent.is_set():
+            await asyncio.sleep(60)
+        self.requests.append("get")
+        return self._error("get") or web.json_response(self.config_map)
+
+    async def _update_config_map(self, request):
+        self.requests.append("update")
+        if error := self._error("update"):
+            return error
+        body, version = await request.json(), self.config_map["metadata"]["resourceVersion"]
+        if body["metadata"]["resourceVersion"] != version:
+            return _status(409, "the object has been modified")
+        body["metadata"]["resourceVersion"] = str(int(version) + 1)
+        self.config_map = body
+        return web.json_response(body)
 
     def _error(self, what):
         status = self.errors.get(what)
