@@ -2,6 +2,7 @@
 
 import ipaddress
 import json
+import os
 import shlex
 import sys
 from pathlib import Path
@@ -18,6 +19,7 @@ from edge.net.key_files import create_key_file
 
 SETTINGS, UNIT, KEY = "edge.toml", "edge.service", "cluster.key"
 SAMPLES = Path(__file__).with_name("samples")
+_SERVICE_STATE = Path("/var/lib/edge")  # StateDirectory in the unit
 _GOSSIP_PORT, _PUBLIC_PORT = 7700, 7780
 _LOOPBACK = "127.0.0.1"
 
@@ -40,10 +42,12 @@ def init(directory: str, address: str, seeds: str, origin: str, name: str | None
     """
     folder = Path(directory).absolute()
     gossip, public = (_with_port(address, port) for port in (_GOSSIP_PORT, _PUBLIC_PORT))
+    state = _state_folder(folder)
     settings = _fill_sample(
         SETTINGS,
         file=shlex.quote(str(folder / SETTINGS)),
         name=f"name = {_toml(name)}" if name else '# name = "edge-1"',
+        state=_toml(str(state)),
         gossip=_toml(gossip),
         public=_toml(public),
         seeds=_toml([seed.strip() for seed in seeds.split(",") if seed.strip()]),
@@ -56,13 +60,19 @@ def init(directory: str, address: str, seeds: str, origin: str, name: str | None
         Source.toml(settings, SETTINGS),
     )
     unit = _fill_sample(UNIT, edge=_program(), config=_quoted(folder / SETTINGS), directory=_quoted(folder))
-    _write(folder, {KEY: f"{new_gossip_key()}\n", UNIT: unit, SETTINGS: settings})
+    _write(folder, {KEY: f"{new_gossip_key()}\n", UNIT: unit, SETTINGS: settings}, state)
     defaults = {
         "gossip.bind, public.bind": address == _LOOPBACK,
         "gossip.seeds": not seeds,
         "cache.origin": origin == DEFAULT_ORIGIN,
     }
-    _print_next_steps(folder, [path for path, is_default in defaults.items() if is_default])
+    _print_next_steps(folder, state, [path for path, is_default in defaults.items() if is_default])
+
+
+def _state_folder(folder: Path) -> Path:
+    """A folder for the state file that both the service and the user who runs this command can write."""
+    is_system_wide = folder.is_relative_to("/etc") and os.geteuid() == 0
+    return _SERVICE_STATE if is_system_wide else folder / "state"
 
 
 def _with_port(address: str, port: int) -> str:
@@ -95,8 +105,8 @@ def _quoted(path: Path) -> str:
     return shlex.quote(str(path)).replace("%", "%%")
 
 
-def _write(folder: Path, files: dict[str, str]) -> None:
-    """Write the files that do not exist yet.
+def _write(folder: Path, files: dict[str, str], state: Path) -> None:
+    """Write the files that do not exist yet, and create the folder `state` unless systemd does that.
 
     Raises:
         ConfigError: there are settings already, or a file cannot be written.
@@ -106,6 +116,8 @@ def _write(folder: Path, files: dict[str, str]) -> None:
         if (folder / SETTINGS).exists():
             hint = "edit them, or name another directory"
             raise ConfigError("DIRECTORY", f"{folder} has settings already ({SETTINGS})", hint)
+        if state != _SERVICE_STATE:
+            state.mkdir(mode=0o700, exist_ok=True)
         for name, text in files.items():
             path = folder / name
             if path.exists():
@@ -122,14 +134,16 @@ def _write(folder: Path, files: dict[str, str]) -> None:
         raise ConfigError("DIRECTORY", problem, "use sudo, or name another directory") from None
 
 
-def _print_next_steps(folder: Path, defaults: list[str]) -> None:
+def _print_next_steps(folder: Path, state: Path, defaults: list[str]) -> None:
     """Say what to do, e.g. to set the settings that still have their defaults."""
     directory, settings, unit, key = (shlex.quote(str(folder / name)) for name in ("", SETTINGS, UNIT, KEY))
+    # With its content, which a trial in a terminal has left there.
+    chown_state = "" if state == _SERVICE_STATE else f"\n     sudo chown -R edge: {shlex.quote(str(state))}"
     steps = [
         f"Copy {KEY} to the same directory on every other node, then run `edge init` there.",
         f"""Start the node as a service:
      sudo useradd --system edge
-     sudo chown edge: {directory} {key}
+     sudo chown edge: {directory} {key}{chown_state}
      sudo systemctl enable --now {unit}
    or, to try it in a terminal:
      edge run --config {settings}""",

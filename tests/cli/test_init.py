@@ -3,17 +3,19 @@
 import stat
 import subprocess
 import tomllib
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
 from edge.cli import main
+from edge.cli.init import _state_folder
 from edge.wire.keys import KeyRing
 from needs import needs
 from programs import FREE_PORTS, Node, run_edge
 from wait import PATIENCE_S
 
-FILES = ["cluster.key", "edge.service", "edge.toml"]
+FILES = ["cluster.key", "edge.service", "edge.toml", "state"]
 
 
 @pytest.mark.integration
@@ -31,6 +33,25 @@ async def test_a_node_starts_with_the_files(tmp_path):
         assert node.stop() == 0
     finally:
         node.kill()
+    assert (folder / "state/state.db").is_file()
+
+
+async def test_the_state_folder_is_handed_to_the_service(tmp_path):
+    result = await run_edge("init", str(tmp_path))
+    state = tmp_path / "state"
+    assert tomllib.loads((tmp_path / "edge.toml").read_text())["node"]["state_path"] == str(state)
+    assert state.is_dir()
+    assert f"sudo chown -R edge: {state}\n" in result.output
+    assert f"ReadWritePaths={tmp_path}\n" in (tmp_path / "edge.service").read_text()
+
+
+@pytest.mark.parametrize(
+    ("user_id", "folder", "expected"),
+    [(0, "/etc/edge", "/var/lib/edge"), (0, "/opt/a", "/opt/a/state"), (1000, "/etc/a", "/etc/a/state")],
+)
+def test_only_root_gets_the_state_directory_of_systemd(monkeypatch, user_id, folder, expected):
+    monkeypatch.setattr("os.geteuid", lambda: user_id)
+    assert _state_folder(Path(folder)) == Path(expected)
 
 
 async def test_options_replace_edits(tmp_path):
