@@ -113,6 +113,36 @@
       warning pod=edge-0: The cache volume of edge-0 is almost full; nginx stores nothing more.
     EdgeNginxPurgeFails 10 13 100:
       critical pod=edge-0: edge-0 cannot purge some files from the nginx cache; viewers may still get purged content.
+- name: purges that other CDNs do not carry out; old failures do not count
+  interval: 1m
+  series:
+    edge_cdn_purges_total{cdn="a",outcome="done"}: 0+50x60
+    edge_cdn_purges_total{pod="edge-0",cdn="a",outcome="failed"}: 0x10 1x50
+    edge_cdn_purges_total{pod="edge-1",cdn="a",outcome="dropped"}: 0x10 9x50
+    edge_cdn_purges_total{cdn="b",outcome="unsupported"}: 0x10 1x50
+    edge_cdn_purges_total{cdn="c",outcome="failed"}: 3x60
+  alerts:
+    EdgeCdnPurgeFails 10 14 25:
+      critical cdn=a outcome=failed: Purges were not carried out at the CDN a (failed); its viewers may still get purged content.
+      critical cdn=a outcome=dropped: Purges were not carried out at the CDN a (dropped); its viewers may still get purged content.
+      critical cdn=b outcome=unsupported: Purges were not carried out at the CDN b (unsupported); its viewers may still get purged content.
+- name: purges that wait for another CDN; a busy one that keeps up does not count
+  interval: 1m
+  series:
+    edge_cdn_purge_oldest_seconds{pod="edge-0",cdn="a"}: 0x10 60+60x10 0x20
+    edge_cdn_purge_oldest_seconds{pod="edge-1",cdn="a"}: '0x40'
+    edge_cdn_purge_oldest_seconds{cdn="b"}: 20x40
+  alerts:
+    EdgeCdnPurgesWait 13 15 25:
+      warning cdn=a: A purge has waited 5m 0s for the CDN a.
+- name: a state file that cannot be written
+  interval: 1m
+  series:
+    edge_state_stored{pod="edge-0"}: 1x10 0x10 1x20
+    edge_state_stored{pod="edge-1"}: 1x40
+  alerts:
+    EdgeStateNotStored 12 15 25:
+      warning pod=edge-0: edge-0 cannot write its state file; it keeps new purges and settings in memory only.
 - name: slow propagation
   series:
     edge_gossip_propagation_seconds_bucket{pod="edge-0",class="regular",le="0.5"}: 0+100x40 4000x60 4000+100x200
@@ -293,6 +323,10 @@
     edge_nginx_log_skipped_bytes_total: 0x120 500x240
     edge_nginx_disk_full: '0x360'
     edge_nginx_purge_errors_total: '0x360'
+    edge_cdn_purges_total{cdn="a",outcome="done"}: 0+5x360
+    edge_cdn_purges_total{cdn="a",outcome="failed"}: '0x360'
+    edge_cdn_purge_oldest_seconds{cdn="a"}: 0x105 15+15x5 0x250
+    edge_state_stored: 1x110 0x1 1x247
     edge_gossip_dropped_total{reason="flood"}: 0x120 40x240
     edge_keys_waiting: 0x60 1x8 0x292
     edge_trust_quarantined: '0x360'

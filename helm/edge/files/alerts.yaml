@@ -88,6 +88,23 @@ rules:
     for: 1m
     expr: increase(edge_nginx_purge_errors_total{ {{- $of }}}[5m]) > 0
     summary: "{{ $open }} $labels.pod }} cannot purge some files from the nginx cache; viewers may still get purged content."
+  - alert: EdgeCdnPurgeFails
+    severity: critical
+    for: 1m
+    expr: >-
+      sum by (namespace, job, cdn, outcome)
+      (increase(edge_cdn_purges_total{ {{- $of }},outcome=~"failed|dropped|unsupported"}[10m])) > 0
+    summary: Purges were not carried out at the CDN {{ $open }} $labels.cdn }} ({{ $open }} $labels.outcome }}); its viewers may still get purged content.
+  - alert: EdgeCdnPurgesWait
+    severity: warning
+    for: 2m
+    expr: max by (namespace, job, cdn) (edge_cdn_purge_oldest_seconds{ {{- $of }}}) > 60
+    summary: A purge has waited {{ $open }} $value | humanizeDuration }} for the CDN {{ $open }} $labels.cdn }}.
+  - alert: EdgeStateNotStored
+    severity: warning
+    for: 2m
+    expr: edge_state_stored{ {{- $of }}} == 0
+    summary: "{{ $open }} $labels.pod }} cannot write its state file; it keeps new purges and settings in memory only."
   - alert: EdgeSeedsDoNotResolve
     severity: warning
     for: 10m
