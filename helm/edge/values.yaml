@@ -221,6 +221,9 @@ discovery:
     events: true
     # -- Read the zone from the label of the Kubernetes node. Creates a ClusterRole that can get nodes.
     nodeLabels: false
+    # -- Keep scheduled events, origins, CDNs and overrides in the ConfigMap `<name>-orders`, so that they survive the loss of
+    # all pods. Needs `enabled`.
+    orders: true
 
 # -- Settings of the program by section, as in its TOML file. `edge run --help` lists them. The chart sets names, addresses
 # and files itself.
@@ -251,7 +254,7 @@ serviceAccount:
   # -- Annotations.
   annotations: {}
 rbac:
-  # -- Create and bind the Role that Kubernetes discovery needs.
+  # -- Create and bind the Role for `discovery.kubernetes`.
   create: true
 
 service:
@@ -371,7 +374,8 @@ cache:
   # which uses half of it.
   disk: false
   volume:
-    # -- Size of the cache volume, mounted at /var/cache/edge.
+    # -- Size of the cache volume, mounted at /var/cache/edge. It also has the state file, of up to 64Mi. An emptyDir gets that
+    # much more; a claim does not, so give it at least 512Mi.
     size: 1Gi
     # -- Medium of the emptyDir: Memory, or empty for the node's disk.
     medium: ""

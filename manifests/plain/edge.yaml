@@ -212,6 +212,19 @@ spec:
           protocol: TCP
 ---
 apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: "edge-orders"
+  namespace: "edge"
+  labels:
+    app.kubernetes.io/component: "orders"
+    app.kubernetes.io/instance: "edge"
+    app.kubernetes.io/name: "edge"
+    app.kubernetes.io/part-of: "edge"
+    app.kubernetes.io/version: "0.3.0"
+# No `data`: the pods write operators' orders there, and an upgrade or a rollback must leave them alone.
+---
+apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: "edge"
@@ -244,6 +257,11 @@ rules:
   - apiGroups: [""]
     resources: ["events"]
     verbs: ["create"]
+  # Scheduled events, origins, CDNs and overrides.
+  - apiGroups: [""]
+    resources: ["configmaps"]
+    resourceNames: ["edge-orders"]
+    verbs: ["get", "update"]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -491,6 +509,8 @@ spec:
               value: $(EDGE_POD_NAME)
             - name: EDGE_KUBERNETES_EVENTS
               value: "true"
+            - name: EDGE_KUBERNETES_ORDERS_CONFIG_MAP
+              value: "edge-orders"
           # Those of nginx, because the command sizes nginx by the limits of its own container.
           resources:
             limits:
@@ -597,6 +617,8 @@ spec:
               value: $(EDGE_POD_NAME)
             - name: EDGE_KUBERNETES_EVENTS
               value: "true"
+            - name: EDGE_KUBERNETES_ORDERS_CONFIG_MAP
+              value: "edge-orders"
           ports:
             - name: udp-gossip
               containerPort: 7700
@@ -736,7 +758,7 @@ spec:
             sizeLimit: 1Mi
         - name: cache
           emptyDir:
-            sizeLimit: "1Gi"
+            sizeLimit: 1088Mi
         # The service-account token, mounted manually so that only one container gets it.
         - name: api-token
           projected:

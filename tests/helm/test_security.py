@@ -64,9 +64,9 @@ READ = {("endpointslices", verb) for verb in ("get", "list", "watch")}
 @pytest.mark.parametrize(
     ("discovery", "permissions"),
     [
-        ({}, READ | {("events", "create")}),
-        ({"events": False}, READ),
-        ({"events": False, "nodeLabels": True}, READ | {("nodes", "get")}),
+        ({}, READ | {("events", "create"), ("configmaps", "get"), ("configmaps", "update")}),
+        ({"events": False, "orders": False}, READ),
+        ({"events": False, "orders": False, "nodeLabels": True}, READ | {("nodes", "get")}),
         ({"enabled": False}, set()),
     ],
 )

@@ -36,6 +36,7 @@ ORDER = (
         "isolation",
         "clusters",
         "upgrade",
+        "orders",
         "versions",
         "nginx",
         "drive",

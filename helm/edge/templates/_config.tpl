@@ -40,6 +40,11 @@
 {{- if ne (dig "identity" "signatures" "off" .Values.config) "off" -}}yes{{- end -}}
 {{- end -}}
 
+{{/* `yes` unless the image's tag names a version before 0.3. Those store no orders, and refuse the variables for it. */}}
+{{- define "edge.storesOrders" -}}
+{{- if not (regexMatch "^v?0[.][12][.][0-9]" (toString .Values.image.tag)) -}}yes{{- end -}}
+{{- end -}}
+
 {{/* URL scheme of the admin port. */}}
 {{- define "edge.adminScheme" -}}
 {{- ternary "https" "http" (ne .Values.admin.tls.secretName "") -}}
@@ -188,6 +193,11 @@
 - name: EDGE_NGINX_STATUS_BIND
   value: {{ printf "%s:%d" $loopback (int .Values.nginx.statusPort) | quote }}
 {{- end }}
+{{- if and (not (or .Values.cache.disk .Values.nginx.enabled ((.Values.config).node).state_path)) (include "edge.storesOrders" .) }}
+# With a cache on the volume, the state file is in the folder of that cache.
+- name: EDGE_NODE_STATE_PATH
+  value: /var/cache/edge/state
+{{- end }}
 {{- with .Values.public.tls }}
 {{- if .secretName }}
 - name: EDGE_PUBLIC_TLS_CERT_FILE
@@ -213,6 +223,10 @@
   value: $(EDGE_POD_NAME)
 - name: EDGE_KUBERNETES_EVENTS
   value: {{ .Values.discovery.kubernetes.events | quote }}
+{{- if and (include "edge.ordersConfigMap" .) (include "edge.storesOrders" .) }}
+- name: EDGE_KUBERNETES_ORDERS_CONFIG_MAP
+  value: {{ include "edge.ordersConfigMap" . | quote }}
+{{- end }}
 {{- end }}
 {{- end -}}
 

@@ -46,6 +46,12 @@ Kubernetes appends 11 characters and uses the result as a label, which is limite
 {{ .Values.admin.existingSecret | default (printf "%s-admin" (include "edge.fullname" .)) }}
 {{- end -}}
 
+{{/* The ConfigMap for operators' orders; empty if there is none. With --reuse-values of an earlier chart, `orders` is missing. */}}
+{{- define "edge.ordersConfigMap" -}}
+{{- $kubernetes := .Values.discovery.kubernetes -}}
+{{- if and $kubernetes.enabled (dig "orders" true $kubernetes) -}}{{ include "edge.fullname" . }}-orders{{- end -}}
+{{- end -}}
+
 {{- define "edge.serviceAccount" -}}
 {{- if .Values.serviceAccount.create -}}
 {{ .Values.serviceAccount.name | default (include "edge.fullname" .) }}

@@ -83,7 +83,7 @@ topologySpreadConstraints:
 {{- if not .Values.cache.persistence.enabled }}
 - name: cache
   emptyDir:
-    sizeLimit: {{ .Values.cache.volume.size | quote }}
+    sizeLimit: {{ include "edge.cacheVolumeMiB" . }}Mi
     {{- with .Values.cache.volume.medium }}
     medium: {{ . }}
     {{- end }}

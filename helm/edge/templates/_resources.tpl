@@ -82,18 +82,24 @@ above its limit, so such an amount stops at the request or limit that the user h
 {{- include "edge.resolveAuto" (dict "name" "nginx.resources" "given" .Values.nginx.resources "auto" (include "edge.nginxAmounts" . | fromYaml)) -}}
 {{- end -}}
 
+{{/* Size limit of the emptyDir `cache`: `cache.volume.size`, and 64 MiB for the state file. */}}
+{{- define "edge.cacheVolumeMiB" -}}
+{{ div (add (include "edge.bytes" .Values.cache.volume.size) 1048575) 1048576 | add 64 }}
+{{- end -}}
+
 {{/* Resources of the edge container. Kubernetes evicts a pod that uses more disk than its containers' limits together, so the
 limit is raised if the cache volume and 256 MiB for logs and other volumes would not fit. */}}
 {{- define "edge.resources" -}}
 {{- $resources := include "edge.resolveAuto" (dict "name" "resources" "given" .Values.resources "auto" (include "edge.nodeAmounts" . | fromYaml)) | fromYaml -}}
 {{- $cache := .Values.cache -}}
-{{- $onDisk := and (not $cache.persistence.enabled) (ne $cache.volume.medium "Memory") (or $cache.disk .Values.nginx.enabled) -}}
+{{- $onDisk := and (not $cache.persistence.enabled) (ne $cache.volume.medium "Memory") -}}
 {{- $limit := dig "limits" "ephemeral-storage" "" $resources -}}
 {{- $ofNginx := ternary (dig "limits" "ephemeral-storage" "" (include "edge.nginxResources" . | fromYaml)) "" .Values.nginx.enabled -}}
 {{- if and $onDisk (or $limit $ofNginx) -}}
-  {{- $needed := add (include "edge.bytes" $cache.volume.size) 268435456 -}}
-  {{- if lt (include "edge.bytes" ($limit | default "0") | int64) $needed -}}
-    {{- $limits := merge (dict "ephemeral-storage" (printf "%dMi" (div (add $needed 1048575) 1048576))) ($resources.limits | default dict) -}}
+  {{- /* Without a cache, the volume has only the state file. */ -}}
+  {{- $mib := ternary (include "edge.cacheVolumeMiB" .) 64 (or $cache.disk .Values.nginx.enabled) | add 256 -}}
+  {{- if lt (include "edge.bytes" ($limit | default "0") | int64) (mul $mib 1048576) -}}
+    {{- $limits := merge (dict "ephemeral-storage" (printf "%dMi" $mib)) ($resources.limits | default dict) -}}
     {{- $_ := set $resources "limits" $limits -}}
   {{- end -}}
 {{- end -}}

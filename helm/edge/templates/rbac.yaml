@@ -23,6 +23,13 @@ rules:
     resources: ["events"]
     verbs: ["create"]
   {{- end }}
+  {{- with include "edge.ordersConfigMap" . }}
+  # Scheduled events, origins, CDNs and overrides.
+  - apiGroups: [""]
+    resources: ["configmaps"]
+    resourceNames: [{{ . | quote }}]
+    verbs: ["get", "update"]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
