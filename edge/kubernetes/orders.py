@@ -101,7 +101,7 @@ class OrdersConfigMap:
             problem = self._full()
         if problem is None:
             return ""
-        return f"The change is in effect, but may be lost if all pods are replaced: {problem.text}."
+        return f"the change is in effect, but may be lost if all pods are replaced: {problem.text}"
 
     async def run(self) -> None:
         """Restore the orders, then save those that no command has saved, such as renewed ones; until cancelled."""

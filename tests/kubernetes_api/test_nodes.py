@@ -9,7 +9,7 @@ import pytest
 from cache.fake_origin import PretendOrigin
 from edge.model import Status
 from edge.wire.errors import Drop
-from kubernetes_api.fake_apiserver import NAMESPACE, SERVICE, FakeApiServer, pod
+from kubernetes_api.fake_apiserver import CONFIG_MAP, NAMESPACE, SERVICE, FakeApiServer, pod
 from running_node import Running, joined
 from wait import until
 
@@ -79,6 +79,19 @@ async def test_pods_find_each_other_without_dns(release):
     assert "edge_kubernetes_endpoints 2.0" in lines
     assert "edge_kubernetes_lists_total 1.0" in lines
     assert 'edge_kubernetes_errors_total{reason="denied"} 0.0' in lines
+
+
+async def test_an_origin_survives_the_only_pod_and_a_failed_write_is_reported(release):
+    first = await release.start("edge-0", kubernetes__orders_config_map=CONFIG_MAP)
+    async with aiohttp.ClientSession() as http:
+        saved = await http.post(first.member.admin + "/v1/origins", json={"add": "http://127.0.0.1:1"})
+        assert "ConfigMap" not in await saved.text()
+        release.server.errors["update"] = 403
+        refused = await http.post(first.member.admin + "/v1/origins", json={"add": "http://127.0.0.1:2"})
+        assert "may not use ConfigMap edge-orders" in (await refused.json())["not_stored"]
+    await release.running.crash("edge-0")
+    second = await release.start("edge-1", kubernetes__orders_config_map=CONFIG_MAP)
+    await until(lambda: [one.key for one in second.gossip.durables()] == ["origins//http://127.0.0.1:1"])
 
 
 async def test_deleted_pod_that_does_not_answer_is_unreachable_at_once(release):
