@@ -79,17 +79,17 @@ class PurgeEvents:
         after = max(self._copied, min(self._purges.applied_up_to(member.name) for member in members))
         newer = takewhile(lambda entry: entry.serial > after, streams.newest_first())
         records = list(islice((entry.record for entry in newer if entry.record.is_purge), self._events_max))
-        self._waiting += reversed(records)
+        self._waiting += [record for record in reversed(records) if self.copy_of(record) is None]
         self._copied = streams.serial
-        while self._waiting and self._rate.tokens(now) >= 1:
+        while self._waiting and self._rate.take(now):  # also for copies by others, so that all keep one pace
             record = self._waiting.popleft()
             event = Durable(
                 EventKind.PURGE, event_key(record.key), record.at, record.origin, record.ttl_s, record.body
             )
             if len(self._log) >= self._events_max and self._log.get(event.kind, event.key) is None:
                 self._log.refused += 1
-            elif self._events.add_copy(event, now):
-                self._rate.spend(1)
+            else:
+                self._events.add_copy(event, now)
 
     def _needing(self) -> list[Member]:
         core = self._core
