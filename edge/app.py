@@ -21,6 +21,7 @@ from edge.admin.schedule import ScheduleApi
 from edge.admin.services import service_totals, services_json
 from edge.admin.view_json import served_json, view_json
 from edge.config import Config
+from edge.decide.scheduled import parse_event
 from edge.decide.sizing import capacity_warning
 from edge.gossip import GossipNode
 from edge.http.observer import NO_OBSERVER
@@ -48,6 +49,7 @@ from edge.node.keyring import KeyringManager
 from edge.node.listeners import bind_sockets, create_member
 from edge.node.load_visits import LoadVisitor
 from edge.node.monsoon import MonsoonRunner
+from edge.node.operator_changes import OperatorChanges
 from edge.node.order_store import OrderStore
 from edge.node.origin_registry import OriginRegistry
 from edge.node.origins import OriginMonitor
@@ -135,6 +137,7 @@ class Node:
             self._lag = LagMeter()
             self._keys = KeyringManager(self.gossip, config, self.events, self._on_event)
             self.schedule = self._create_schedule()
+            self.far_events = OperatorChanges(self.gossip, self.events, parse_event, self.schedule.is_far)
             self.prewarm = self._create_prewarmer()
             self.monsoon = self._create_monsoon()
             self._publisher = self._create_publisher()
@@ -243,9 +246,11 @@ class Node:
         """
         async with AsyncExitStack() as stack:
             await self._start(stack)
+            public = await stack.enter_async_context(AsyncExitStack())  # it closes after the admin port
+            await self._open_admin_port(stack)
             # Until then, requests of viewers and of other nodes wait at the socket.
             if await self._unless_ended(self._catch_up(), stop):
-                await self._open_public_port(stack)
+                await self._open_public_port(public)
                 on_ready()
                 await self._unless_ended(asyncio.Event().wait(), stop)
             if not self.gossip.conflict:
@@ -256,7 +261,7 @@ class Node:
             )
 
     async def _start(self, stack: AsyncExitStack) -> None:
-        """Start everything but the public port; `stack` ends it in reverse order."""
+        """Start everything but the ports; `stack` ends it in reverse order."""
         await self.backend.start()
         stack.push_async_callback(self.backend.close)
         stack.push_async_callback(self.store.close)
@@ -277,7 +282,6 @@ class Node:
             self._tasks.start(name, job)
         if self._kubernetes:
             self._kubernetes.attach(AttachedNode(self.gossip, self._on_pods, self._transport.pump))
-        await self._open_admin_port(stack)
 
     async def _catch_up(self) -> None:
         """Apply the purges that this node has missed. A node without seeds asks the members that it knew."""
@@ -324,7 +328,8 @@ class Node:
         return jobs
 
     async def _renew_changes(self) -> None:
-        await asyncio.gather(self._origin_registry.changes.run(), self._cdn_registry.changes.run())
+        changes = (self._origin_registry.changes, self._cdn_registry.changes, self.far_events)
+        await asyncio.gather(*(one.run() for one in changes))
 
     async def _open_public_port(self, stack: AsyncExitStack) -> None:
         sockets, handler = self._sockets, self._server.handle

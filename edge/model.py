@@ -15,6 +15,7 @@ NAME_MAX_BYTES = 63  # a Kubernetes pod name is a DNS label (RFC 1123)
 PATH_MAX_BYTES = 512
 BODY_MAX_BYTES = 512
 PURGE_MAX_BYTES = 8192  # of the key of a purge: more than the longest URL that can be served
+PURGE_BATCH_MAX = 1000  # purges in one request
 SOFT, HARD = "soft", "hard"  # bodies of purges
 CDN_OUTCOME = "cdn:"  # see `PurgeRecord`
 TOP_SEGMENTS = 5  # segments that a node reports

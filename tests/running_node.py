@@ -23,7 +23,7 @@ class Running:
 
     async def start(self, name, **settings):
         """Start a node with some settings, as `section__field="value"`."""
-        seeds = ",".join(str(one.member.address) for one in self.nodes.values())
+        seeds = ",".join(str(one.member.address) for other, one in self.nodes.items() if other != name)
         values = {"node.name": name, "node.zone": name, "gossip.seeds": seeds}
         if "cache__origins" not in settings:
             values["cache.origin"] = self._origin

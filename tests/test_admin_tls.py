@@ -39,7 +39,7 @@ async def test_nodes_sync_over_https(running, authority):
     pune = await start(running, "pune", authority)
     assert pune.member.admin.startswith("https://127.0.0.1:")
     for number in range(EVENTS):
-        pune.events.create_purge({"url": f"/{number}"})
+        pune.events.create_user_event({"key": f"{number}"})
     others = [await start(running, name, authority) for name in ("delhi", "mumbai")]
     await until(lambda: all(len(one.events.to_json()) == EVENTS for one in others))
     await until(lambda: all(one.gossip.counters.bulk_done for one in others))
@@ -51,7 +51,7 @@ async def test_bulk_sync_requires_a_trusted_certificate(running, authority, tmp_
     (tmp_path / "other").mkdir()
     pune = await start(running, "pune", Authority(tmp_path / "other"))
     for number in range(EVENTS):
-        pune.events.create_purge({"url": f"/{number}"})
+        pune.events.create_user_event({"key": f"{number}"})
     delhi = await start(running, "delhi", authority)
     await until(lambda: delhi.gossip.counters.bulk_failed > 0)
     assert delhi.gossip.counters.bulk_done == 0
@@ -65,7 +65,7 @@ async def test_client_certificate_is_required_except_for_probes(running, authori
     settings["admin__token_file"] = str(tmp_path / "token")
     node = await start(running, "pune", authority, **settings)
     for number in range(EVENTS):
-        node.events.create_purge({"url": f"/{number}"})
+        node.events.create_user_event({"key": f"{number}"})
     bearer = {"Authorization": f"Bearer {TOKEN}"}
     async with session(authority, **bearer) as http:
         assert await status(http, node, "/v1/view") == (401, "wants a client certificate\n")

@@ -80,7 +80,7 @@ async def test_new_node_gets_many_events_by_bulk_sync(running, http, tmp_path):
         (tmp_path / name).write_text(f"a long random word of {name}")
     pune = await running.start("pune", admin__token_file=str(tmp_path / "pune"))
     for number in range(500):
-        pune.events.create_purge({"url": f"/{number}"})
+        pune.events.create_user_event({"key": f"{number}"})
     delhi = await running.start("delhi", admin__token_file=str(tmp_path / "delhi"))
     await until(lambda: len(delhi.gossip.durables()) == 500)
     await until(lambda: len(pune.gossip.reached(pune.gossip.durables()[-1])) == 2)

@@ -46,7 +46,7 @@ async def test_viewers_without_a_node_get_the_added_cdn(running, http, tmp_path)
 
     await until(lambda: all_send_to("https://old.example.com"))
     added = await command(nodes[0], "add", "new", "--url=https://new.example.com")
-    assert added.output == "add new: applied by 2 of 2 members\n"
+    assert added.stdout == "add new: applied by 2 of 2 members\n"
     assert (await command(nodes[1], "drain", "old")).exit_code == 0
     assert await all_send_to("https://new.example.com")
     assert await listed(nodes[0], "name", "drained", "changed_at") == [

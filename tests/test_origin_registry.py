@@ -79,7 +79,7 @@ async def test_origin_is_added_drained_and_removed(origins, running, http, tmp_p
     assert "is the only origin" in refused.output
 
     added = await command(nodes[0], "add", second.url, "--weight=3", *options)
-    assert added.output == f"add {second.url}: applied by 2 of 2 members\n"
+    assert added.stdout == f"add {second.url}: applied by 2 of 2 members\n"
     await viewer.watch(40)
     assert min(requests()) > 40
     await until(lambda: second.counts[HEALTH] > 4)

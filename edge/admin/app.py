@@ -207,8 +207,8 @@ class AdminApi:
         return {"self": view["self"], "cluster": view["cluster"], "members": view["members"]}
 
     async def _events(self, request: web.Request) -> web.Response:
-        if "id" in request.query:
-            return _json({"events": self._sources.events.find_purges(request.query["id"]), "seen": []})
+        if "purge_id" in request.query:
+            return _json({"events": self._sources.events.find_purges(request.query["purge_id"]), "seen": []})
         return _json({"events": self._sources.events.to_json(), "seen": self._sources.view()["events"]})
 
     def _quality(self) -> dict[str, Any]:

@@ -17,8 +17,7 @@ from edge.cache.purge import TAG_MAX_BYTES
 from edge.config.origins import PRIORITY_MAX, WEIGHT_MAX
 from edge.decide.override import LEVEL_MAX
 from edge.decide.scheduled import DURATION_MAX_S
-from edge.model import PURGE_MAX_BYTES
-from edge.node.event_json import BATCH_MAX
+from edge.model import PURGE_BATCH_MAX, PURGE_MAX_BYTES
 from edge.node.events import TTL_MAX_S
 
 _NAME_MAX = 63
@@ -30,7 +29,9 @@ def _seconds(maximum: int) -> Meta:
 
 
 def _batch(items: str) -> Meta:
-    return Meta(min_length=1, max_length=BATCH_MAX, description=f"a list of 1 to {BATCH_MAX} {items}")
+    return Meta(
+        min_length=1, max_length=PURGE_BATCH_MAX, description=f"a list of 1 to {PURGE_BATCH_MAX} {items}"
+    )
 
 
 Flag = Annotated[bool, Meta(description="true or false")]

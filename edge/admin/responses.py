@@ -29,7 +29,7 @@ Event = TypedDict(
         "missing": list[str],
         "unreachable": list[str],
         "acted_ms": dict[str, Count],
-        "id": NotRequired[str],  # this and the next two: of purges
+        "purge_id": NotRequired[str],  # this and the next two: of purges
         "count": NotRequired[Count],
         "cdns": NotRequired[dict[str, CdnPurge]],
         "stored": NotRequired[bool],  # this and the next one: in the response to the order

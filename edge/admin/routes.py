@@ -86,7 +86,7 @@ RULES: dict[tuple[str, str], Rule] = {
     ("GET", "/v1/events"): Rule(
         summary="Durable events, the latest purges, and what this node observed.",
         response=responses.Events,
-        params=(Param("id", "Only the purges with this id."),),
+        params=(Param("purge_id", "Only the purges with this id."),),
     ),
     ("GET", "/v1/events/stream"): Rule(
         summary="The same as server-sent events.", content_type=STREAM, errors=(503,)

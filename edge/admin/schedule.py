@@ -14,6 +14,8 @@ from edge.node.events import TTL_MAX_S, DurableEvents
 from edge.node.schedule import SCHEDULED_MAX, Schedule
 from edge.state.view import ClusterView
 
+AHEAD_MAX_DAYS = 366
+
 
 class ScheduleApi:
     """Shows and changes the schedule.
@@ -42,10 +44,9 @@ class ScheduleApi:
         ends_s = event.ends_ms / 1000
         if ends_s <= now_s:
             raise ConfigError("at", "the event is already over", "use a time in the future")
-        ttl_s = int(ends_s - now_s) + DELAY_MAX_S
-        if ttl_s > TTL_MAX_S:
-            days = (TTL_MAX_S - DELAY_MAX_S) / 86_400
-            raise ConfigError("at", "is too far ahead", f"an event must end within {days:.2f} days")
+        if ends_s - now_s > AHEAD_MAX_DAYS * 86_400:
+            raise ConfigError("at", "is too far ahead", f"an event must end within {AHEAD_MAX_DAYS} days")
+        ttl_s = min(TTL_MAX_S, int(ends_s - now_s) + DELAY_MAX_S)  # renewed if that is too short
         names = [one.name for one in self.schedule.events]
         if event.name not in names and self.schedule.is_full:
             raise ConfigError("name", f"there are {SCHEDULED_MAX} events already", "remove one first")
@@ -73,7 +74,7 @@ class ScheduleApi:
     def status(self) -> dict[str, Any]:
         """All events, and the capacity for them."""
         view, available = self._view(), self.schedule.capacity()
-        reached = {one["key"]: one["reached"] for one in self._events.to_json()}
+        reached = {one["key"]: one["reached"] for one in self._events.events_json()}
         return {
             "self": view.self_name,
             "clock_ahead_s": round(cluster_clock_offset_s(view), 4),

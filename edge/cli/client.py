@@ -11,9 +11,10 @@ import orjson
 
 from edge.http_client import create_client
 from edge.model import Address, ConfigError
+from edge.net.text import printable
 from edge.net.text_files import read_text
 
-TIMEOUT_S = 5.0
+TIMEOUT_S = 8.0  # longer than a node waits for its disk
 _HINT = "check the address of the admin port, --token-file, and --cert and --key if it needs them"
 _META = "edge.admin."
 _HINTS = {
@@ -126,11 +127,24 @@ def request(
 ) -> Any:
     """Send one request and return the JSON response. The default method is GET, or POST if there is a body.
 
+    If the node could not store an order, a warning says so.
+
     Raises:
         ConfigError: no response, or an error response; the message says why.
     """
     method = method or ("GET" if body is None else "POST")
-    return asyncio.run(_request_once(method, admin.rstrip("/") + path, token_file, body))
+    answer = asyncio.run(_request_once(method, admin.rstrip("/") + path, token_file, body))
+    if isinstance(answer, dict) and (reason := answer.get("not_stored")):
+        _warn_once(f"not stored: {reason}")
+    return answer
+
+
+def _warn_once(text: str) -> None:
+    """Print a warning at the end of the running command, once."""
+    command = click.get_current_context(silent=True)
+    if command and command.meta.get(f"{_META}warning") != text:
+        command.meta[f"{_META}warning"] = text
+        command.call_on_close(lambda: click.echo(f"edge: {printable(text)}", err=True))
 
 
 def open_session(token_file: str | None, timeout: aiohttp.ClientTimeout) -> aiohttp.ClientSession:

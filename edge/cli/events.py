@@ -162,8 +162,9 @@ def applied_by(event: dict[str, Any]) -> str:
 
 
 def is_confirmed(event: dict[str, Any]) -> bool:
-    """Whether all members have applied a durable event, also those that are unreachable."""
-    return not (event["missing"] or event.get("unreachable"))
+    """Whether all members have applied a durable event, also those that are unreachable; and other CDNs a purge."""
+    at_cdns = all(one["outcome"] == "done" for one in event.get("cdns", {}).values())
+    return at_cdns and not (event["missing"] or event.get("unreachable"))
 
 
 def wait_until_applied(
@@ -171,19 +172,26 @@ def wait_until_applied(
 ) -> dict[str, Any]:
     """Wait until all members have applied an event, at most `wait_s`; return its latest state."""
     deadline = time.monotonic() + wait_s
-    while len(event_data["reached"]) < event_data["members"] and time.monotonic() < deadline:
+    path = f"/v1/events?purge_id={event_data['purge_id']}" if "purge_id" in event_data else "/v1/events"
+    while _is_pending(event_data) and time.monotonic() < deadline:
         time.sleep(_POLL_S)
-        data = request(admin, "/v1/events", token_file)["events"]
-        same = [
+        data = request(admin, path, token_file)["events"]
+        same = (
             item for item in data if (item["kind"], item["key"]) == (event_data["kind"], event_data["key"])
-        ]
-        event_data = same[0] if same else event_data
+        )
+        event_data = event_data | next(same, {})
     return event_data
+
+
+def _is_pending(event: dict[str, Any]) -> bool:
+    at_cdns = any(one["outcome"] == "pending" for one in event.get("cdns", {}).values())
+    return at_cdns or len(event["reached"]) < event["members"]
 
 
 def describe_progress(event_data: dict[str, Any]) -> list[str]:
     """Lines that say how many members applied an event, how long it took, and which are missing."""
-    lines = [f"{event_data['kind']} {event_data['key']}: {applied_by(event_data)}"]
+    others = f" and {event_data['count'] - 1} more" if event_data.get("count", 1) > 1 else ""
+    lines = [f"{event_data['kind']} {event_data['key']}{others}: {applied_by(event_data)}"]
     times = sorted((ms, name) for name, ms in event_data["acted_ms"].items())
     half = (event_data["members"] + 1) // 2
     if len(times) >= half:
@@ -196,6 +204,11 @@ def describe_progress(event_data: dict[str, Any]) -> list[str]:
     if unreachable := event_data.get("unreachable"):
         risk = "may still serve it" if event_data["kind"] == "purge" else "may not know it"
         lines.append(f"unreachable: {_shorten(unreachable)}; a node that still runs {risk}")
+    for name, state in event_data.get("cdns", {}).items():
+        text = {"done": "purged", "pending": "not purged yet; the cluster keeps trying"}.get(
+            state["outcome"], "not purged"
+        )
+        lines.append(f"CDN {name}: {text}" + (f" ({state['problem']})" if state["problem"] else ""))
     return lines
 
 

@@ -1,19 +1,24 @@
 """`edge purge`: removes objects from the caches of all nodes."""
 
 import sys
+import time
+from collections.abc import Iterator
 from typing import Any
 
 import click
 
-from edge.cache.purge import join_prefix
+from edge.cache.purge import Purge, join_prefix
 from edge.cli.client import majority_option, node_options, request
 from edge.cli.events import WAIT_S, is_confirmed, print_event, wait_option, wait_until_applied
 from edge.cli.examples import examples
 from edge.config.service_prefixes import service_prefixes
 from edge.config.services import Service, ServiceTable
-from edge.model import PATH_MAX_BYTES, ConfigError
+from edge.model import PURGE_BATCH_MAX, PURGE_MAX_BYTES, ConfigError
+from edge.net.text_files import read_text
 
-_VALUE_MAX = PATH_MAX_BYTES - len("prefix:")
+_VALUE_MAX = PURGE_MAX_BYTES - len("prefix:")
+_LOOK_S = 0.01
+_BATCH_MAX_BYTES = 500_000  # half of what a node reads, because JSON escapes some characters
 
 
 @click.command(
@@ -22,15 +27,21 @@ _VALUE_MAX = PATH_MAX_BYTES - len("prefix:")
         "edge purge --prefix /live/ --wait 10",
         "edge purge --tag match-42 --soft",
         "edge purge --service cricket",
+        "edge purge --urls changed.txt",
     )
 )
 @click.option("--url", metavar="PATH", help="One object, e.g. /live/v240/7.m4s.")
+@click.option(
+    "--urls", metavar="FILE", help="The objects in a file, one path on each line; /dev/stdin reads a pipe."
+)
 @click.option("--prefix", metavar="PATH", help="All objects whose path starts with this.")
 @click.option(
     "--tag", metavar="TAG", help="All objects with this tag from the origin (Surrogate-Key, Cache-Tag)."
 )
 @click.option(
-    "--service", metavar="NAME", help="Only objects of this service: all, or those of --url or --prefix."
+    "--service",
+    metavar="NAME",
+    help="Only objects of this service: all, or those of --url, --urls or --prefix.",
 )
 @click.option("--soft", is_flag=True, help="Mark objects stale instead of deleting them.")
 @wait_option(WAIT_S)
@@ -41,39 +52,82 @@ def purge(
 ) -> None:
     """Purge objects from the cache of every node. Nodes that are away purge them when they return.
 
-    The exit status is 1 if a node has not confirmed the purge in time.
+    The exit status is 1 if a node or another CDN has not confirmed the purge in time.
     """
-    what = {name: value for name in ("url", "prefix", "tag") if (value := options.pop(name))}
+    what = {name: value for name in ("url", "urls", "prefix", "tag") if (value := options.pop(name))}
     if len(what) > 1 or not (what or service):
-        raise ConfigError("purge", "needs one of --url, --prefix or --tag", f"got {len(what)}")
-    purges = [what]
+        raise ConfigError("purge", "needs one of --url, --urls, --prefix or --tag", f"got {len(what)}")
+    purges: list[dict[str, Any]] = (
+        [{"url": url} for url in _read_urls(what["urls"])] if "urls" in what else [what]
+    )
     if service:
-        purges = _purges_of_service(request(admin, "/v1/services", token_file), service, what)
+        table = _service_table(request(admin, "/v1/services", token_file))
+        purges = [purge for one in purges for purge in _purges_of_service(table, service, one)]
+    if "urls" in what:
+        purges = [{"urls": batch} for batch in _batches([one["url"] for one in purges])]
     events = [request(admin, "/v1/purge", token_file, one | options) for one in purges]
-    events = [wait_until_applied(one, wait_s, admin, token_file) for one in events]
+    deadline = time.monotonic() + wait_s
+    # Nodes apply the purges of one node in order, so the earlier ones need no more than one look after the last.
+    events = [
+        wait_until_applied(one, max(deadline - time.monotonic(), min(wait_s, _LOOK_S)), admin, token_file)
+        for one in reversed(events)
+    ][::-1]
     for one in events:
         print_event(one, output)
     if wait_s and not all(map(is_confirmed, events)):
         sys.exit(1)
 
 
-def _purges_of_service(data: dict[str, Any], name: str, what: dict[str, str]) -> list[dict[str, str]]:
+def _read_urls(file: str) -> list[str]:
+    """The paths in a file. Empty lines and those that begin with # are passed over.
+
+    Raises:
+        ConfigError: it cannot be read, has no path, or a line is no valid one.
+    """
+    urls = []
+    for number, line in enumerate(read_text(file, "--urls").split("\n"), 1):
+        if (url := line.strip()) and not url.startswith("#"):
+            try:
+                urls.append(Purge("url", url).value)
+            except ConfigError as error:
+                raise ConfigError(f"{file}, line {number}", error.problem, error.hint) from None
+    if not urls:
+        raise ConfigError("--urls", f"{file} has no path", "write one on each line, e.g. /live/v240/7.m4s")
+    return urls
+
+
+def _batches(urls: list[str]) -> Iterator[list[str]]:
+    batch, size = list[str](), 0
+    for url in urls:
+        if len(batch) == PURGE_BATCH_MAX or size + len(url) > _BATCH_MAX_BYTES:
+            yield batch
+            batch, size = [], 0
+        batch.append(url)
+        size += len(url)
+    yield batch
+
+
+def _service_table(data: dict[str, Any]) -> ServiceTable:
+    """The services in a node's response to /v1/services."""
+    return ServiceTable(
+        tuple(
+            Service(name=one["name"], hosts=tuple(one["hosts"]), paths=tuple(one["paths"]))
+            for one in data["services"]
+        )
+    )
+
+
+def _purges_of_service(table: ServiceTable, name: str, what: dict[str, str]) -> list[dict[str, str]]:
     """The requests that purge objects of one service only.
 
     Args:
-        data: the node's response to /v1/services.
+        table: all services.
         name: of the service.
         what: `url` or `prefix` with a path as viewers use it; empty: all objects.
 
     Raises:
         ConfigError: there is no such service, or it does not have the path.
     """
-    table = ServiceTable(
-        tuple(
-            Service(name=one["name"], hosts=tuple(one["hosts"]), paths=tuple(one["paths"]))
-            for one in data["services"]
-        )
-    )
     if (service := table.named(name)) is None:
         known = ", ".join(one.name for one in table.services) or "none"
         raise ConfigError("--service", f"no service is called {name}", f"known are: {known}")

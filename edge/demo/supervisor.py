@@ -132,6 +132,7 @@ class Demo:
             "node-isp": city.isp,
             "node-capacity": str(city.capacity(self._settings.viewers)),
             "node-tags": f"lat={city.lat},lon={city.lon},faults={self._control_server.url}",
+            "node-state-path": str(self._process_settings.directory / f"{city.name}.state"),
             "gossip-bind": f"{HOST}:{ports.node_gossip}",
             "gossip-advertise": f"{HOST}:{ports.gossip}",
             "gossip-backup-bind": f"{HOST}:{ports.backup}",

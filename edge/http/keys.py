@@ -178,9 +178,7 @@ def linked_target(key: str, uri: str) -> str:
     """The target that a URI in the playlist of `key` leads to; with scheme and host if it names these."""
     if uri.startswith("//"):  # a host; the result could be mistaken for a path
         return f"http:{uri}"
-    if _PLAIN_NAME.fullmatch(uri) and (
-        folder := _PLAIN_FOLDER.match(key)
-    ):  # `urljoin` takes five times as long
+    if _PLAIN_NAME.fullmatch(uri) and (folder := _PLAIN_FOLDER.match(key)):  # faster than `urljoin`
         return folder[1] + uri
     try:
         path, _, query = urljoin(key, uri).partition("#")[0].partition("?")

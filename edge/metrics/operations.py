@@ -6,6 +6,7 @@ from prometheus_client.core import Metric
 
 from edge.admin.port import AdminPort
 from edge.gossip import GossipNode
+from edge.kubernetes import orders
 from edge.kubernetes.platform import Kubernetes
 from edge.kubernetes.watch import REASONS
 from edge.metrics.families import counter, gauge
@@ -144,6 +145,12 @@ def kubernetes_metrics(kubernetes: Kubernetes) -> Iterator[Metric]:
         "edge_kubernetes_watches", "Watches of EndpointSlices started, including renewals.", watch.watches
     )
     yield counter("edge_kubernetes_errors", "Failed list and watch requests.", errors, "reason")
+    yield counter(
+        "edge_kubernetes_order_errors",
+        "Failures to read or write the ConfigMap with orders.",
+        {reason: kubernetes.order_errors[reason] for reason in orders.REASONS},
+        "reason",
+    )
     yield counter("edge_kubernetes_ignored", "EndpointSlices and pods over the limit.", endpoints.ignored)
     yield counter(
         "edge_kubernetes_settled",

@@ -4,13 +4,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from edge.gossip import GossipNode
-from edge.model import Durable, PurgeRecord, Status
+from edge.model import PURGE_BATCH_MAX, Durable, PurgeRecord, Status
 from edge.node.order_store import is_stored
 from edge.state.events import TICK_BITS
 from edge.state.purges import Entry
-
-BATCH_MAX = 1000  # purges in one request
-_ID_PARTS = 3
 
 
 def event_json(node: GossipNode, event: Durable) -> dict[str, Any]:
@@ -27,18 +24,18 @@ def purge_json(node: GossipNode, entry: Entry, count: int = 1) -> dict[str, Any]
     """A purge, or `count` of them that end with this one. Nodes apply those of a stream in order."""
     record = entry.record
     fields = {"kind": "purge", "key": record.key, "body": record.body}
-    batch = {"id": f"{record.stream:x}-{record.number:x}-{count:x}", "count": count}
+    batch = {"purge_id": f"{record.stream:x}-{record.number:x}-{count:x}", "count": count}
     return fields | _progress(node, record, *node.purge_reached(entry)) | batch
 
 
 def entries_of(node: GossipNode, ident: str) -> list[Entry]:
-    """The purges with an `id` of `purge_json`; none if it is invalid, or this node no longer keeps all of them."""
+    """The purges with a `purge_id` of `purge_json`; none if it is invalid, or this node no longer keeps all of them."""
     try:
-        stream, last, count = (int(part, 16) for part in ident.split("-", _ID_PARTS))
+        stream, last, count = (int(part, 16) for part in ident.split("-"))
     except ValueError:
         return []
     entries = [
-        node.purges.streams.find(stream, last - back) for back in reversed(range(min(count, BATCH_MAX)))
+        node.purges.streams.find(stream, last - back) for back in reversed(range(min(count, PURGE_BATCH_MAX)))
     ]
     return [entry for entry in entries if entry] if all(entries) else []
 

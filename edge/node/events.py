@@ -149,6 +149,14 @@ class DurableEvents:
         """
         return self._create(EventKind.SCHEDULE, key, body, ttl_s)
 
+    def renew(self, event: Durable) -> None:
+        """Create an event again, with the longest lifetime.
+
+        Raises:
+            EventRejectedError: the event log is full.
+        """
+        self._create(event.kind, event.key, event.body, TTL_MAX_S)
+
     def forget_member(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Remove the member `name`, which is unreachable or has left, from the tables of all nodes.
 
@@ -171,7 +179,7 @@ class DurableEvents:
 
     async def acknowledge(self, created: dict[str, Any]) -> dict[str, Any]:
         """Wait until what was just created is stored, and a purge applied. Return its description for the response."""
-        entries = entries_of(self._node, created.get("id", ""))
+        entries = entries_of(self._node, created.get("purge_id", ""))
         event = None if entries else self._find(created["kind"], created["key"])
         if event and not is_stored(event):
             return created
@@ -193,8 +201,12 @@ class DurableEvents:
         """All current events and the latest purges, oldest first, each with the nodes that have acknowledged it."""
         return self.changes_since(frozenset())[0]
 
+    def events_json(self) -> list[dict[str, Any]]:
+        """As `to_json`, but only durable events."""
+        return [event_json(self._node, event) for event in self._node.durables()]
+
     def find_purges(self, ident: str) -> list[dict[str, Any]]:
-        """As `to_json`, but only the purges with this `id`, if this node keeps them."""
+        """As `to_json`, but only the purges with this `purge_id`, if this node keeps them."""
         return [self._purges_json(entries)] if (entries := entries_of(self._node, ident)) else []
 
     def changes_since(self, known: frozenset[object]) -> tuple[list[dict[str, Any]], frozenset[object]]:

@@ -95,6 +95,6 @@ class OperatorChanges(Generic[AnyChange]):
             change = self._parse(event)
             if change and event.expires_ms / 1000 - now < _RENEW_BELOW_S and self._lasts(change):
                 try:
-                    self._events.create_override(event.key, event.body, TTL_MAX_S)
+                    self._events.renew(event)
                 except EventRejectedError:  # it will be tried again
                     return

@@ -17,7 +17,7 @@ from edge.decide.announced import cluster_clock_offset_s
 from edge.decide.capacity import Capacity, CapacityCheck, cluster_capacity
 from edge.decide.scheduled import KEY_PREFIX, Phase, ScheduledEvent, parse_event
 from edge.model import Durable, EventKind, GossipEvent
-from edge.node.events import DurableEvents
+from edge.node.events import TTL_MAX_S, DurableEvents
 from edge.state.view import ClusterView
 
 log = logging.getLogger(__name__)
@@ -78,6 +78,10 @@ class Schedule:
     def wall_ms(self) -> int:
         """The cluster's clock, milliseconds since 1970."""
         return int(1000 * (self._wall() + cluster_clock_offset_s(self._view())))
+
+    def is_far(self, event: ScheduledEvent) -> bool:
+        """Whether an event ends so late that its durable event may expire before, and has to be renewed."""
+        return event.at_ms is not None and event.ends_ms - self.wall_ms() > 1000 * TTL_MAX_S / 2
 
     def capacity(self) -> Capacity:
         """Viewers that the live nodes can serve."""

@@ -167,14 +167,24 @@ SCHEDULED = {"name": "final", "at": 1, "expected_peak": 1}
         (
             "/v1/purge",
             [],
-            f"Expected `object`, got `array`; {FIELDS} url, prefix, tag, soft, ttl_s, majority",
+            f"Expected `object`, got `array`; {FIELDS} url, prefix, tag, urls, prefixes, tags, soft, ttl_s, majority",
         ),
-        ("/v1/purge", {}, f"Exactly one of url, prefix, tag is required; {FIELDS}"),
-        ("/v1/purge", {"url": "/a", "tag": "b"}, "Exactly one of url, prefix, tag is required"),
+        ("/v1/purge", {}, f"Exactly one of url, prefix, tag, urls, prefixes, tags is required; {FIELDS}"),
+        (
+            "/v1/purge",
+            {"url": "/a", "tag": "b"},
+            "Exactly one of url, prefix, tag, urls, prefixes, tags is required",
+        ),
         ("/v1/purge", {"url": "/a", "sotf": True}, f"Object contains unknown field `sotf`; {FIELDS} url"),
         ("/v1/purge", {"url": "/a", "soft": "yes"}, "soft must be true or false (got 'yes')"),
         ("/v1/purge", {"url": "live"}, "url must be an absolute path such as /live/v240/7.m4s (got 'live')"),
-        ("/v1/purge", {"url": "/" + 600 * "x"}, "url must be an absolute path"),
+        ("/v1/purge", {"url": "/" + 9000 * "x"}, "url must be an absolute path"),
+        ("/v1/purge", {"urls": []}, "urls must be a list of 1 to 1000 absolute paths (got [])"),
+        (
+            "/v1/purge",
+            {"urls": ["/a", "b"]},
+            "urls must be a list of 1 to 1000 absolute paths (got 'b' at index 1)",
+        ),
         ("/v1/purge", {"tag": "a b"}, "tag must be 1 to 128 printable ASCII characters without spaces"),
         ("/v1/purge", {"url": "/a", "ttl_s": 0}, "ttl_s must be whole seconds from 1 to 604800 (got 0)"),
         ("/v1/events", {"body": "x"}, f"Object missing required field `key`; {FIELDS} key"),
@@ -214,10 +224,11 @@ async def test_other_content_types_are_refused(site):
     assert (await site.post("/v1/purge", {"url": "/a"}, Content_Type="text/plain"))[0] == 415
 
 
-async def test_full_event_log_is_a_temporary_error(site):
+async def test_full_event_log_is_a_temporary_error_and_does_not_stop_purges(site):
     for number in range(1024):
-        site.events.create_purge({"url": f"/{number}"})
-    assert (await site.post("/v1/purge", {"url": "/more"}))[0] == 503
+        site.events.create_user_event({"key": f"{number}"})
+    assert (await site.post("/v1/events", {"key": "more"}))[0] == 503
+    assert (await site.post("/v1/purge", {"url": "/more"}))[0] == 202
 
 
 @with_token

@@ -9,8 +9,8 @@ from cache.disk_world import Gate, forget, recorded, tier, written
 from cache.fake_origin import SEGMENT, ask, body_of, read
 from edge.cache.disk import purge_recorder as recorder
 from edge.cache.disk import scan
-from edge.cache.disk.journal import Journal, read_journal
-from edge.cache.purge import Purge
+from edge.cache.disk.journal import REMOVED, UNTOUCHED, Journal, PurgeTable, Record, read_journal
+from edge.cache.purge import Purge, revalidate_all
 from edge.http.body import Body
 
 TAGGED = {"Cache-Control": "max-age=3600, stale-if-error=600", "ETag": '"a"', "Surrogate-Key": "event-7"}
@@ -285,3 +285,23 @@ async def test_without_a_disk_purges_are_recorded_immediately(world):
     cache.when_recorded(lambda: told.append(1))
     assert (cache.recorded, told) == (True, [1])
     assert [one.name for one in cache.store.tiers] == ["memory"]
+
+
+@pytest.mark.parametrize("then", ["memory", "disk", "restart"])
+async def test_after_a_gap_nothing_is_served_that_the_origin_has_not_confirmed(world, then):
+    cache = await cached(world)
+    cache.purge(revalidate_all(strict=False))
+    cache.purge(revalidate_all(strict=True))
+    if then == "disk":
+        forget(cache)
+    elif then == "restart":
+        cache = await world.restart()
+    assert cache.holds(SEGMENT)
+    await world.origin.stop()
+    assert (await ask(cache)).status == 502
+
+
+def test_journal_finds_a_purge_of_one_query():
+    table = PurgeTable([Record(2, "url", "/a.jpg?width=640", soft=False, at=0.0, ident="")])
+    found = [table.stale_from(key, (), 1) for key in ("/a.jpg?width=640", "/a.jpg?width=320", "/a.jpg")]
+    assert found == [REMOVED, UNTOUCHED, UNTOUCHED]

@@ -23,7 +23,7 @@ from wait import PATIENCE_S
         (["members", "--admin=127.0.0.1:1/"], "edge: --admin: http://127.0.0.1:1/v1/members gave no answer"),
         (["view", "--admin=nonsense"], "edge: --admin: 'nonsense' is no address; write host:port"),
         (["view", "--token-file=/nowhere"], "edge: --token-file: /nowhere cannot be read"),
-        (["purge", "--url=/a", "--tag=b"], "edge: purge: needs one of --url, --prefix or --tag"),
+        (["purge", "--url=/a", "--tag=b"], "edge: purge: needs one of --url, --urls, --prefix or --tag"),
         (["top"], "edge: top: needs a terminal"),
     ],
 )  # fmt: skip

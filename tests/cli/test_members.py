@@ -21,7 +21,7 @@ async def test_dead_member_is_removed_and_can_return(running):
     await running.crash("kochi")
     await until(lambda: pune.gossip.status_of("kochi") is Status.UNREACHABLE, 20)
     removed = await forget("kochi")
-    assert removed.output == "kochi: removed; applied by 2 of 2 members\n"
+    assert removed.stdout == "kochi: removed; applied by 2 of 2 members\n"
     for node in (pune, delhi):
         listed = orjson.loads(
             (await run_edge("members", f"--admin={node.member.admin}", "--output=json")).output

@@ -18,9 +18,11 @@ from edge.model import (
     Load,
     Member,
     PlaceQuality,
+    PurgeRecord,
     Status,
     incarnation_of,
 )
+from edge.state.purges import SavedPurges
 from edge.wire import bulk, key_commands, messages, peer_auth
 from edge.wire.compress import default_compressor
 from edge.wire.errors import DecodeError
@@ -69,6 +71,10 @@ def all_messages():
         messages.JoinReply("2", 5, 77),
         messages.EventMessage(Durable(EventKind.PURGE, "url:/live/1.m4s", at, "2", 60, "hard")),
         messages.Pull(),
+        messages.PurgeMessage(PurgeRecord(5, 1, 9, "2", at, "url:/live/1.m4s", "hard", 60, ("backup",)), 20),
+        messages.PurgePart(5, 2, 0, 20, b"[17,[5,2,9,", 20),
+        messages.PurgeQuery(1, 0, [(5, 0)]),
+        messages.PurgeHeads(1, 77, 0, 1000, 9, [messages.StreamRange(5, 1, 2, 9)]),
     ]
 
 
@@ -153,6 +159,7 @@ def gossip(data):
     """A node receives payloads from a member, one per line, at intervals."""
     identity = Identity(member("1", OWN_ADDRESS), CLUSTER, RING, b"session1", WALL_S)
     node = GossipNode(identity, GossipConfig(), random.Random(1), 0.0)
+    node.start_purges(SavedPurges([], [], 0), 0.0, catch_up=False, had_peers=False)
     peer, reader = Encryptor(RING, CLUSTER, _SESSION, default_compressor()), create_decryptor()
     for turn, line in enumerate(data.split(b"\n")[:8], 1):
         if len(frame := peer.encrypt(line)) <= DATAGRAM_MAX_BYTES:
@@ -163,6 +170,8 @@ def gossip(data):
             pass
         while event := node.next_durable():
             node.confirm_durable(event, 0.1 * turn)
+        for entry in node.purges.take(10):
+            node.purges.confirm(entry, 0.1 * turn)
         node.bulk.next()
         for datagram, _ in node.datagrams_to_send(0.1 * turn):
             check(len(datagram) <= DATAGRAM_MAX_BYTES, "a datagram is too long")

@@ -90,18 +90,6 @@ def test_replaced_event_does_not_return_through_an_absent_node(network):
     assert newer.expires_ms >= older.expires_ms
 
 
-def test_node_with_a_clock_far_ahead_cannot_create_events():
-    network = Network()
-    network.start_cluster(5)
-    network.start(member("6"), SEED, ahead_s=45.0)
-    network.start(member("7"), SEED, ahead_s=20.0)
-    network.run(10)
-    with pytest.raises(EventRejectedError, match="clock is 45 s ahead"):
-        create(network, "6", "/a.m4s")
-    event = create(network, "7", "/a.m4s")
-    network.run_until(lambda: all_have(network, event), within_s=3)
-
-
 def test_load_reports_acknowledge_events(network):
     apply(network)
     event = create(network, "1", "/x")

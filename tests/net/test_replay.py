@@ -44,12 +44,12 @@ async def test_replayed_datagrams_do_not_affect_a_restarted_node(running, http):
     delhi.events.create_purge({"url": SEGMENT})
     await until(lambda: pune.cache.counters.purged_objects == 1)
     delhi.events.create_user_event({"key": "toss", "body": "heads"})
-    await until(lambda: len(pune.gossip.durables()) == 2)
+    await until(lambda: len(pune.events.to_json()) == 2)
     await until(lambda: len(frames) > 20)
 
     await running.crash("pune")
     restarted = await running.start("pune", gossip__bind=str(pune.member.address))
-    await until(lambda: len(restarted.gossip.durables()) == 2 and len(delhi.gossip.view().alive) == 2)
+    await until(lambda: len(restarted.events.to_json()) == 2 and len(delhi.gossip.view().alive) == 2)
     await until(
         lambda: (
             member_at(delhi, "pune") == member_at(restarted, "pune")

@@ -10,6 +10,7 @@ from edge.cache.purge import Purge
 from edge.model import ConfigError
 from edge.nginx.scanner import Scanner
 from edge.nginx.shared_folder import OFFLINE_MAX_S, open_folder
+from http_client import fetch
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import Site, backend, cached_files, only_file
@@ -178,13 +179,21 @@ async def test_purges_are_acknowledged_only_after_the_first_scan(site, running, 
     assert not cached_files(site.folder)
 
 
-async def test_repeated_purge_spares_newer_objects(site, running):
+async def test_purge_is_not_repeated_after_a_restart(site, running):
+    node = await site.start_node(running)
+    node.events.create_purge({"url": SEGMENT})
+    await until(lambda: node.backend.recorded)
+    await site.get(SEGMENT)
+    await running.stop("pune")
+    del running.nodes["pune"]
+    await site.start_node(running)
+    assert (await site.get(SEGMENT)).cache == "hit"
+
+
+async def test_late_purge_does_not_depend_on_the_dates_of_objects(site, running):
     node = await site.start_node(running)
     await site.get(SEGMENT)
     node.backend.purge(Purge("url", SEGMENT), "delhi 1", issued_s=3600.0)
-    await until(lambda: node.backend.recorded)
-    assert (await site.get(SEGMENT)).cache == "hit"
-    node.backend.purge(Purge("url", SEGMENT), "delhi 2", issued_s=0.2)
     await until(lambda: node.backend.recorded)
     assert (await site.get(SEGMENT)).cache.startswith("fwd=uri-miss")
 
@@ -200,6 +209,37 @@ async def test_purge_reaches_a_node_that_was_down(site, running, origin):
     await site.start_node(running)
     await until(lambda: delhi.events.to_json()[0]["reached"] == ["delhi", "pune"])
     assert not cached_files(site.folder)
+
+
+async def test_nginx_serves_nothing_purged_while_its_files_are_scanned(
+    site, running, origin, http, monkeypatch
+):
+    delhi = await running.start("delhi")
+    await site.start_node(running)
+    await site.get(SEGMENT)
+    await running.stop("pune")
+    del running.nodes["pune"]
+    origin.serve(SEGMENT, b"new", {"Cache-Control": "no-store"})
+    delhi.events.create_purge({"url": SEGMENT})
+    may_scan, scan = asyncio.Event(), Scanner.scan
+
+    async def slow_scan(scanner):
+        await may_scan.wait()
+        return await scan(scanner)
+
+    monkeypatch.setattr(Scanner, "scan", slow_scan)
+    starting = asyncio.create_task(site.start_node(running))
+    async with asyncio.timeout(PATIENCE_S):
+        while (await site.get(SEGMENT)).body != b"new":  # nginx looks at its flags once a second
+            await asyncio.sleep(0.05)
+    assert cached_files(site.folder)
+    assert (
+        await fetch(http, running.nodes["pune"].member.admin + "/readyz")
+    ).body == b"catching up on purges\n"
+    may_scan.set()
+    await starting
+    assert not cached_files(site.folder)
+    assert not (site.folder / "flags/purging").exists()
 
 
 async def test_cache_that_may_have_missed_purges_is_emptied(site, running):

@@ -1,6 +1,8 @@
 """Purges reach other CDNs. `MockCdn` stands for their APIs; no real one is asked."""
 
 import asyncio
+import time
+from email.utils import formatdate
 
 import pytest
 from aiohttp import web
@@ -8,8 +10,11 @@ from aiohttp.test_utils import RawTestServer
 
 from edge.cache.purge import Purge
 from edge.config.cdns import Cdn
+from edge.config.services import Service, ServiceTable
 from edge.node import cdn_purges
-from edge.node.cdn_purges import purge_request
+from edge.node.cdn_requests import UnsupportedError, concerns, purge_request
+from http_client import metric_lines
+from programs import run_edge
 from wait import until
 
 SERVICES = '[[services]]\nname = "live"\nhosts = ["live.example.com"]\n'
@@ -21,13 +26,16 @@ class MockCdn:
     def __init__(self):
         self.requests = []
         self.statuses = []
+        self.times = []
+        self.headers = {}
         self.server = RawTestServer(self._answer, host="127.0.0.1")
 
     async def _answer(self, request):
         names = ("Authorization", "Fastly-Key", "Fastly-Soft-Purge")
         headers = {name: request.headers[name] for name in names if name in request.headers}
         self.requests.append((request.method, request.rel_url.raw_path_qs, headers))
-        return web.Response(status=self.statuses.pop(0) if self.statuses else 200)
+        self.times.append(time.monotonic())
+        return web.Response(status=self.statuses.pop(0) if self.statuses else 200, headers=self.headers)
 
 
 @pytest.fixture
@@ -55,7 +63,7 @@ def file(mock_cdn, tmp_path):
     ("kind", "purge", "expected"),
     [
         ("http", {"url": "/a.m3u8?b=1"}, ("PURGE", "/a.m3u8?b=1", {"Authorization": "Bearer secret"})),
-        ("http", {"prefix": "/ except /a/b/"}, ("PURGE", "/*", {"Authorization": "Bearer secret"})),
+        ("http", {"prefix": "/a/ except /a/b/"}, ("PURGE", "/a/*", {"Authorization": "Bearer secret"})),
         ("http", {"prefix": "/@live/a/"}, ("PURGE", "/a/*", {"Authorization": "Bearer secret"})),
         (
             "fastly",
@@ -67,7 +75,7 @@ def file(mock_cdn, tmp_path):
             {"tag": "match/7", "soft": True},
             ("POST", "/service/S1/purge/match%2F7", {"Fastly-Key": "secret", "Fastly-Soft-Purge": "1"}),
         ),
-        ("fastly", {"prefix": "/a/"}, ("POST", "/service/S1/purge_all", {"Fastly-Key": "secret"})),
+        ("fastly", {"prefix": "/"}, ("POST", "/service/S1/purge_all", {"Fastly-Key": "secret"})),
     ],
 )
 async def test_one_node_passes_a_purge_on(running, mock_cdn, file, kind, purge, expected):
@@ -80,35 +88,134 @@ async def test_one_node_passes_a_purge_on(running, mock_cdn, file, kind, purge, 
     assert mock_cdn.requests == [expected]
 
 
-async def test_a_failed_purge_is_repeated(running, mock_cdn, file, monkeypatch):
-    monkeypatch.setattr(cdn_purges, "RETRY_S", (0.01, 0.01))
+async def edge_purge(node, *arguments):
+    result = await run_edge("purge", "--wait", f"--admin={node.member.admin}", *arguments)
+    return result.exit_code, result.stdout.splitlines()[-1]
+
+
+async def test_command_reports_the_outcome_at_the_cdn(running, mock_cdn, file, http):
     pune = await running.start("pune", cache__services_file=file('purge = "http"'))
     mock_cdn.statuses = [503, 429]
-    pune.events.create_purge({"url": "/a"})
-    await until(lambda: pune.cdn_purges.results["backup", "done"])
+    assert await edge_purge(pune, "--url=/a") == (0, "CDN backup: purged")
     assert len(mock_cdn.requests) == 3
     mock_cdn.statuses = [403]
-    pune.events.create_purge({"url": "/b"})
+    assert await edge_purge(pune, "--url=/b") == (1, "CDN backup: not purged (status 403)")
+    assert await edge_purge(pune, "--tag=c") == (1, "CDN backup: not purged (it cannot purge by tag)")
+    mock_cdn.statuses = [500] * 100
+    pending = "CDN backup: not purged yet; the cluster keeps trying (status 500)"
+    assert await edge_purge(pune, "--url=/d", "--wait=1") == (1, pending)
+    assert {
+        'edge_cdn_purges_total{cdn="backup",outcome="failed"} 1.0',
+        'edge_cdn_purges_total{cdn="backup",outcome="dropped"} 0.0',
+        'edge_cdn_purges_pending{cdn="backup"} 1.0',
+    } <= await metric_lines(http, pune)
+
+
+async def test_purge_fails_in_the_end_and_does_not_hold_up_others(running, mock_cdn, file, monkeypatch):
+    monkeypatch.setattr(cdn_purges, "GIVE_UP_S", 2.0)
+    pune = await running.start("pune", cache__services_file=file('purge = "http"'))
+    mock_cdn.statuses = [500, 500, 200, 500]
+    pune.events.create_purge({"url": "/bad"})
+    await until(lambda: mock_cdn.requests)
+    pune.events.create_purge({"url": "/good"})
     await until(lambda: pune.cdn_purges.results["backup", "failed"])
-    mock_cdn.statuses = [500] * 3
-    pune.events.create_purge({"url": "/c"})
-    await until(lambda: pune.cdn_purges.results["backup", "failed"] == 2)
-    pune.events.create_purge({"tag": "c"})
-    await until(lambda: pune.cdn_purges.results["backup", "unsupported"])
-    assert pune.cdn_purges.pending == 0
+    assert [path for _, path, _ in mock_cdn.requests] == ["/bad", "/bad", "/good", "/bad"][
+        : len(mock_cdn.requests)
+    ]
+    await until(lambda: pune.cdn_purges.results["backup", "done"])
+
+
+@pytest.mark.parametrize("as_date", [False, True])
+async def test_retry_after_pauses_all_purges_of_the_cdn(running, mock_cdn, file, as_date):
+    pune = await running.start("pune", cache__services_file=file('purge = "http"'))
+    mock_cdn.statuses = [429]
+    mock_cdn.headers = {"Retry-After": formatdate(time.time() + 7, usegmt=True) if as_date else "6"}
+    pune.events.create_purge({"url": "/a"})
+    await until(lambda: pune.events.to_json()[0]["cdns"]["backup"]["problem"])
+    pune.events.create_purge({"url": "/b"})
+    await until(lambda: pune.cdn_purges.results["backup", "done"] == 2)
+    assert 5.9 < mock_cdn.times[1] - mock_cdn.times[0] < 7.5
+
+
+@pytest.mark.parametrize("end", ["stop", "crash"])
+async def test_another_node_takes_over(running, mock_cdn, file, end):
+    pune, agra, _ = await running.start_nodes(
+        "pune", "agra", "goa", cache__services_file=file('purge = "http"')
+    )
+    mock_cdn.statuses, mock_cdn.headers = [503], {"Retry-After": "3600"}
+    pune.events.create_purge({"url": "/a"})
+    await until(lambda: mock_cdn.requests and agra.events.to_json())
+    await getattr(running, end)("pune")
+    await until(lambda: agra.events.to_json()[0]["cdns"]["backup"]["outcome"] == "done")
+    await asyncio.sleep(1)
+    assert len(mock_cdn.requests) == 2
+
+
+async def test_restarted_node_sends_only_what_is_left(running, mock_cdn, file, tmp_path):
+    settings = {
+        "cache__services_file": file('purge = "http"'),
+        "node__state_path": str(tmp_path),
+        "gossip__seeds": "",
+    }
+    pune = await running.start("pune", **settings)
+    pune.events.create_purge({"urls": [f"/{number}" for number in range(20)]})
+    await until(lambda: pune.cdn_purges.results["backup", "done"] == 20)
+    mock_cdn.statuses, mock_cdn.headers = [503], {"Retry-After": "3600"}
+    pune.events.create_purge({"url": "/left"})
+    await until(lambda: len(mock_cdn.requests) == 21)
+    await running.stop("pune")
+    pune = await running.start("pune", **settings)
+    await until(lambda: pune.cdn_purges.results["backup", "done"])
+    assert [path for _, path, _ in mock_cdn.requests[20:]] == ["/left", "/left"]
 
 
 async def test_waiting_purges_are_limited(running, mock_cdn, file, monkeypatch):
     monkeypatch.setattr(cdn_purges, "PENDING_MAX", 1)
     pune = await running.start("pune", cache__services_file=file('purge = "http"'))
-    for path in ("/a", "/b", "/c"):
-        pune.events.create_purge({"url": path})
+    pune.events.create_purge({"urls": ["/a", "/b", "/c"]})
     await until(lambda: pune.cdn_purges.results["backup", "done"] == 1)
     assert pune.cdn_purges.results["backup", "dropped"] == 2
     assert len(mock_cdn.requests) == 1
 
 
-def test_fastly_needs_its_service_for_tags_and_prefixes():
+TWO = ServiceTable((Service(name="live", hosts=("live.example.com",)), Service(name="vod", paths=("/vod/",))))
+
+
+@pytest.mark.parametrize("kind", ["http", "fastly"])
+@pytest.mark.parametrize(
+    ("purge", "services", "empties"),
+    [
+        (Purge("prefix", "/"), (), True),
+        (Purge("prefix", "/@live/"), ("live",), True),
+        (Purge("prefix", "/ except /@live/"), ("vod",), True),
+        (Purge("prefix", "/", soft=True), (), False),
+        (Purge("prefix", "/@live/", soft=True), ("live",), False),
+        (Purge("prefix", "/@live/"), (), False),
+        (Purge("prefix", "/ except /@live/"), (), False),
+        (Purge("prefix", "/ except /vod/a/"), ("vod",), False),
+        (Purge("prefix", "/vod/a/"), (), False),
+    ],
+    ids=str,
+)
+def test_cdn_is_emptied_only_by_a_hard_purge_of_all_that_it_has(kind, purge, services, empties):
+    cdn = Cdn(name="a", url="https://a", purge=kind, fastly_service="S1", services=services)
+    try:
+        url = purge_request(cdn, purge, TWO, "").url
+    except UnsupportedError:
+        url = ""
+    assert url.endswith(("/purge_all", "https://a/*")) is empties
+
+
+@pytest.mark.parametrize(
+    ("prefix", "expected"),
+    [("/", True), ("/v", True), ("/vod/a/", True), ("/img/", False), ("/@live/", False)],
+)
+def test_cdn_gets_only_purges_of_its_services(prefix, expected):
+    cdn = Cdn(name="a", url="https://a", purge="http", services=("vod",))
+    assert concerns(cdn, Purge("prefix", prefix), TWO) is expected
+
+
+def test_fastly_needs_its_service_for_tags():
     cdn = Cdn(name="a", url="https://a", purge="fastly", purge_token_file="token")
-    assert purge_request(cdn, Purge("tag", "a"), "") is None
-    assert purge_request(cdn, Purge("prefix", "/a/"), "") is None
+    with pytest.raises(UnsupportedError, match="without fastly_service"):
+        purge_request(cdn, Purge("tag", "a"), TWO, "")

@@ -267,7 +267,7 @@ def test_shorter_override_ends_in_time():
     runner.order_override({"level": 4, "for_s": 3600})  # its successor must outlive it in the event log
     override = runner.order_override({"level": 1, "for_s": 60})
     assert override["ttl_s"] >= 3599
-    assert override["until"] == pytest.approx(time.time() + 60, abs=5)
+    assert override["until"] == pytest.approx(bench.node.wall_s(time.monotonic()) + 60, abs=5)
     assert (runner.level, runner.status()["overrides"][0]["until"]) == (1, override["until"])
 
 

@@ -38,7 +38,7 @@ class Site:
     [
         ({"zones": {"mumbai": 0.5}}, "zones: no member is in mumbai"),
         ({"at": 1.0}, "at: "),
-        ({"at": time.time() + 9 * 86_400}, "at: "),
+        ({"at": time.time() + 400 * 86_400}, "at: "),
     ],
 )
 def test_invalid_event_is_refused(fields, message):

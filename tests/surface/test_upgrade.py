@@ -1,12 +1,16 @@
 """Today's program works with files and nodes of the releases. 0.1.0 wrote the files in stored/."""
 
 import io
+import itertools
 import json
+import operator
 import re
 import shutil
 import subprocess
 import tarfile
+import threading
 import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
@@ -99,6 +103,58 @@ def test_a_released_node_and_todays_form_one_cluster(today, release, released, f
         assert _names(today.admin) == ["released", "stored"]
 
 
+class Versions(BaseHTTPRequestHandler):
+    """An origin whose objects have the number of its requests as their body."""
+
+    def do_GET(self):
+        body = str(next(self.server.counter)).encode()
+        self.send_response(200)
+        self.send_header("Cache-Control", "max-age=3600")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.fixture
+def versions():
+    with ThreadingHTTPServer(("127.0.0.1", 0), Versions) as server:
+        server.counter = itertools.count()
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}"
+        server.shutdown()
+
+
+def test_purges_go_both_ways_during_a_rolling_update(released, versions, tmp_path):
+    paths = ("/by-new.mp4", "/by-old.mp4", "/" + 600 * "x" + ".mp4", "/while-away.mp4", "/kept.mp4")
+    flags = ("--cache-origin", versions, "--cache-peer-fill", "false", "--cache-disk-path")
+
+    def bodies(at):
+        return [ask(at.public, path).body for path in paths]
+
+    def purge(at, path, nodes):
+        created = ask(at.admin, "/v1/purge", "POST", {"url": path}).json
+        until(lambda: len(_event(at.admin, created["key"])["reached"]) == nodes, f"{path} is not confirmed")
+
+    with node("first", *flags, str(tmp_path / "first")) as first:
+        with node("second", *flags, str(tmp_path / "second"), seeds=first.gossip, code=released) as old:
+            for one in (first, old):
+                until(
+                    lambda at=one.admin: _alive(at) == ["first", "second"], "the nodes do not find each other"
+                )
+            before = bodies(first), bodies(old)
+            for at, path in zip((first, old, first), paths, strict=False):
+                purge(at, path, 2)
+            after = bodies(first), bodies(old)
+            for then, now in zip(before, after, strict=True):
+                assert list(map(operator.ne, then, now)) == [True, True, True, False, False]
+        purge(first, "/while-away.mp4", 1)
+        with node("second", *flags, str(tmp_path / "second"), seeds=first.gossip) as updated:
+            assert list(map(operator.ne, after[1], bodies(updated))) == [False, False, False, True, False]
+
+
 def test_recorded_datagrams_of_a_released_node_are_understood():
     """`two_nodes` of the release sent them from the first node to the second."""
     second, first = two_nodes.build("second", 7710), Address("127.0.0.1", 7700)
@@ -128,3 +184,7 @@ def _alive(port):
 
 def _reached(port):
     return [len(one["reached"]) for one in ask(port, "/v1/events").json["events"] if one["kind"] == "user"]
+
+
+def _event(port, key):
+    return next(one for one in ask(port, "/v1/events").json["events"] if one["key"] == key)

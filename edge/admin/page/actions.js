@@ -100,19 +100,18 @@ export class Actions {
   async showProgress(event, output) {
     const started = performance.now();
     let latest = event;
-    while (latest.missing.length && performance.now() - started < POLL_FOR_MS) {
+    while (isPending(latest) && performance.now() - started < POLL_FOR_MS) {
       showOutcome(output, "waiting", describePurge(latest));
       await new Promise((resolve) => setTimeout(resolve, POLL_EVERY_MS));
       latest = (await this.reload(event)) ?? latest;
     }
-    showOutcome(output, latest.missing.length ? "failed" : "done", describePurge(latest));
+    showOutcome(output, latest.missing.length || unpurgedCdns(latest).length ? "failed" : "done", describePurge(latest));
   }
 
-  async reload({ kind, key, origin, time }) {
+  async reload({ purge_id }) {
     try {
-      const response = await this.token.fetch(`${this.base}/v1/events`, { timeout_ms: TIMEOUT_MS });
-      const { events } = await response.json();
-      return events.find((event) => event.kind === kind && event.key === key && event.origin === origin && event.time === time);
+      const response = await this.token.fetch(`${this.base}/v1/events?purge_id=${purge_id}`, { timeout_ms: TIMEOUT_MS });
+      return (await response.json()).events[0];
     } catch {
       return undefined;
     }
@@ -124,7 +123,20 @@ function showOutcome(output, outcome, text) {
   setText(output, text);
 }
 
-function describePurge({ key, reached, members, missing, acted_ms }) {
+function unpurgedCdns({ cdns }) {
+  return Object.entries(cdns).filter(([, { outcome }]) => outcome !== "done");
+}
+
+function isPending(purge) {
+  return purge.missing.length > 0 || unpurgedCdns(purge).some(([, { outcome }]) => outcome === "pending");
+}
+
+function describePurge(purge) {
+  const cdns = unpurgedCdns(purge).map(([name, { outcome, problem }]) => ` Not purged at CDN ${name}: ${problem || outcome}.`);
+  return describeNodes(purge) + cdns.join("");
+}
+
+function describeNodes({ key, reached, members, missing, acted_ms }) {
   const slowest_ms = Math.max(0, ...Object.values(acted_ms));
   if (!missing.length) return `Purged ${key} on all ${members} nodes; the slowest took ${slowest_ms} ms.`;
   return `Purged ${key} on ${reached.length} of ${members} nodes; not yet on ${listNames(missing, NAMES_MAX)}. Unreachable nodes purge it when they return.`;
