@@ -44,6 +44,7 @@ class PurgeEvents:
         )  # that need copies, at a version of the member table
         self._copied = 0  # serial of the last entry that was considered
         purges.on_created, purges.check_room = self._copy, self._check_room
+        events.on_new.append(self._on_event)
 
     def start(self, now: float) -> None:
         """Copy regularly, for members that appear or get lost after a purge."""
@@ -54,6 +55,11 @@ class PurgeEvents:
         """The event in the log that stands for a record."""
         event = self._log.get(EventKind.PURGE, event_key(record.key))
         return event if event and (event.origin, event.at) == (record.origin, record.at) else None
+
+    def _on_event(self, event: Durable, _created_here: bool, now: float) -> None:
+        """Count the copies of all nodes, so that together they keep the pace."""
+        if event.kind is EventKind.PURGE:
+            self._rate.take(now)
 
     def _check_room(self, orders: Sequence[Order]) -> None:
         """Refuse purges that a running member of an earlier version would never get."""
@@ -79,9 +85,9 @@ class PurgeEvents:
         after = max(self._copied, min(self._purges.applied_up_to(member.name) for member in members))
         newer = takewhile(lambda entry: entry.serial > after, streams.newest_first())
         records = list(islice((entry.record for entry in newer if entry.record.is_purge), self._events_max))
-        self._waiting += [record for record in reversed(records) if self.copy_of(record) is None]
+        self._waiting += reversed(records)
         self._copied = streams.serial
-        while self._waiting and self._rate.take(now):  # also for copies by others, so that all keep one pace
+        while self._waiting and self._rate.tokens(now) >= 1:
             record = self._waiting.popleft()
             event = Durable(
                 EventKind.PURGE, event_key(record.key), record.at, record.origin, record.ttl_s, record.body
