@@ -109,6 +109,8 @@ class PurgeSync:
         self, message: PurgeMessage | PurgePart | PurgeQuery | PurgeHeads, source: Address, now: float
     ) -> None:
         """Process a message about purges."""
+        if not self._purges.is_started:  # an answer would say that there are no purges
+            return
         match message:
             case PurgeMessage():
                 self._on_message(message, source, now)
@@ -206,9 +208,9 @@ class PurgeSync:
     def _is_next(self, stream: int, number: int, source: Address, now: float) -> bool:
         """Whether this node can take a record now. If it lacks others before it, it asks the sender for them."""
         last = self._streams.last(stream)
-        if not (self._purges.is_started and stream and number > last):
+        if not (stream and number > last):
             return False
-        if number == last + 1 and self._purges.room > 0:
+        if number == last + 1 and self._purges.can_receive:
             return True
         self._note_hole(stream, number, source, now)
         return False
@@ -232,7 +234,7 @@ class PurgeSync:
             self._round, self._serial = self._next_round(), self._serial + 1
         if (current := self._round) is None:
             return
-        if self._purges.room <= 0 or not self._queries.take(now):
+        if not self._purges.can_receive or not self._queries.take(now):
             self._schedule(now + 1 / _QUERIES_PER_S)
             return
         current.tries += 1

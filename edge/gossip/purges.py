@@ -17,6 +17,7 @@ from edge.state.purges import Entry, PurgeStreams, SavedPurges
 from edge.wire.purges import encode_purge
 
 PENDING_MAX = 8192  # entries that the application has not taken; further ones wait at their senders
+_KEPT_FREE = PENDING_MAX // 2  # of these, for purges that are ordered at this node
 _STREAM_IDS = 1 << 48
 _PAUSE_S = 0.05  # between two forwards, and between two acknowledgements
 _FORWARD_MAX_BYTES = (
@@ -59,6 +60,7 @@ class Purges:
         self._ack_latency = AckLatency()
         self._propagation = PropagationLatency(core, now)
         self._forwarded = 0  # serial
+        self._repeated: list[bytes] = []  # the last forward, which the next one repeats
         self._source: Address | None = None  # of the latest received record
         self._forwarding = _Paced(core, self._forward)
         self._acknowledging = _Paced(core, self._acknowledge)
@@ -78,6 +80,11 @@ class Purges:
     def room(self) -> int:
         """How many more entries may wait for the application."""
         return PENDING_MAX - (self.streams.serial - self.taken)
+
+    @property
+    def can_receive(self) -> bool:
+        """Whether there is room for records of other nodes. They can wait, while an operator would be refused."""
+        return self.room > _KEPT_FREE
 
     def create(self, orders: Sequence[Order], now: float) -> list[Entry]:
         """Append records to this process's stream, and send them to other nodes.
@@ -192,6 +199,9 @@ class Purges:
                 lasts = {one.record.stream: one for one in entries}.values()
                 messages = [encode_purge(one.record, now - one.ordered_at)[-1] for one in lasts]
                 break
+        if messages:  # one round misses a node in a hundred
+            self._forwarding.request(now)
+        messages, self._repeated = self._repeated + messages, messages
         excluded = (self._source,) if self._source else ()
         for member in (
             core.sample(core.config.eager_fanout, Status.ALIVE, exclude=excluded) if messages else ()
