@@ -1,12 +1,14 @@
 """At the start of a node whose cache outlived the last process: learn of missed purges, or revalidate everything."""
 
 from edge.gossip.core import Core
+from edge.gossip.joiner import Joiner
 from edge.gossip.purge_sync import PurgeSync
 from edge.gossip.purges import Purges
 from edge.gossip.sync import Sync
 from edge.model import HARD, PROTOCOL_TAG, SOFT, Status
 
 PATIENCE_S = 3.0  # for a first peer, and for equal tables of members and events
+SEEDS_PATIENCE_S = 1.0  # for the other seeds, because the first one to answer may have been away too
 CATCH_UP_MAX_S = 30.0
 _ASKED_MAX = 8  # members; the load rows of the others show whether they have more
 _CHECK_EVERY_S = 0.02
@@ -20,19 +22,20 @@ class CatchUp:
         purges: gets a gap if the node cannot catch up.
         purge_sync: asks the peers.
         sync: knows whether all members and durable events have arrived.
+        joiner: knows whether seeds are missing.
     """
 
-    def __init__(self, core: Core, purges: Purges, purge_sync: PurgeSync, sync: Sync) -> None:
+    def __init__(self, core: Core, purges: Purges, purge_sync: PurgeSync, sync: Sync, joiner: Joiner) -> None:
         self._core = core
         self._purges = purges
         self._purge_sync = purge_sync
         self._sync = sync
+        self._joiner = joiner
         self._asked: dict[str, None] = {}
         self._started_at = 0.0
         self._had_peers = False
-        self.serial: int | None = (
-            None  # the node may serve once it has applied this entry; None: not known yet
-        )
+        # The node may serve once it has applied this entry. None: not known yet.
+        self.serial: int | None = None
 
     def start(self, now: float, *, is_needed: bool, had_peers: bool) -> None:
         """Begin. `had_peers`: other nodes may have accepted purges, so finding none is a reason to revalidate."""
@@ -54,7 +57,8 @@ class CatchUp:
                 self._asked[member.name] = None
                 self._purge_sync.ask(member.address, now)
         has_answers = self._purge_sync.completed > 0 if self._asked else bool(members)
-        if self._purge_sync.is_idle and has_answers and (self._sync.was_equal or waited_s >= PATIENCE_S):
+        knows_all = self._sync.was_equal and (self._joiner.knows_all_seeds or waited_s >= SEEDS_PATIENCE_S)
+        if self._purge_sync.is_idle and has_answers and (knows_all or waited_s >= PATIENCE_S):
             self._end("", "", now)
         elif self._purge_sync.is_idle and waited_s >= PATIENCE_S:
             # Soft, because a node that is cut off may have lost the origin too, and stale objects then help.

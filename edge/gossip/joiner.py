@@ -45,6 +45,11 @@ class Joiner:
             self._retry_s = _RETRY_MIN_S
             self._contact_seeds(now)
 
+    @property
+    def knows_all_seeds(self) -> bool:
+        """Whether each seed is a member of which this node has heard, alive or not."""
+        return all(self._core.members.by_address(seed) for seed in self._seeds)
+
     def on_join(self, message: Join, source: Address, now: float) -> None:
         """Add a joining node, or tell it that its name is known with a higher incarnation."""
         core, member = self._core, message.member

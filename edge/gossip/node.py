@@ -145,7 +145,7 @@ class GossipNode:
         self.purges = purges = Purges(core, now)
         self._purge_sync = PurgeSync(core, purges, now)
         self._purge_events = PurgeEvents(core, purges, self._events, log)
-        self._catch_up = CatchUp(core, purges, self._purge_sync, self._sync)
+        self._catch_up = CatchUp(core, purges, self._purge_sync, self._sync, self._joiner)
         purges.on_applied = self._publish_applied
         self._clock = ClusterClock(core, self._on_clock_step)
         self._prober.on_clock = self._clock.on_probe
