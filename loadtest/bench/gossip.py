@@ -18,6 +18,7 @@ from loadtest.sim.measure import (
     percentile,
 )
 from loadtest.sim.partition import measure_partition
+from loadtest.sim.purge_spread import measure_purge_spread
 
 _CRASHES = 200
 _FALSE_ALARMS_S = 600.0
@@ -36,6 +37,18 @@ def urgent_events() -> Iterator[Row]:
             ("all", "median time to all nodes", 1000 * spread.to_all_s, "ms", to_all_ms),
             ("missed", "nodes never reached", spread.missed, "nodes", 0),
             ("cost", "datagrams per node", spread.datagrams, "datagrams", 22),
+        )
+
+
+def purges() -> Iterator[Row]:
+    """`gossip.purge`: one purge at a time, 10% loss."""
+    for nodes, count in ((300, 5), (1000, 3)):
+        spread = measure_purge_spread(nodes, count, loss=0.1)
+        yield from rows_about(
+            f"purge, N={nodes:,}, 10% loss, sim",
+            f"gossip.purge.{nodes}",
+            ("all", "median time to all nodes", 1000 * spread.to_all_s, "ms", 300),
+            ("confirmed", "median time until all have confirmed it", 1000 * spread.confirmed_s, "ms", 2000),
         )
 
 
