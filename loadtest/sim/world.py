@@ -40,12 +40,17 @@ class Host:
     start_count: int = 0
     started_at: float = 0.0  # virtual time of the start of its process
     public_url: str = ""  # in its member record, instead of the usual one
+    tags: dict[str, str] = field(default_factory=dict)  # in its member record
     wakes_at: float = float("inf")  # when its next timer is due, in virtual time
     inbox: deque[tuple[bytes, Address]] = field(default_factory=lambda: deque(maxlen=INBOX_MAX))
 
     def local_time(self, now: float) -> float:
         """What its monotonic clock shows at the virtual time `now`."""
         return now * self.drift
+
+    def wall_offset_s(self, now: float) -> float:
+        """Its wall clock minus its monotonic clock."""
+        return EPOCH_S + self.skew_s + now - self.local_time(now)
 
 
 class World:
@@ -70,6 +75,7 @@ class World:
         self.backup = Network(self.clock, seed, lambda _source, _target: SATELLITE_S, self._deliver_backup)
         self.hosts: dict[str, Host] = {}
         self.on_event: Callable[[Host, GossipEvent], None] = lambda _host, _event: None
+        self.on_start: Callable[[Host], None] = lambda _host: None  # before the first step of a process
         self.after_step: Callable[[Host], None] | None = None
         self.on_duplicate: Callable[[Host, int], None] = lambda _host, _replays_before: None
         self.icmp_errors = icmp_errors
@@ -115,6 +121,7 @@ class World:
             region=host.place.region,
             zone=host.place.city,
             isp=host.place.isp,
+            tags=host.tags,
             backup_host=ip if self._has_backup else "",
             backup_port=BACKUP_PORT if self._has_backup else 0,
         )
@@ -129,18 +136,18 @@ class World:
         host.started_at = self.now
         self.sessions += 1
         rng = random.Random(f"{self.seed}:node:{label}:{host.start_count}")
-        wall_offset_s = EPOCH_S + host.skew_s + self.now - host.local_time(self.now)
         identity = Identity(
             member=self.member(host),
             cluster=CLUSTER,
             ring=self.ring,
             session=rng.randbytes(8),
-            wall_offset_s=wall_offset_s,
+            wall_offset_s=host.wall_offset_s(self.now),
             signing=self.signing(host),
         )
         host.node = GossipNode(identity, self.config, rng, host.local_time(self.now))
         host.paused, host.wakes_at = False, float("inf")
         self._at[host.address] = host
+        self.on_start(host)
         host.node.set_seeds(seeds, host.local_time(self.now))
         self.flush(host)
         return host.node

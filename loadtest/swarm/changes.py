@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from edge.gossip import GossipNode
+from edge.gossip import GossipNode, catch_up, cluster_clock, purge_sync, purges
 from edge.gossip.bulk import CANDIDATES_MAX
 from edge.gossip.bulk_server import ANSWERS_MAX
 from edge.gossip.detection.probe import RELAYS_MAX, ZONES_MAX
@@ -11,6 +11,7 @@ from edge.gossip.events import _HISTORY
 from edge.gossip.rate_limiter import SENDERS_MAX
 from edge.gossip.trust.false_suspicions import PENDING_MAX
 from edge.model import Durable, EventKind, Load, Member, TopSegments
+from edge.state import purges as purge_streams
 from edge.state.events import LogEntry
 from edge.state.reports import Report, ReportTable
 from loadtest.sim.internals import core_of, log_of
@@ -47,6 +48,7 @@ class Step(NamedTuple):
     events: list[EventChange]
     own_load: Report[Load] | None  # if the node reported a new one
     fewer_acks: list[str]  # members of which fewer acknowledgements are known than before
+    clock_step_s: float  # by which the cluster's time has jumped at this node; 0 if it has not
 
 
 class ChangeTracker:
@@ -64,6 +66,7 @@ class ChangeTracker:
         self._events: dict[tuple[EventKind, str], LogEntry] = {}
         self._own_load: Report[Load] | None = None
         self._acks: dict[str, int] = {}
+        self._clock_offset_s = node.wall_s(0.0)
 
     def step(self) -> Step:
         """What changed since the last call."""
@@ -85,7 +88,9 @@ class ChangeTracker:
         load = core.loads.get(self._host.name)
         own_load, self._own_load = load if load is not self._own_load else None, load
         events, fewer_acks = self._changed_events(), self._fewer_acks()
-        return Step(self._host, self.node, members, removed, reports, events, own_load, fewer_acks)
+        step_s, self._clock_offset_s = core.cluster_offset_s - self._clock_offset_s, core.cluster_offset_s
+        step_s = step_s if abs(step_s) > cluster_clock._STEP_MIN_S else 0.0
+        return Step(self._host, self.node, members, removed, reports, events, own_load, fewer_acks, step_s)
 
     def unchanged(self) -> bool:
         """Whether nothing has changed since the last step, and no datagram waits to be sent."""
@@ -170,5 +175,26 @@ def table_sizes(node: GossipNode, hosts: int, sessions: int) -> Iterator[tuple[s
     yield "scores by peers", len(core.reputation._peer_scores), members
     yield "load histories", len(trust._loads), min(hosts, members_max)
     yield "redirected viewers", len(trust._redirected._sent), hosts
+    yield "expired durable events", len(durable._set_aside), events_max
+    yield "own durable events", len(durable._created), len(durable._log)
+    yield "clocks of peers", len(node._clock._offsets), min(hosts, cluster_clock._PEERS_MAX)
+    if node.purges.is_started:
+        yield from _purge_table_sizes(node, hosts, sessions)
     timers_max = _TIMERS + _TIMERS_PER_MEMBER * members + len(prober._relays)
     yield "timers", len(core.timers), timers_max
+
+
+def _purge_table_sizes(node: GossipNode, hosts: int, sessions: int) -> Iterator[tuple[str, int, int]]:
+    streams, sync = node.purges.streams, node._purge_sync
+    pending = streams.serial - node.purges.taken
+    yield "purges for the application", pending, purges.PENDING_MAX
+    yield "purges", len(streams), streams.records_max + pending
+    yield "purges by number", sum(map(len, streams._by_number.values())), len(streams)
+    yield "purge streams", len(streams._heads), min(sessions, purge_streams.STREAMS_MAX)
+    yield "past digests of purges", len(streams._history), purge_streams._HISTORY
+    yield "acknowledgements of purges", len(node.purges._applied_up_to), hosts
+    yield "peers to ask for purges", len(sync._asked), catch_up._ASKED_MAX
+    yield "peers with further purges", len(sync._ahead), min(hosts, purge_sync.WAITING_MAX)
+    yield "streams with missing purges", len(sync._holes), purge_sync.WAITING_MAX
+    yield "incomplete purges", len(sync._parts), purge_sync.WAITING_MAX
+    yield "purges to copy", len(node._purge_events._waiting), core_of(node).config.events_max

@@ -61,7 +61,7 @@ class Run:
         self._tracer = Tracer(lambda: self.runner.world.now) if trace else None
         self.runner = ScenarioRunner(scenario, self._tracer.print if self._tracer else lambda _: None)
         self._hash = hashlib.blake2b(digest_size=16)
-        self._monitor = Monitor(self.runner.world, self.runner.expected_events)
+        self._monitor = Monitor(self.runner)
         world = self.runner.world
         world.after_step = self._after_step
         world.on_event = self._on_event
@@ -110,6 +110,7 @@ class Run:
             self._monitor.note_copy(host)
             return
         self.runner.expected_events.after_step(host)
+        self.runner.disks.after_step(host)
         self._monitor.after_step(host)
 
     def _on_send(self, source: Address, target: Address, data: bytes) -> None:
@@ -154,12 +155,16 @@ def _host_of(error: Exception) -> str:
     "--mutant", type=click.Choice(sorted(MUTANTS)), help="Break a rule on purpose; it must be noticed."
 )
 @click.option("--small", is_flag=True, help="Few nodes and little time, as in the tests.")
+@click.option("--disks", is_flag=True, help="Only scenarios with stored orders and purge streams.")
 @click.option("--trace", is_flag=True, help="Print every fault, event and datagram; with one seed only.")
-def swarm_command(seeds: int, first: int, mutant: str | None, small: bool, trace: bool) -> None:
+def swarm_command(
+    seeds: int, first: int, mutant: str | None, *, small: bool, disks: bool, trace: bool
+) -> None:
     """Run random scenarios of faults against the invariants, and stop at the first violation."""
     if trace and seeds > 1:
         raise click.UsageError("--trace needs --seeds 1")
     size = SMALL if small else FULL
+    size = size._replace(disk_chance=1.0) if disks else size
     steps, start = 0, time.monotonic()
     outcomes = _run_seeds(first, seeds, size, mutant or "")
     if seeds == 1:
@@ -167,7 +172,7 @@ def swarm_command(seeds: int, first: int, mutant: str | None, small: bool, trace
     for seed, outcome in enumerate(outcomes, first):
         steps += outcome.steps
         if outcome.violations:
-            options = f"{' --small' if small else ''}{f' --mutant {mutant}' if mutant else ''}"
+            options = " --small" * small + " --disks" * disks + (f" --mutant {mutant}" if mutant else "")
             print(f"seed {seed}:", *outcome.violations, f"scenario: {outcome.scenario!r}", sep="\n")
             print(f"repeat: python -m loadtest swarm --seeds 1 --first {seed}{options}")
             sys.exit(outcome.status)

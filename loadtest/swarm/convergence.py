@@ -6,13 +6,16 @@ from edge.gossip import GossipNode
 from edge.model import Durable, EventKind, Status
 from loadtest.sim.internals import core_of, log_of
 from loadtest.sim.world import Host
+from loadtest.swarm.clock_invariants import has_right_clock, has_right_time
 from loadtest.swarm.expected_events import is_valid, rank
 from loadtest.swarm.invariants import Violation
 from loadtest.swarm.runner import HostStates, ScenarioRunner
+from loadtest.swarm.scenario import RECORDS_MAX
 
 WITHIN_S = 10.0  # lost members are pinged every 5.5 s, then gossip spreads it; 5 s is the most observed
 _STAY_S = 2.0
 _STEP_S = 0.25
+_COMPARED_MAX = 17  # nodes; of more, each compares only some clocks
 
 Problem = tuple[str, str]  # the first node where a condition is not met, and why
 Condition = Callable[[HostStates], Problem | None]
@@ -95,7 +98,7 @@ class EventConditions:
                 if current is None or rank(current) < rank(event):
                     return (
                         host.name,
-                        f"lacks {event.kind.name.lower()} {event.key} that {event.origin} accepted",
+                        f"lacks {event.kind.name.lower()} {event.key[:40]} that {event.origin} accepted",
                     )
         return None
 
@@ -105,7 +108,7 @@ class EventConditions:
         for host in states.live:
             applied = self._expected.applied.get((host.name, host.start_count), {})
             for event in _node(host).durables():
-                text = f"{event.kind.name.lower()} {event.key} of {event.origin}"
+                text = f"{event.kind.name.lower()} {event.key[:40]} of {event.origin}"
                 if event not in applied:
                     return host.name, f"has not applied {text}"
                 known = _node(host).reached(event)
@@ -122,11 +125,62 @@ class EventConditions:
         return is_valid(event, states.live, self._world.now)
 
 
+class PurgeConditions:
+    """Conditions of purge streams and caches."""
+
+    def __init__(self, runner: ScenarioRunner) -> None:
+        self._world, self._disks, self._expected = runner.world, runner.disks, runner.expected_purges
+        self._keeps_all = runner.scenario.records_max == RECORDS_MAX
+
+    def nodes_are_ready(self, states: HostStates) -> Problem | None:
+        """Every process has caught up."""
+        for host in states.live:
+            if (application := self._disks.application(host)) and not application.is_ready:
+                return host.name, "is not ready"
+        return None
+
+    def no_purge_is_lost(self, states: HostStates) -> Problem | None:
+        """No cache has an object that is older than a purge which the disk of a live node has.
+
+        Members of an earlier version get copies, which need the record and expire by its date.
+        """
+        live = {host.name: host for host in states.live}
+        for order in self._expected.orders.values():
+            holder = next((name for name in order.stored_at if name in live), None)
+            has_copy = self._keeps_all and is_valid(order.copy, states.live, self._world.now)
+            for host in states.live if holder else ():
+                if self._expected.is_stale(host.name, order) and (has_copy or self._disks.application(host)):
+                    return host.name, f"still serves {order.name}, whose purge {holder} has stored"
+        return None
+
+    def all_purges_are_acknowledged(self, states: HostStates) -> Problem | None:
+        """Every node knows that all others with streams have applied its latest purge."""
+        hosts = [host for host in states.live if self._disks.application(host)]
+        for host in hosts:
+            node = _node(host)
+            entry = next(iter(node.purges.streams.newest_first()), None)
+            if entry and entry.record.is_purge:
+                known = node.purge_reached(entry)[0]
+                if missing := [other.name for other in hosts if other.name not in known]:
+                    return host.name, f"does not know that {missing[0]} has applied its latest purge"
+        return None
+
+
+def clocks_follow_the_majority(states: HostStates, now: float) -> Problem | None:
+    """If most clocks are right (in a large cluster three quarters), the cluster's time is right at all nodes."""
+    share = sum(has_right_clock(host, now) for host in states.live) / len(states.live)
+    if share > (0.5 if len(states.live) <= _COMPARED_MAX else 0.75):
+        for host in states.live:
+            if not has_right_time(host, now):
+                return host.name, f"dates orders wrongly, although {share:.0%} of the clocks are right"
+    return None
+
+
 class Convergence:
     """Waits until all conditions are met, and notes since the end of the faults when each was last seen unmet."""
 
     def __init__(self, runner: ScenarioRunner) -> None:
-        events = EventConditions(runner)
+        events, purges = EventConditions(runner), PurgeConditions(runner)
         self._conditions: dict[str, Condition] = {
             "false-alarms": live_nodes_are_alive,
             "dead-nodes": dead_nodes_are_gone,
@@ -135,6 +189,10 @@ class Convergence:
             "lost": events.no_event_is_lost,
             "applied": events.all_events_are_applied,
             "loads": loads_are_current,
+            "clocks": lambda states: clocks_follow_the_majority(states, runner.world.now),
+            "ready": purges.nodes_are_ready,
+            "purges-lost": purges.no_purge_is_lost,
+            "purges-applied": purges.all_purges_are_acknowledged,
         }
         self.unmet_until_s = dict.fromkeys(self._conditions, 0.0)
         self.violations: list[Violation] = []

@@ -19,7 +19,8 @@ class NewestEventWins(Invariant):
     """An event never changes, some node accepted it, and it is removed only when replaced or expired.
 
     A full log may also drop users' events and schedules, but never purges and overrides. A replaced event does not come
-    back when the newer one expires, unless the node that accepted the newer one had not received it.
+    back when the newer one expires, unless the node that accepted the newer one had not received it. Only the date of
+    an event may change, at the process that created it, when the cluster's time jumps there.
     """
 
     rule = "events"
@@ -42,6 +43,10 @@ class NewestEventWins(Invariant):
 
     def _check_change(self, step: Step, change: EventChange) -> str:
         before, after = change
+        if before and step.clock_step_s and self._is_dated_anew(step, before, after):
+            self._expected.accepted[before].is_withdrawn = True
+            self._newest.pop(((step.host.name, step.host.start_count), before.kind, before.key), None)
+            return ""
         if after is None:
             return self._check_removal(step, before) if before else ""
         if after not in self._expected.accepted:
@@ -55,9 +60,19 @@ class NewestEventWins(Invariant):
         self._newest[key] = max(newest, after, key=rank)
         return ""
 
+    def _is_dated_anew(self, step: Step, before: Durable, after: Durable | None) -> bool:
+        """Whether the process has moved its own event with the cluster's time; by the new date it may be expired."""
+        if after is None:
+            is_expired = before.expires_ms + 1000 * step.clock_step_s <= self._wall_ms(step)
+            return is_expired and self._expected.on_new_date(step.host, before)
+        is_same = (after.origin, after.body) == (before.origin, before.body)
+        return is_same and self._expected.on_new_date(step.host, after)
+
+    def _wall_ms(self, step: Step) -> int:
+        return int(step.node.wall_s(step.host.local_time(self._world.now)) * 1000)
+
     def _check_removal(self, step: Step, event: Durable) -> str:
-        core, log = core_of(step.node), log_of(step.node)
-        wall_ms = int((step.host.local_time(self._world.now) + core.wall_offset_s) * 1000)
+        core, log, wall_ms = core_of(step.node), log_of(step.node), self._wall_ms(step)
         newer = [
             one
             for one in self._expected.accepted
@@ -74,7 +89,7 @@ class NewestEventWins(Invariant):
 
 
 class DatesIncrease(Invariant):
-    """A process dates a new event after all events that it already knows."""
+    """A process dates a new event after all events that it has seen since the cluster's time last jumped there."""
 
     rule = "dates"
 
@@ -92,7 +107,8 @@ class DatesIncrease(Invariant):
                 return f"created {_describe(event)}, although it knows one of {last:#x}"
             last = event.at
         self._checked[process] = len(created)
-        self._last[process] = max([last, *(change.after.at for change in step.events if change.after)])
+        dates = [last, *(change.after.at for change in step.events if change.after)]
+        self._last[process] = -1 if step.clock_step_s else max(dates)
         return ""
 
 

@@ -5,8 +5,11 @@ that. If the process ends before, nothing was applied.
 """
 
 import random
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
+
+from msgspec import structs
 
 from edge.gossip import GossipNode
 from edge.gossip.events import EventRejectedError
@@ -32,6 +35,8 @@ class AcceptedEvent:
     replaced: Durable | None  # the event of the same key that this node had
     reachable_s: dict[Process, float]  # of each process that ever had it; see `ExpectedEvents`
     applied_by: dict[str, None] = field(default_factory=dict)  # hosts
+    stored_by: dict[str, None] = field(default_factory=dict)  # hosts whose disks have it
+    is_withdrawn: bool = False  # its process has given it another date
 
 
 class ExpectedEvents:
@@ -39,6 +44,7 @@ class ExpectedEvents:
 
     An event may be lost together with all processes that had it, but only if none of them could have sent it to others.
     So for each process that has an event we add up the time in which it could reach another process that lacked it.
+    An event is never lost while the disk of a running host has it.
     """
 
     def __init__(self, world: World, scenario: Scenario) -> None:
@@ -46,6 +52,7 @@ class ExpectedEvents:
         self.refused = 0
         self.applied: dict[Process, dict[Durable, None]] = {}  # what each process applied and still has
         self.created: dict[Process, list[Durable]] = {}
+        self.on_applied: Callable[[Host, Durable], None] = lambda _host, _event: None
         self._world = world
         self._scenario = scenario
         self._delivered: dict[Process, list[Durable]] = {}
@@ -53,10 +60,11 @@ class ExpectedEvents:
         if any(isinstance(fault, CreateEvents) for fault in scenario.faults):
             world.clock.call_at(0.0, self._measure_reachability)
 
-    def create(self, host: Host, request: CreateEvents) -> None:
-        """Create events as the admin port does."""
+    def create(self, host: Host, request: CreateEvents) -> list[Durable]:
+        """Create events as the admin port does, and return those that the node accepted."""
+        events: list[Durable] = []
         if host.node is None or host.paused:
-            return
+            return events
         process, now = (host.name, host.start_count), host.local_time(self._world.now)
         kind, body = EventKind[request.kind.upper()], f"{request.at_s}".ljust(request.body_bytes, ".")
         for key in request.keys:
@@ -68,7 +76,22 @@ class ExpectedEvents:
                 continue
             self.accepted[event] = AcceptedEvent(event, replaced, {process: 0.0})
             self.created.setdefault(process, []).append(event)
+            events.append(event)
         self._world.flush(host)
+        return events
+
+    def add_copy(self, event: Durable) -> None:
+        """Note that any node may make this event of a purge."""
+        self.accepted[event] = AcceptedEvent(event, None, {})
+
+    def on_new_date(self, host: Host, event: Durable) -> bool:
+        """Note an event as accepted if it differs from one that this process created only in its date."""
+        process = (host.name, host.start_count)
+        for created in self.created.get(process, ()):
+            if structs.replace(created, at=event.at) == event:
+                self.accepted.setdefault(event, AcceptedEvent(event, None, {process: 0.0}))
+                return True
+        return False
 
     def after_step(self, host: Host) -> None:
         """Take the events that a node delivers, and schedule their application."""
@@ -85,7 +108,21 @@ class ExpectedEvents:
     def on_received(self, host: Host, event: Durable) -> None:
         """Note that a process has an event."""
         if accepted := self.accepted.get(event):
-            accepted.reachable_s.setdefault((host.name, host.start_count), 0.0)
+            process = (host.name, host.start_count)
+            accepted.reachable_s.setdefault(process, 0.0)
+            is_restored = event not in self._delivered.get(process, ())
+            if is_restored and event.kind is EventKind.PURGE and host.name in accepted.applied_by:
+                self.applied.setdefault(process, {})[event] = None  # its cache need not apply it again
+
+    def on_disk_lost(self, host: Host) -> None:
+        """Note that a host has no stored events any more."""
+        for accepted in self.accepted.values():
+            accepted.stored_by.pop(host.name, None)
+
+    def on_all_restart(self) -> None:
+        """Note that all processes end, so that only disks keep events."""
+        for accepted in self.accepted.values():
+            accepted.reachable_s = dict.fromkeys(accepted.reachable_s, 0.0)
 
     def on_removed(self, host: Host, event: Durable) -> None:
         """Note that a process has an event no more; it must apply it again if it receives it again."""
@@ -97,9 +134,9 @@ class ExpectedEvents:
         for event, accepted in self.accepted.items():
             key = (event.kind, event.key)
             running = any(self._running_host(process) for process in accepted.reachable_s)
-            if (running or self._has_spread(accepted)) and (
-                key not in newest or rank(newest[key]) < rank(event)
-            ):
+            stored = any(self._world.hosts[name].node for name in accepted.stored_by)
+            is_kept = (running or stored or self._has_spread(accepted)) and not accepted.is_withdrawn
+            if is_kept and (key not in newest or rank(newest[key]) < rank(event)):
                 newest[key] = event
         return list(newest.values())
 
@@ -126,17 +163,18 @@ class ExpectedEvents:
                     self.applied.setdefault(process, {})[event] = None
                 if accepted := self.accepted.get(event):
                     accepted.applied_by[host.name] = None
+                self.on_applied(host, event)
                 host.node.confirm_durable(event, host.local_time(self._world.now))
             self._world.flush(host)
 
     def _has_spread(self, accepted: AcceptedEvent) -> bool:
-        return max(accepted.reachable_s.values()) >= SPREAD_S
+        return max(accepted.reachable_s.values(), default=0.0) >= SPREAD_S
 
     def _measure_reachability(self) -> None:
         world = self._world
         running = [(host, host.node) for host in world.running() if host.node]
         for accepted in self.accepted.values():
-            if self._has_spread(accepted):
+            if self._has_spread(accepted) or not accepted.reachable_s:
                 continue
             lacking = [(host, node) for host, node in running if self._would_take(host, node, accepted.event)]
             for process in accepted.reachable_s if lacking else ():
@@ -169,13 +207,13 @@ def rank(event: Durable) -> tuple[int, str, str]:
 
 
 def is_valid(event: Durable, hosts: list[Host], now: float) -> bool:
-    """Whether `event` is neither expired nor dated too far ahead by the wall clocks of all `hosts`.
+    """Whether `event` is neither expired nor dated too far ahead by the cluster's time at all `hosts`.
 
     A node refuses such an event, so it cannot reach all nodes if their clocks differ that much.
     """
     for host in hosts:
         if host.node:
-            wall_ms = int((host.local_time(now) + core_of(host.node).wall_offset_s) * 1000)
+            wall_ms = int(host.node.wall_s(host.local_time(now)) * 1000)
             if event.expires_ms <= wall_ms or event.at >> 16 > wall_ms + _CLOCK_AHEAD_MAX_MS:
                 return False
     return True

@@ -6,6 +6,7 @@ streams must not change, or seeds would mean other scenarios.
 
 import random
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import NamedTuple
 
 from loadtest.sim.cities import places
@@ -14,18 +15,23 @@ from loadtest.swarm.scenario import (
     EVENTS_MAX,
     KEEP_S,
     MEMBERS_MAX,
+    RECORDS_MAX,
     CopyName,
     Crash,
     CreateEvents,
+    CreatePurges,
     Drift,
     Fault,
     Join,
     Leave,
+    LoseDisk,
     Partition,
     Pause,
+    RestartAll,
     Scenario,
     SendMalformed,
     Skew,
+    StepClock,
 )
 
 SEEDS = 3  # the first nodes, through which all others join
@@ -43,6 +49,10 @@ _PERMANENT = ("purge", "override")  # kinds that a full log never drops
 _DROPPABLE = ("schedule", "user")
 # Faults at the same time happen in this order.
 _ORDER = (Crash, CreateEvents, Partition, Join, Leave, Pause, Skew, CopyName, SendMalformed)
+_ORDER_WITH_DISKS = (*_ORDER, RestartAll, LoseDisk, StepClock, CreatePurges)
+_PURGE_REQUESTS_MAX, _BATCH_MAX = 8, 100
+_BATCH_COPIED_MAX = 10  # if members of an earlier version need copies, of which a node makes 15 in a second
+_LONG_URL_BYTES = 4096
 _COPY_SLOT = 3 << 16  # slots from here on are the addresses of second processes with a name
 _SHORT_KEEP_S = 10.0  # the smallest value that the setting allows
 _LONG_CUT_S = (45.0, 75.0)  # nodes forget members every 30 s
@@ -58,15 +68,19 @@ class Size(NamedTuple):
     copy_chance: float = 0.15  # that two processes have one name
     long_cut_chance: float = 0.15  # that a partition lasts longer than members are remembered
     bad_url_chance: float = 0.15  # that nodes have an invalid URL
+    disk_chance: float = (
+        0.0  # that nodes have disks; only then all restart, lose disks, or have their clocks set
+    )
 
 
-FULL = Size((5, 60), (8.0, 24.0))
+FULL = Size((5, 60), (8.0, 24.0), disk_chance=0.85)
 SMALL = Size((5, 10), (8.0, 12.0))  # for tests: about a third of a second of work each
 
 
 def random_scenario(seed: int, size: Size = FULL) -> Scenario:
     """The scenario of `seed`, always the same."""
-    return _Generator(seed, size).scenario()
+    generator = _Generator(seed, size)
+    return generator.add_disks(generator.scenario())
 
 
 class _Generator:
@@ -122,7 +136,28 @@ class _Generator:
             backup=self._chance("backup", 0.5),
             bad_urls=tuple(self._bad_urls()),
             drifts=tuple(self._drifts()),
-            faults=tuple(sorted(faults, key=lambda one: (one.at_s, _ORDER.index(type(one)), repr(one)))),
+            faults=_in_order(faults),
+        )
+
+    def add_disks(self, scenario: Scenario) -> Scenario:
+        """Perhaps give the hosts disks, and add purges and the faults that stored orders must survive."""
+        if not self._chance("disks", self._size.disk_chance):
+            return scenario
+        rng = self._rng("disks")
+        write_within_s, records_max = round(0.5 * rng.random() ** 3, 3), rng.choice((1, 4, 32))
+        earlier = sorted(rng.sample(range(self._hosts), rng.randint(1, self._hosts // 2)))
+        is_mixed = self._chance("earlier", 0.2)
+        faults = [*scenario.faults, *self._restarts_of_all(), *self._lost_disks(), *self._clock_steps()]
+        faults += self._settings(faults)
+        if not self._small_log:  # copies of purges would fill it
+            faults += self._purges(faults, _BATCH_COPIED_MAX if is_mixed else _BATCH_MAX)
+        return replace(
+            scenario,
+            disks=True,
+            write_within_s=write_within_s,
+            records_max=records_max if self._chance("few records", 0.3) else RECORDS_MAX,
+            earlier=tuple(earlier) if is_mixed else (),
+            faults=_in_order(faults),
         )
 
     def _rng(self, kind: str) -> random.Random:
@@ -228,6 +263,63 @@ class _Generator:
             if chosen:
                 yield Skew(at_s, node, skew_s)
 
+    def _restarts_of_all(self) -> Iterator[Fault]:
+        rng = self._rng("restart all")
+        if not self._chance("restart all"):
+            return
+        for _ in range(rng.choice((1, 1, 2))):
+            at_s, within_s = self._span(rng, 0.2, 6.0)
+            after_s = tuple(round(rng.uniform(0.1, within_s), 3) for _ in range(self._hosts))
+            yield RestartAll(at_s, after_s, rng.random() < 0.4)
+            node, before_s = rng.randrange(self._nodes), round(rng.uniform(0.5, _SETTLE_S - 1.0), 3)
+            if rng.random() < 0.6:  # one node has been away since before
+                yield Crash(round(at_s - before_s, 3), node, round(before_s + after_s[node], 3), node)
+
+    def _lost_disks(self) -> Iterator[Fault]:
+        """Mostly one or two, but sometimes nearly all."""
+        rng = self._rng("lose disk")
+        if not self._chance("lose disk"):
+            return
+        count = self._hosts - 1 if rng.random() < 0.15 else rng.randint(1, 2)
+        for node in rng.sample(range(self._hosts), count):
+            at_s, restart_after_s = self._span(rng, 0.1, 4.0)
+            yield LoseDisk(at_s, node, restart_after_s, rng.random() < 0.5)
+
+    def _clock_steps(self) -> Iterator[Fault]:
+        """Clocks that are set wrong, and mostly corrected later. A clock may also have been wrong from the start."""
+        rng = self._rng("clock step")
+        if not self._chance("clock step"):
+            return
+        for node in rng.sample(range(self._hosts), rng.randint(1, max(2, self._hosts // 4))):
+            at_s, for_s = self._span(rng, 0.5, 10.0)
+            skew_s = round(rng.choice((_SKEW_S, 100.0, _SKEW_MAX_S, _SKEW_MAX_S)) * rng.uniform(-1, 1), 1)
+            yield StepClock(0.0 if rng.random() < 0.2 else at_s, node, skew_s)
+            if rng.random() < 0.7:
+                yield StepClock(round(at_s + for_s, 3), node, 0.0)
+
+    def _settings(self, faults: list[Fault]) -> list[Fault]:
+        """Schedules around restarts of all nodes, lost disks and clock steps."""
+        rng = self._rng("setting")
+        moments = self._risky_moments([one for one in faults if type(one) not in _ORDER], rng)
+        return [
+            CreateEvents(round(min(at_s, self._duration_s), 3), node, "schedule", f"match {rng.randrange(2)}")
+            for at_s, node in rng.sample(moments, min(3, len(moments)))
+        ]
+
+    def _purges(self, faults: list[Fault], batch_max: int) -> list[Fault]:
+        """Purges at random, where they are most easily lost, or while a process is away."""
+        rng, purges = self._rng("purge"), list[Fault]()
+        away = [one for one in faults if isinstance(one, Crash | Leave | LoseDisk) and one.restart_after_s]
+        for folder in range(rng.randint(2, _PURGE_REQUESTS_MAX)):
+            anywhere = (rng.uniform(1.0, self._duration_s), rng.randrange(self._hosts))
+            risky = rng.choice(self._risky_moments(faults, rng) or [anywhere])
+            missed = [(one.at_s + rng.random() * (one.restart_after_s or 0), anywhere[1]) for one in away]
+            at_s, node = rng.choice((anywhere, risky, rng.choice(missed or [risky])))
+            count = rng.randint(2, batch_max) if rng.random() < 0.3 else 1
+            url_bytes = _LONG_URL_BYTES if rng.random() < 0.2 and count <= _BATCH_COPIED_MAX else 0
+            purges.append(CreatePurges(round(min(at_s, self._duration_s), 3), node, folder, count, url_bytes))
+        return purges
+
     def _copies(self) -> Iterator[Fault]:
         rng = self._rng("copy")
         if not self._chance("copy", self._size.copy_chance):
@@ -302,10 +394,17 @@ class _Generator:
             soon_s, share = rng.choice((0.001, 0.05, 0.5)) * rng.random(), rng.random()
             if isinstance(fault, Partition):
                 moments.append((fault.at_s + share * fault.for_s, rng.choice(fault.left + fault.right)))
-            elif isinstance(fault, Crash | Leave):
+            elif isinstance(fault, RestartAll):
+                node = rng.randrange(self._hosts)
+                moments += [(fault.at_s - soon_s, node), (fault.at_s + fault.after_s[node] + soon_s, node)]
+            elif isinstance(fault, Crash | Leave | LoseDisk):
                 moments.append((max(0.0, fault.at_s - soon_s), fault.node))
                 if fault.restart_after_s is not None:
                     moments.append((fault.at_s + fault.restart_after_s + soon_s, fault.node))
-            elif isinstance(fault, Join):
+            elif isinstance(fault, Join | StepClock):
                 moments.append((fault.at_s + soon_s, fault.node))
         return moments
+
+
+def _in_order(faults: list[Fault]) -> tuple[Fault, ...]:
+    return tuple(sorted(faults, key=lambda one: (one.at_s, _ORDER_WITH_DISKS.index(type(one)), repr(one))))

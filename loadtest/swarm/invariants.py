@@ -159,7 +159,7 @@ class MembersAreRemembered(Invariant):
         statuses = [step.node.status_of(name) for name in partition.lost if self._world.hosts[name].node]
         missing = sum(status not in (*_PRESENT, Status.LEFT) for status in statuses)
         alive = sum(peer.member.status is Status.ALIVE for peer in core_of(step.node).members.peers())
-        share = missing / (missing + alive)
+        share = missing / max(1, missing + alive)
         if missing < _MISSING_MIN or share < step.node._core.config.partition_share:
             return ""
         return f"says that partition {partition.ident} is over, but lacks {missing} running members"

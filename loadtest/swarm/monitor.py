@@ -1,10 +1,10 @@
 """Checks all invariants after each step of a host."""
 
 from edge.gossip import GossipNode
-from loadtest.sim.world import Host, World
+from loadtest.sim.world import Host
 from loadtest.swarm.changes import ChangeTracker
+from loadtest.swarm.clock_invariants import RightClocksAreKept
 from loadtest.swarm.event_invariants import AcksAreTrue, DatesIncrease, NewestEventWins
-from loadtest.swarm.expected_events import ExpectedEvents
 from loadtest.swarm.invariants import (
     Invariant,
     MembersAreRemembered,
@@ -16,6 +16,8 @@ from loadtest.swarm.invariants import (
     Violation,
     ViolationError,
 )
+from loadtest.swarm.purge_invariants import PurgeAcksAreTrue, PurgesAreTrue, ReadyNodesAreCurrent
+from loadtest.swarm.runner import ScenarioRunner
 
 _COPY_DELAY_MAX_S = 0.1  # of the second copy of a datagram
 
@@ -23,7 +25,8 @@ _COPY_DELAY_MAX_S = 0.1  # of the second copy of a datagram
 class Monitor:
     """Raises ViolationError at the first violation."""
 
-    def __init__(self, world: World, expected_events: ExpectedEvents) -> None:
+    def __init__(self, runner: ScenarioRunner) -> None:
+        world, expected_events = runner.world, runner.expected_events
         self._world = world
         self._trackers: dict[str, ChangeTracker] = {}
         self._incarnations = OnlyOwnerRaisesIncarnation()
@@ -37,7 +40,14 @@ class Monitor:
             NewestEventWins(world, expected_events),
             DatesIncrease(expected_events),
             AcksAreTrue(expected_events),
+            RightClocksAreKept(world, runner.scenario),
         ]
+        if runner.scenario.disks:
+            self._invariants += [
+                PurgesAreTrue(runner),
+                PurgeAcksAreTrue(runner),
+                ReadyNodesAreCurrent(runner),
+            ]
 
     def note_copy(self, host: Host) -> None:
         """Note the incarnations of a second process with the name of a host."""

@@ -4,7 +4,7 @@ A mutant replaces one function of the production code while its context lasts. I
 mutant no longer fits, the tests say so, and the mutant must be rewritten.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from typing import Any, TypeVar
@@ -16,6 +16,8 @@ from edge.decide import routing
 from edge.decide.routing import RouteAnswer, RouteQuery, table, tiers
 from edge.gossip import view_builder
 from edge.gossip.broadcast import Selection
+from edge.gossip.catch_up import CatchUp
+from edge.gossip.cluster_clock import ClusterClock
 from edge.gossip.detection.partition import PartitionDetector
 from edge.gossip.detection.probe import Probe, Prober
 from edge.gossip.detection.suspicion import Suspicion
@@ -25,9 +27,11 @@ from edge.gossip.membership import Membership
 from edge.gossip.name_guard import NameGuard, OnResult
 from edge.gossip.outbox import Outbox
 from edge.gossip.publish import Publisher
+from edge.gossip.purges import Purges
 from edge.gossip.sync import Sync
-from edge.model import Address, Durable, Member, Status
+from edge.model import Address, Durable, Head, Member, Status
 from edge.state.events import EventLog, HybridClock
+from edge.state.purges import PurgeStreams, SavedPurges
 from edge.state.reports import Report
 from edge.state.view import ClusterView, NodeView
 from edge.wire.compress import INFLATED_MAX_BYTES
@@ -40,6 +44,7 @@ _SMALL_LOGS = Size((5, 8), (8.0, 12.0), 1.0)  # more durable events than the log
 _COPIES = Size((5, 8), (8.0, 12.0), copy_chance=1.0)
 _LONG_CUTS = Size((5, 8), (8.0, 9.0), long_cut_chance=1.0)
 _BAD_URLS = Size((5, 8), (8.0, 12.0), bad_url_chance=1.0)
+_DISKS = Size((5, 6), (8.0, 9.0), 0.0, 0.0, 0.0, disk_chance=1.0)
 _LARGE = Size((24, 24), (6.0, 7.0))  # more data than fits one datagram
 
 _remove_gone = Membership._remove_gone
@@ -53,6 +58,7 @@ _merge_event = EventLog.merge
 _on_event = Events.on_event
 _next_event = Events.next
 _send = Outbox.send
+_start_catch_up = CatchUp.start
 _LOST_PING = encode(Ping(0, "", "")).partition(b'"')[0]  # only pings to lost members have no number
 
 
@@ -313,3 +319,45 @@ def _acted_on_at_home_only(self: Events) -> Durable | None:
 def _no_replay_to_late_nodes(_self: Sync, _message: BucketEntries) -> tuple[list[bytes], bytes]:
     """A sync does not send events, so a node that was away never receives them."""
     return [], b""
+
+
+@_mutant(CatchUp, CatchUp.start, "ready", size=_DISKS)
+def _ready_without_catching_up(self: CatchUp, now: float, *, had_peers: bool, **_: bool) -> None:
+    """A restarted node serves its cache at once."""
+    _start_catch_up(self, now, is_needed=False, had_peers=had_peers)
+
+
+@_mutant(Purges, Purges.add_gap, "ready", "purges-lost", "purges-acknowledged", size=_DISKS)
+def _gap_ignored(self: Purges, _body: str, _ordered_at: float, stream: int = 0, *place: int) -> None:
+    """A node that cannot get missed purges goes on as if it had them."""
+    if stream:
+        self.streams._set_head(Head(stream, *place))
+
+
+@_mutant(PurgeStreams, PurgeStreams.restore, "ready", "purges-lost", size=_DISKS)
+def _stored_purges_dropped(self: PurgeStreams, saved: SavedPurges) -> None:
+    """A restarted node has forgotten its purges."""
+    self.serial, self.oldest = saved.applied, saved.applied + 1
+
+
+@_mutant(Events, Events.restore, "lost", size=_DISKS)
+def _stored_events_dropped(_self: Events, _events: Iterable[Durable], _now: float) -> None:
+    """A restarted node has forgotten its durable events."""
+
+
+@_mutant(Purges, Purges.applied_up_to, "purges-acknowledged", size=_DISKS)
+def _received_counts_as_applied(self: Purges, _name: str) -> int:
+    """A purge that this node has received counts as applied by all."""
+    return self.streams.serial
+
+
+@_mutant(ClusterClock, ClusterClock._update, "clocks", size=_DISKS)
+def _own_clock_used(self: ClusterClock, _now: float) -> None:
+    """A node dates orders by its own clock, whatever the others say."""
+    self._core.cluster_offset_s = self._core.wall_offset_s
+
+
+@_mutant(ClusterClock, ClusterClock.on_probe, "clocks", size=_DISKS)
+def _any_clock_followed(self: ClusterClock, _name: str, offset_s: float, _now: float) -> None:
+    """A node takes the time of the peer that it has probed last."""
+    self._core.cluster_offset_s = offset_s

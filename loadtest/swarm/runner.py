@@ -2,6 +2,7 @@
 
 import random
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
@@ -9,7 +10,9 @@ from edge.config import GossipConfig
 from edge.model import TOP_SEGMENTS, Address, GossipEvent, HotSegment, Load, TopSegments
 from loadtest.sim.network import LinkQuality
 from loadtest.sim.world import PORT, Host, World
+from loadtest.swarm.disks import Disks
 from loadtest.swarm.expected_events import ExpectedEvents
+from loadtest.swarm.expected_purges import ExpectedPurges
 from loadtest.swarm.generate import SEEDS
 from loadtest.swarm.invariants import Violation, ViolationError
 from loadtest.swarm.misfits import CopiedProcess, send_malformed
@@ -17,24 +20,31 @@ from loadtest.swarm.scenario import (
     CopyName,
     Crash,
     CreateEvents,
+    CreatePurges,
     Fault,
     Join,
     Leave,
+    LoseDisk,
     Partition,
     Pause,
+    RestartAll,
     Scenario,
     SendMalformed,
     Skew,
+    StepClock,
 )
 
 _START_WITHIN_S = 1.0  # the first nodes start within this time
 _LEAVE_S = 0.7  # from leaving to the end of the process, as in `edge.app`
 _RESTART_S = 1.0  # until an orchestrator restarts a process that lost its name
 _PARTITION_HOLD_S = 5.0  # shorter than the default, because we check dead nodes after 10 s
+# Also shorter: if both sides of a partition restart, they find each other only by asking the seeds again.
+_RESEED_S = 5.0
 _REPORT_S = 0.5  # a node reports its load at least this often
 # If so many nodes can learn of it, and this share of all, at least one gets the message.
 _LEAVE_RECEIVERS_MIN, _LEAVE_SHARE = 3, 0.25
 _SPARE_SLOT = 1 << 17  # slots from here on replace occupied ones
+_PAUSED_S = 0.1  # until we try again to tell a paused process of its clock
 _BAD_URL = "http://[2001:db8::1:8080"  # a bracket is missing
 _COPY_RUNS_MAX_S = 6.0  # until a second process with a name notices the first one; 3 s is the most observed
 
@@ -66,9 +76,13 @@ class ScenarioRunner:
             ),  # small clusters lack little
             partition_hold_s=_PARTITION_HOLD_S,
         )
+        if any(isinstance(fault, RestartAll | LoseDisk) for fault in scenario.faults):
+            config = replace(config, reseed_s=_RESEED_S)
         self.world = World(scenario.seed, config, icmp_errors=scenario.icmp_errors, backup=scenario.backup)
         self.world.add_hosts(scenario.hosts)
         self.expected_events = ExpectedEvents(self.world, scenario)
+        self.expected_purges = ExpectedPurges(self.world)
+        self.disks = Disks(self.world, scenario, self.expected_events, self.expected_purges)
         self.conflicts = 0  # processes that lost their name to another one
         self._trace = trace
         self._partitions: list[Partition] = []
@@ -160,14 +174,48 @@ class ScenarioRunner:
                 self._after(fault.for_s, partial(self.world.resume, name))
             case Skew():
                 self._host(fault.node).skew_s = fault.skew_s
+            case StepClock():
+                self._host(fault.node).skew_s = fault.skew_s
+                self._read_clock(self._host(fault.node))
+            case RestartAll():
+                self._restart_all(fault)
+            case LoseDisk():
+                self._lose_disk(fault)
             case CreateEvents():
-                self.expected_events.create(self._host(fault.node), fault)
+                host = self._host(fault.node)
+                self.disks.on_created(host, self.expected_events.create(host, fault))
+            case CreatePurges():
+                self.disks.create_purges(self._host(fault.node), fault)
             case CopyName():
                 seeds = [self._host(node).address for node in range(SEEDS)]
                 self._copies.append(CopiedProcess(self.world, fault, seeds, address_of(fault.slot)))
                 self._after(fault.for_s, partial(self._end_copy, self._copies[-1]))
             case SendMalformed():
                 send_malformed(self.world, fault, self.scenario.seed, self._trace)
+
+    def _read_clock(self, host: Host) -> None:
+        now = self.world.now
+        if host.node and host.paused:
+            self.world.clock.call_at(now + _PAUSED_S, partial(self._read_clock, host))
+        elif host.node:
+            host.node.set_wall_offset(host.wall_offset_s(now), host.local_time(now))
+            self.world.flush(host)
+
+    def _restart_all(self, fault: RestartAll) -> None:
+        for node, after_s in enumerate(fault.after_s):
+            host = self._host(node)
+            if fault.orderly and not host.paused:
+                self._leave(Leave(fault.at_s, node, after_s))
+            else:
+                self._crash(Crash(fault.at_s, node, after_s, self._slot(host)))
+        self.expected_events.on_all_restart()
+        self._leaving = dict.fromkeys(self._leaving, False)  # no process remembers who has left
+
+    def _lose_disk(self, fault: LoseDisk) -> None:
+        host = self._host(fault.node)
+        self._crash(Crash(fault.at_s, fault.node, fault.restart_after_s, self._slot(host)))
+        if host.node is None:  # otherwise it is just leaving
+            self.disks.lose(host, keeps_cache=fault.keeps_cache)
 
     def _end_copy(self, copy: CopiedProcess) -> None:
         """End a second process for good. If nothing disturbed them, it must have noticed the first one long ago."""
@@ -216,6 +264,8 @@ class ScenarioRunner:
     def _end(self, name: str, start_count: int) -> None:
         if self.world.hosts[name].start_count == start_count:
             self._trace(f"{name} ends")
+            if name in self._leaving:
+                self.disks.close(self.world.hosts[name])
             self.world.crash(name)
 
     def _start_after(self, seconds: float, node: int, slot: int) -> None:

@@ -10,6 +10,7 @@ MEMBERS_MAX = 10_000
 EVENTS_MAX = 1024
 DAY_S = 86_400
 KEEP_S = 86_400.0
+RECORDS_MAX = 32_768
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +71,34 @@ class Skew:
 
 
 @dataclass(frozen=True, slots=True)
+class StepClock:
+    """The wall clock of `node` is set, so that it is `skew_s` ahead; a running process notices that."""
+
+    at_s: float
+    node: int
+    skew_s: float
+
+
+@dataclass(frozen=True, slots=True)
+class RestartAll:
+    """All processes die at once, or leave if it is `orderly`. That of node n starts again after `after_s[n]`."""
+
+    at_s: float
+    after_s: tuple[float, ...]
+    orderly: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class LoseDisk:
+    """`node` loses its stored orders, and its cache unless `keeps_cache`. Its process dies, and starts again."""
+
+    at_s: float
+    node: int
+    restart_after_s: float
+    keeps_cache: bool = False  # only the state file is damaged
+
+
+@dataclass(frozen=True, slots=True)
 class Drift:
     """The monotonic clock of `node` counts `rate` seconds in a second."""
 
@@ -99,6 +128,17 @@ class CreateEvents:
 
 
 @dataclass(frozen=True, slots=True)
+class CreatePurges:
+    """An operator purges `count` URLs below /`folder`/ in one request at `node`, if that has purge streams and runs."""
+
+    at_s: float
+    node: int
+    folder: int  # no other request has it
+    count: int = 1
+    url_bytes: int = 0  # at least
+
+
+@dataclass(frozen=True, slots=True)
 class CopyName:
     """For `for_s`, a second process with the name of `node` runs at the address `slot` (a copied configuration)."""
 
@@ -117,7 +157,21 @@ class SendMalformed:
     count: int
 
 
-Fault = Partition | Crash | Leave | Join | Pause | Skew | CreateEvents | CopyName | SendMalformed
+Fault = (
+    Partition
+    | Crash
+    | Leave
+    | RestartAll
+    | LoseDisk
+    | Join
+    | Pause
+    | Skew
+    | StepClock
+    | CreateEvents
+    | CreatePurges
+    | CopyName
+    | SendMalformed
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,6 +195,10 @@ class Scenario:
     icmp_errors: bool = False  # the machine of a dead process answers datagrams with an error
     backup: bool = False  # every host has a second path
     bad_urls: tuple[int, ...] = ()  # nodes whose public URL is invalid
+    disks: bool = False  # nodes store orders, have caches that outlive them, and have purge streams
+    write_within_s: float = 0.0  # a disk needs up to so long for a write
+    records_max: int = RECORDS_MAX  # purges that each node keeps
+    earlier: tuple[int, ...] = ()  # with `disks`: nodes of an earlier version, which have only the cache
     drifts: tuple[Drift, ...] = ()
     faults: tuple[Fault, ...] = ()
 
@@ -149,7 +207,8 @@ class Scenario:
         """How many hosts exist: those of the start, and all that a fault names."""
         numbers = [self.nodes - 1]
         for fault in self.faults:
-            numbers += (*fault.left, *fault.right) if isinstance(fault, Partition) else (fault.node,)
+            if not isinstance(fault, RestartAll):
+                numbers += (*fault.left, *fault.right) if isinstance(fault, Partition) else (fault.node,)
         return max(numbers) + 1
 
     @property

@@ -7,7 +7,7 @@ import pytest
 from edge.gossip.events import Events
 from edge.model import EventKind
 from loadtest.swarm.command import Run
-from loadtest.swarm.expected_events import SPREAD_S, is_valid
+from loadtest.swarm.expected_events import SPREAD_S
 from loadtest.swarm.generate import FULL, SMALL, random_scenario
 from loadtest.swarm.mutants import MUTANTS
 from loadtest.swarm.scenario import Crash, CreateEvents, Join, Leave, Partition, Pause, Scenario, Skew
@@ -118,17 +118,16 @@ def test_replaced_event_does_not_return_after_a_partition():
     assert played.keys == [["toss"]] * 5
 
 
-def test_node_with_a_clock_hours_ahead_refuses_to_create_events():
+def test_node_with_a_clock_hours_ahead_dates_events_by_the_clocks_of_the_others():
     ahead = Skew(0.0, 4, 7200.0)
     played = Played(ahead, CreateEvents(4.0, 4, "purge", "/a"), CreateEvents(4.0, 0, "user", "/b"))
-    assert played.keys == [["/b"]] * 5
-    assert played.expected_events.refused == 1
+    assert played.keys == [["/a", "/b"]] * 5
 
 
-def test_event_dated_hours_ahead_need_not_spread():
+def test_event_dated_hours_ahead_spreads_with_a_corrected_date():
     # The node restarted just before, so it has not yet compared its clock with those of others.
     restart = (Crash(3.0, 4, 0.5, 4), Skew(3.0, 4, 7200.0))
     played = Played(*restart, CreateEvents(3.51, 4, "purge", "/a"))
-    assert played.keys == [[]] * 4 + [["/a"]]
-    [event] = played.expected_events.accepted
-    assert not is_valid(event, list(played.world.hosts.values()), played.world.now)
+    assert played.keys == [["/a"]] * 5
+    first, corrected = played.expected_events.accepted
+    assert first.created_s - corrected.created_s == pytest.approx(7200, abs=1)

@@ -42,6 +42,7 @@ FIRST_SEEDS = {  # that notice a mutant, if it takes long to find them
     "answers-for-another": 20,
     "clock-does-not-follow": 17,
     "dead-beats-newer": 25,
+    "gap-ignored": 8,
     "holder-of-a-name-not-pinged": 6,
     "leave-untold": 4,
     "lost-never-called": 4,
@@ -57,7 +58,7 @@ import json
 from loadtest.swarm.command import run_seed
 from loadtest.swarm.generate import SMALL
 for seed in range(1, 5):
-    outcome = run_seed(seed, SMALL)
+    outcome = run_seed(seed, SMALL._replace(disk_chance=seed % 2))
     print(json.dumps([seed, outcome.trace_hash, outcome.steps, [str(one) for one in outcome.violations]]))
 """
 
