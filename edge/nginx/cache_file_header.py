@@ -1,7 +1,7 @@
 """Reads and changes the header of nginx's cache files.
 
 A file begins with a binary part, a line `KEY: …` and the response headers as this process sent them; then comes the
-body. Of the binary part only the version and the expiry time are used (`ngx_http_file_cache_header_t`, which has
+body. Of the binary part only the version and the expiry times are used (`ngx_http_file_cache_header_t`, which has
 version 5 since nginx 1.11.10).
 """
 
@@ -18,6 +18,9 @@ _HEADERS_END = b"\r\n\r\n"
 _START = struct.Struct("=Qq")  # version, valid_sec
 _VALID_SEC = struct.Struct("=q")  # time_t
 _VALID_SEC_OFFSET = 8
+_UPDATING_SEC_OFFSET = (
+    16  # for so many seconds after `valid_sec`, nginx serves the file while it fetches a newer one
+)
 
 
 class ResponseId(NamedTuple):
@@ -90,12 +93,13 @@ def read_header(path: Path) -> CacheFileHeader | None:
         os.close(fd)
 
 
-def mark_stale(path: Path, now: float) -> bool:
+def mark_stale(path: Path, now: float, while_updating: bool = True) -> bool:
     """Make a cache file stale in place: nginx reads the header for each request.
 
     Args:
         path: of the file; it need not exist.
         now: seconds since 1970.
+        while_updating: if False, nginx serves the file only if it cannot get a newer one.
 
     Returns:
         False if the file has an unknown version, and was not changed.
@@ -114,6 +118,8 @@ def mark_stale(path: Path, now: float) -> bool:
         version, valid_sec = _START.unpack(start)
         if version != VERSION:
             return False
+        if not while_updating:
+            os.pwrite(fd, _VALID_SEC.pack(0), _UPDATING_SEC_OFFSET)
         os.pwrite(fd, _VALID_SEC.pack(min(valid_sec, int(now) - 1)), _VALID_SEC_OFFSET)
         return True
     finally:

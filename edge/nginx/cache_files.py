@@ -77,19 +77,22 @@ def read_response_ids(folder: SharedFolder, names: Collection[str]) -> dict[str,
     return {name: header.response_id for name, header in read_headers(folder, list(names)) if header}
 
 
-def purge_files(folder: SharedFolder, names: Sequence[str], stale_from: float | None) -> PurgeResult:
+def purge_files(
+    folder: SharedFolder, names: Sequence[str], stale_from: float | None, while_updating: bool = True
+) -> PurgeResult:
     """Remove files, or make them stale.
 
     Args:
         folder: has the files.
         names: of the files; they need not exist.
         stale_from: seconds since 1970; None removes the files. Files of an unknown version are always removed.
+        while_updating: see `mark_stale`.
     """
     failed, error = [], ""
     for name in names:
         path = folder.cache_file(name)
         try:
-            if stale_from is None or not mark_stale(path, stale_from):
+            if stale_from is None or not mark_stale(path, stale_from, while_updating):
                 path.unlink(missing_ok=True)
         except OSError as problem:
             failed.append(name)

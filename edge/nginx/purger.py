@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from edge.cache.disk.workers import BusyError, Workers
-from edge.cache.purge import Purge
+from edge.cache.purge import Purge, revalidate_all
 from edge.http.keys import target_of
 from edge.nginx import cache_files
 from edge.nginx.cache_file_header import ResponseId
@@ -143,7 +143,7 @@ class Purger:
     async def _apply(self, queued: QueuedPurge) -> None:
         keys = self._cache.index.find(queued.purge)
         try:
-            pending = await self._purge_written(queued.pending_writes, queued.purge.soft)
+            pending = await self._purge_written(queued.pending_writes, queued.purge)
             for first in range(0, len(keys), _SLICE_OBJECTS):  # all at once would block the event loop
                 await self._apply_to(keys[first : first + _SLICE_OBJECTS], queued)
         except BusyError:  # this process ends
@@ -164,7 +164,7 @@ class Purger:
         if not soft:
             for key in purged:
                 index.remove(key)
-        await self._purge_files([*purged.values(), *older], soft)
+        await self._purge_files([*purged.values(), *older], queued.purge)
 
     async def _watch(self, queued: QueuedPurge, pending: list[PendingWrite]) -> None:
         """Purge pending responses when nginx stores them. The purge is complete when nginx has had the time to.
@@ -176,7 +176,7 @@ class Purger:
         while pending and self._cache.clock() < started_at + _SENDING_MAX_S:
             await asyncio.sleep(_POLL_S if queued.number in self._incomplete else _POLL_COMPLETE_S)
             try:
-                pending = await self._purge_written(pending, queued.purge.soft)
+                pending = await self._purge_written(pending, queued.purge)
             except BusyError:
                 break
             now = self._cache.clock()
@@ -186,15 +186,15 @@ class Purger:
                 self._complete(queued.number)
         self._complete(queued.number)
 
-    async def _purge_written(self, pending: list[PendingWrite], soft: bool) -> list[PendingWrite]:
+    async def _purge_written(self, pending: list[PendingWrite], purge: Purge) -> list[PendingWrite]:
         """Purge those responses that nginx has stored by now, and return the others."""
         on_disk = await self._read_response_ids([write.file_name for write in pending])
         written, others = list[PendingWrite](), list[PendingWrite]()
         for write in pending:
             (written if on_disk.get(write.file_name) == write.response_id else others).append(write)
-        await self._purge_files([write.file_name for write in written], soft)
+        await self._purge_files([write.file_name for write in written], purge)
         for write in written:
-            write.is_removed = not soft
+            write.is_removed = not purge.soft
         return others
 
     def _is_older(self, response_id: ResponseId | None, serial_max: int) -> bool:
@@ -211,11 +211,16 @@ class Purger:
             cache_files.read_response_ids, self._cache.folder, dict.fromkeys(names)
         )
 
-    async def _purge_files(self, names: list[str], soft: bool) -> None:
+    async def _purge_files(self, names: list[str], purge: Purge) -> None:
         """Purge files. Retry until all are purged: a purge must not be acknowledged before."""
+        soft = purge.soft
         stale_from = time.time() if soft else None
+        # A soft purge of everything also stands for missed hard ones, so nginx has to ask before it serves.
+        while_updating = purge != revalidate_all(strict=False)
         while names:
-            result = await self._threads.run(cache_files.purge_files, self._cache.folder, names, stale_from)
+            result = await self._threads.run(
+                cache_files.purge_files, self._cache.folder, names, stale_from, while_updating
+            )
             purged = len(names) - len(result.failed)
             self.expired_files += purged if soft else 0
             self.removed_files += 0 if soft else purged
