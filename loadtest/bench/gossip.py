@@ -42,7 +42,7 @@ def urgent_events() -> Iterator[Row]:
 
 def purges() -> Iterator[Row]:
     """`gossip.purge`: one purge at a time, 10% loss."""
-    for nodes, count in ((300, 5), (1000, 3)):
+    for nodes, count in ((50, 9), (300, 5)):
         spread = measure_purge_spread(nodes, count, loss=0.1)
         yield from rows_about(
             f"purge, N={nodes:,}, 10% loss, sim",
