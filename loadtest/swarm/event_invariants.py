@@ -81,9 +81,8 @@ class NewestEventWins(Invariant):
         if any(one.expires_ms <= wall_ms for one in (event, *newer)):
             return ""  # it expired, or was replaced by an event that expired
         if len(log) >= core.config.events_max and event.kind in (EventKind.USER, EventKind.SCHEDULE):
-            del self._newest[
-                (step.host.name, step.host.start_count), event.kind, event.key
-            ]  # it may come back
+            process = (step.host.name, step.host.start_count)
+            self._newest.pop((process, event.kind, event.key), None)  # it may come back
             return ""
         return f"no longer has {_describe(event)}"
 

@@ -5,6 +5,10 @@ from unittest import mock
 import pytest
 
 from edge.gossip.joiner import Joiner
+from edge.gossip.purges import PENDING_MAX, Order
+from edge.model import HARD, PROTOCOL_TAG
+from edge.state.purges import SavedPurges
+from loadtest.sim.world import World
 from loadtest.swarm.command import Run
 from loadtest.swarm.generate import random_scenario
 from loadtest.swarm.scenario import (
@@ -88,3 +92,19 @@ def test_wrong_clock_loses_no_order_and_recovers(skew_s):
 def test_member_of_an_earlier_version_gets_a_long_purge():
     played = Played(CreatePurges(3.0, 0, 0, url_bytes=4096), earlier=(2,))
     assert played.stale == []
+
+
+def test_purges_of_other_nodes_leave_room_for_those_of_an_operator():
+    world = World(1)
+    world.add_hosts(2)
+    for host in world.hosts.values():
+        host.tags = {PROTOCOL_TAG: "1"}
+    world.start_all()
+    sender, busy = (host.node for host in world.hosts.values())  # the application of `busy` takes nothing
+    for node in (sender, busy):
+        node.start_purges(SavedPurges([], [], 0), world.now, catch_up=False, had_peers=False)
+    orders = [Order(f"url:/{number}", HARD) for number in range(PENDING_MAX)]
+    sender.purges.create(orders, world.now)
+    world.run(3.0)
+    assert busy.purges.streams.serial > 1000
+    busy.purges.create(orders[:1000], world.now)
