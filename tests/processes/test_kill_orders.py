@@ -53,6 +53,7 @@ class Operator:
         self._spare_origins = [
             f"http://127.0.0.1:{reserve_port()}" for _ in range(4)
         ]  # nothing listens there
+        self._spare_matches = [f"match-{number}" for number in range(64)]
         self._cached = []  # paths that all nodes have, and that are not purged yet
         for path in PATHS:
             self._publish(path)
@@ -150,12 +151,15 @@ class Operator:
                 self.orders.append(Order(path, version, {node.name, *answer["reached"]}, set()))
 
     async def _order_setting(self, node):
+        """Order a setting; once the schedule is full, the purge of a path that no node has."""
         number = next(self._numbers)
+        if not self._spare_matches:
+            return await self._post(node, "/v1/purge", url="/unknown")
         if number % 2 and self._spare_origins:
             name = self._spare_origins.pop()
             answer = await self._post(node, "/v1/origins", add=name, priority=9)
         else:
-            name = f"match-{number}"
+            name = self._spare_matches.pop()
             answer = await self._post(
                 node, "/v1/schedule", name=name, at=time.time() + 86_400, expected_peak=1
             )
