@@ -122,6 +122,8 @@ class ConnectionLimiter:
             return await handler(request)
         finally:
             connection.busy = False
+            # The rest of a refused body is discarded, so that the client gets the response. It is no header.
+            connection.has_header = not request.content.is_eof()
 
     def on_request(self, request: web.BaseRequest) -> str:
         """A request's header is complete; return its client's address. Cheaper than `handle`, but without its end."""
@@ -246,6 +248,7 @@ class _Connection(asyncio.Protocol):
         "address",
         "busy",
         "client",
+        "has_header",
         "header_bytes",
         "header_since",
         "opening",
@@ -259,6 +262,7 @@ class _Connection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._time = asyncio.get_running_loop().time
         self.header_bytes = 0
+        self.has_header = False  # it has arrived, but its request has not begun; what follows is the body
         self.busy = False  # a request is in progress
         self.request_at = 0.0  # the loop's time of the latest request
         self.header_since = 0.0  # the loop's time since when a request's header is incomplete; 0: it is not
@@ -272,13 +276,14 @@ class _Connection(asyncio.Protocol):
         self._http.connection_made(transport)
 
     def data_received(self, data: bytes) -> None:
-        if not self.busy:
+        if not (self.busy or self.has_header):
             if not self.header_since:
                 self.header_since = self._time()
             if self.header_bytes > HEAD_MAX_BYTES:
                 self.close("long_header")
                 return
             self.header_bytes += len(data)
+            self.has_header = b"\r\n\r\n" in data.lstrip(b"\r\n")  # parsers pass over empty lines before it
         self._http.data_received(data)
 
     def eof_received(self) -> bool | None:
@@ -300,7 +305,7 @@ class _Connection(asyncio.Protocol):
     def on_request(self) -> None:
         """The header of a request is complete."""
         self.header_since = 0.0
-        self.header_bytes = 0
+        self.header_bytes, self.has_header = 0, False
         self.request_at = self._time()
 
     @property

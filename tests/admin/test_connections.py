@@ -176,7 +176,7 @@ CHUNKED = PURGE + b"Transfer-Encoding: chunked\r\n\r\n"
         ),
         pytest.param(HEAD + b"X-Null: \0\r\n\r\n", 400, id="null byte"),
         pytest.param(b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n", 400, id="TLS"),
-        pytest.param(PURGE + b"Content-Length: 1100000\r\n\r\n" + 1_100_000 * b"a", 413, id="large body"),
+        pytest.param(PURGE + b"Content-Length: 1048577\r\n\r\n" + 1_048_577 * b"a", 413, id="large body"),
         pytest.param(
             CHUNKED.replace(b"purge", b"events") + b"4001\r\n" + 0x4001 * b"a" + b"\r\n0\r\n\r\n",
             413,
