@@ -23,7 +23,8 @@ class Running:
 
     async def start(self, name, **settings):
         """Start a node with some settings, as `section__field="value"`."""
-        seeds = ",".join(str(one.member.address) for other, one in self.nodes.items() if other != name)
+        others = [one for key, one in self.nodes.items() if key != name or not self.tasks[key].done()]
+        seeds = ",".join(str(one.member.address) for one in others)
         values = {"node.name": name, "node.zone": name, "gossip.seeds": seeds}
         if "cache__origins" not in settings:
             values["cache.origin"] = self._origin

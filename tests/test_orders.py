@@ -131,6 +131,15 @@ async def test_node_is_not_ready_until_it_gives_up_on_its_peers_and_then_may_ser
     assert (await body(http, agra), agra.cache.counters.stale_served) == (b"old", 1)
 
 
+async def test_node_that_finds_no_peer_asks_the_origin_before_it_serves(running, start, origin, http):
+    pune, agra = await start("pune"), await start("agra")
+    await joined(pune, agra)
+    await store_old(http, origin, agra)
+    await running.stop("agra")
+    await running.stop("pune")
+    assert await body(http, await start("agra")) == b"new"
+
+
 async def test_node_that_never_had_peers_keeps_its_objects_and_repeats_no_purge(running, start, origin, http):
     pune = await start("pune")
     await post(http, pune, "/v1/purge", prefix="/")
@@ -285,3 +294,13 @@ async def test_batch_with_an_invalid_path_purges_nothing(running, http):
     pune = await running.start("pune")
     async with http.post(pune.member.admin + "/v1/purge", json={"urls": ["/a", "/../b"]}) as answer:
         assert (answer.status, keys(pune)) == (400, [])
+
+
+@pytest.mark.parametrize(("token", "status"), [("a long random word", 202), ("wrong", 401)])
+async def test_largest_batch_gets_its_response(running, http, tmp_path, token, status):
+    (tmp_path / "token").write_text("a long random word")
+    pune = await running.start("pune", admin__token_file=str(tmp_path / "token"))
+    batch = {"urls": [f"/{number}/{1000 * 'x'}" for number in range(1000)]}
+    headers = {"Authorization": f"Bearer {token}"}
+    async with http.post(pune.member.admin + "/v1/purge", json=batch, headers=headers) as answer:
+        assert answer.status == status

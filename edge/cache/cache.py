@@ -1,6 +1,7 @@
 """The HTTP cache of a node. It finds stored responses, waits for fills, and serves stale if the origin fails."""
 
 import asyncio
+import math
 import time
 from collections.abc import Callable, Container
 from contextlib import suppress
@@ -31,6 +32,7 @@ from edge.http.response import NO_STORE, Response, StoredResponse, text_response
 from edge.http.variants import fits, variant_key
 
 LOOP_MAX_BYTES = 1024  # of a CDN-Loop field; a longer one has passed far too many caches
+_ROUNDING_S = 0.001  # of times that were on disk
 _PIECEWISE_BYTES = 1024 * 1024  # larger media is sent in pieces
 
 
@@ -73,6 +75,7 @@ class EdgeCache:
         self._slices = SliceReader(self.store, self.fills, filler, self._sources)
         self.stale_policy = StalePolicy()  # may be replaced at any time
         self._retained: Container[str] = ()
+        self._gap_at = -math.inf  # what has been stale since then may be purged, so viewers wait for its fill
         self._restart_subscribers: list[Callable[[Purge], object]] = []
 
     def lookup(self, request: Request) -> Response | None:
@@ -110,6 +113,8 @@ class EdgeCache:
         if stored and found is Lookup.HIT:
             self.counters.disk_hits += from_disk
             return self._hit(request, stored, now)
+        if stored and stored.stale_from <= self._gap_at:
+            found = Lookup.REVALIDATE
         fetch = self._fetch_for(request, key)
         if refusal := self._refusal(request, fetch):
             return refusal
@@ -236,6 +241,7 @@ class EdgeCache:
         if purge.what == "url":
             purge = Purge("url", self.services.key_of(purge.value).target, purge.soft)
         now = self._clock()
+        self._gap_at = now + _ROUNDING_S if purge.for_gap else self._gap_at
         self.purges.add(purge, now, issued_s)
         matched = self.store.purge(purge, now, ident)
         self.fills.purge(purge, matched)

@@ -33,7 +33,8 @@ class Purge:
             leave out longer prefixes: `/ except /live/,/img/`. "tag" matches responses with this tag.
         value: a raw path or a tag. Tags are case-sensitive. Paths are normalised, so equal purges are equal values.
         soft: make responses stale instead of removing them.
-        strict: if it is soft, responses are never served before the origin has confirmed them.
+        for_gap: it stands for purges that the node may have missed. Stale responses are served only if a fill fails.
+        strict: not even then.
 
     Raises:
         ConfigError: naming `purge.what` or `purge.<what>`.
@@ -42,6 +43,7 @@ class Purge:
     what: What
     value: str
     soft: bool = False
+    for_gap: bool = False
     strict: bool = False
 
     def __post_init__(self) -> None:
@@ -98,7 +100,7 @@ class Tags(NamedTuple):
 
 def revalidate_all(strict: bool) -> Purge:
     """The purge that stands for any that a node may have missed."""
-    return Purge("prefix", "/", soft=True, strict=strict)
+    return Purge("prefix", "/", soft=True, for_gap=True, strict=strict)
 
 
 def is_tag(text: str) -> bool:

@@ -18,9 +18,8 @@ _HEADERS_END = b"\r\n\r\n"
 _START = struct.Struct("=Qq")  # version, valid_sec
 _VALID_SEC = struct.Struct("=q")  # time_t
 _VALID_SEC_OFFSET = 8
-_UPDATING_SEC_OFFSET = (
-    16  # for so many seconds after `valid_sec`, nginx serves the file while it fetches a newer one
-)
+# For so many seconds after `valid_sec`, nginx serves the file while it fetches a newer one.
+_UPDATING_SEC_OFFSET = 16
 
 
 class ResponseId(NamedTuple):

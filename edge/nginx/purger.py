@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from edge.cache.disk.workers import BusyError, Workers
-from edge.cache.purge import Purge, revalidate_all
+from edge.cache.purge import Purge
 from edge.http.keys import target_of
 from edge.nginx import cache_files
 from edge.nginx.cache_file_header import ResponseId
@@ -215,11 +215,9 @@ class Purger:
         """Purge files. Retry until all are purged: a purge must not be acknowledged before."""
         soft = purge.soft
         stale_from = time.time() if soft else None
-        # A soft purge of everything also stands for missed hard ones, so nginx has to ask before it serves.
-        while_updating = purge != revalidate_all(strict=False)
         while names:
             result = await self._threads.run(
-                cache_files.purge_files, self._cache.folder, names, stale_from, while_updating
+                cache_files.purge_files, self._cache.folder, names, stale_from, not purge.for_gap
             )
             purged = len(names) - len(result.failed)
             self.expired_files += purged if soft else 0

@@ -114,8 +114,8 @@ async def test_a_purge_of_a_service_leaves_the_others(tmp_path, running, http, a
 
 
 async def test_too_many_exceptions_are_refused(tmp_path, running):
-    names = [f"channel-{number:050}" for number in range(140)]
-    tables = [f'[[services]]\nname = "{name}"\nhosts = ["{name}.example"]\n' for name in names]
+    names = [f"channel-{number:050}" for number in range(60)]
+    tables = [f'[[services]]\nname = "{name}"\npaths = ["/{name}/{name}/{name}/"]\n' for name in names]
     (tmp_path / "services.toml").write_text("".join(tables) + '[[services]]\nname = "rest"')
     node = await running.start("pune", cache__services_file=str(tmp_path / "services.toml"))
     result = await run_edge("purge", "--service=rest", f"--admin={node.member.admin}")

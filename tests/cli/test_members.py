@@ -32,4 +32,4 @@ async def test_dead_member_is_removed_and_can_return(running):
     await until(lambda: all(len(one.gossip.view().alive) == 3 for one in (pune, delhi, returned)), 20)
     await running.stop("kochi")
     await until(lambda: delhi.gossip.status_of("kochi") is Status.LEFT)
-    assert orjson.loads((await forget("kochi", "-o", "json")).output)["members"] == 2
+    assert orjson.loads((await forget("kochi", "-o", "json")).stdout)["members"] == 2

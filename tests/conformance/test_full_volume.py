@@ -11,7 +11,7 @@ from aiohttp import web
 from conformance.conftest import BACKENDS, started
 from needs import needs
 from nginx.site import Site
-from wait import PATIENCE_S, until
+from wait import until
 
 pytestmark = [pytest.mark.integration, needs("mount", "umount")]
 
@@ -104,7 +104,7 @@ async def test_more_objects_than_fit_on_the_volume(subject, origin, speed_limit)
     assert origin.counts.total() == len(paths)
 
     subject.node.events.create_purge({"prefix": "/"})
-    await asyncio.wait_for(subject.node.events.wait_until_recorded(), PATIENCE_S)
+    await until(lambda: not subject.node.events.to_json()[0]["missing"])
     assert subject.stored == 0
     await wait_for_space(subject, speed_limit)
     fresh = films(10_000, 20)

@@ -8,7 +8,7 @@ from aiohttp import web
 
 from cache.fake_origin import SEGMENT
 from virtual_time import CLOCK
-from wait import PATIENCE_S
+from wait import PATIENCE_S, until
 
 DATA = os.urandom(300_000)
 MEDIA = {"Content-Type": "video/mp4", "Cache-Control": "max-age=1", "ETag": '"1"'}
@@ -77,7 +77,7 @@ async def test_soft_purged_objects_are_served_while_the_origin_is_down(subject, 
     await origin.stop()
     told = subject.node.events.create_purge({"prefix": "/", "soft": True})
     assert told["body"] == "soft"
-    await asyncio.wait_for(subject.node.events.wait_until_recorded(), PATIENCE_S)
+    await until(lambda: not subject.node.events.to_json()[0]["missing"])
     fills = origin.counts.total()
     for path in paths:
         answer = await subject.get(path)
