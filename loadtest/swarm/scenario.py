@@ -213,8 +213,9 @@ class Scenario:
 
     @property
     def is_calm(self) -> bool:
-        """Whether running processes can reach each other all the time."""
-        return not (self.loss or any(isinstance(fault, Partition | Pause) for fault in self.faults))
+        """Whether running processes can reach each other all the time, and seeds do not forget them all at once."""
+        disturbing = Partition | Pause | RestartAll | LoseDisk
+        return not (self.loss or any(isinstance(fault, disturbing) for fault in self.faults))
 
     @property
     def members_too_many(self) -> bool:
