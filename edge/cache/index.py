@@ -95,9 +95,8 @@ class IndexedStore(Store[Value]):
                 self._apply_purge(key, stale_from)
         elif not self._pending_purges:
             self._pending_purges = matched.copy()
-        elif (
-            purge.soft and not purge.strict
-        ):  # earlier purges take precedence: the first soft one, and any hard one
+        elif purge.soft and not purge.strict:
+            # Earlier purges take precedence: the first soft one, and any hard one.
             self._pending_purges = matched | self._pending_purges
         else:
             self._pending_purges |= matched

@@ -18,9 +18,8 @@ class PurgeLog:
     """The last `LOG_MAX` different purges of this node. Times are those of the cache's clock."""
 
     def __init__(self) -> None:
-        self._issued_at: OrderedDict[Name, float] = (
-            OrderedDict()
-        )  # responses from before this time are purged
+        # Responses from before this time are purged.
+        self._issued_at: OrderedDict[Name, float] = OrderedDict()
         self._names = PurgeNames()
         self._dropped_at = -math.inf  # the same for the purges that are no longer in the log
 

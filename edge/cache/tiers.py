@@ -22,9 +22,8 @@ from edge.http.response import StoredResponse
 
 Clock = Callable[[], float]
 
-_LONG_AGO_S = (
-    10 * 365 * 86_400.0
-)  # a response that has been stale for so long is not served, whatever it allows
+# A response that has been stale for so long is not served, whatever it allows.
+_LONG_AGO_S = 10 * 365 * 86_400.0
 
 
 class Tier(NamedTuple):

@@ -2,7 +2,7 @@
 
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import click
@@ -17,8 +17,10 @@ from edge.model import PURGE_BATCH_MAX, PURGE_MAX_BYTES, ConfigError
 from edge.net.text_files import read_text
 
 _VALUE_MAX = PURGE_MAX_BYTES - len("prefix:")
-_LOOK_S = 0.01
+_LOOK_S = 0.01  # enough to ask for the state of a purge once
 _BATCH_MAX_BYTES = 500_000  # half of what a node reads, because JSON escapes some characters
+
+Event = dict[str, Any]  # as the admin port describes it
 
 
 @click.command(
@@ -67,15 +69,31 @@ def purge(
         purges = [{"urls": batch} for batch in _batches([one["url"] for one in purges])]
     events = [request(admin, "/v1/purge", token_file, one | options) for one in purges]
     deadline = time.monotonic() + wait_s
-    # Nodes apply the purges of one node in order, so the earlier ones need no more than one look after the last.
-    events = [
-        wait_until_applied(one, max(deadline - time.monotonic(), min(wait_s, _LOOK_S)), admin, token_file)
-        for one in reversed(events)
-    ][::-1]
+
+    def wait(event: Event) -> Event:
+        left_s = max(deadline - time.monotonic(), min(wait_s, _LOOK_S))
+        return wait_until_applied(event, left_s, admin, token_file)
+
+    events = [_wait_for_batches(events, wait)] if "urls" in what else [wait(one) for one in events]
     for one in events:
         print_event(one, output)
     if wait_s and not all(map(is_confirmed, events)):
         sys.exit(1)
+
+
+def _wait_for_batches(events: list[Event], wait: Callable[[Event], Event]) -> Event:
+    """Wait for the batches that one node has accepted, and describe them as one.
+
+    Nodes apply them in order, so the last one stands for all. At a CDN, each has an outcome of its own.
+    """
+    last = wait(events[-1])
+    progress = {name: last[name] for name in ("reached", "members")}
+    cdns = dict(last["cdns"])
+    for event in events[:-1]:
+        for name, state in wait(event | progress)["cdns"].items() if event["cdns"] else ():
+            if cdns.setdefault(name, state)["outcome"] == "done":
+                cdns[name] = state
+    return last | {"count": sum(event["count"] for event in events), "cdns": cdns}
 
 
 def _read_urls(file: str) -> list[str]:

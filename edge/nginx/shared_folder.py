@@ -12,9 +12,8 @@ from typing import NamedTuple
 from edge.model import ConfigError
 
 FIELD = "nginx.folder"
-OFFLINE_MAX_S = (
-    82_800.0  # earlier versions repeat purges for a day, so a cache that was unused for longer is emptied
-)
+# Earlier versions repeat purges for a day, so a cache that was unused for longer is emptied.
+OFFLINE_MAX_S = 82_800.0
 _ALIVE = "alive"
 
 

@@ -92,10 +92,7 @@ class DurableEvents:
             EventRejectedError: this node, or a member of an earlier version, cannot take so many now.
         """
         soft, ttl_s, orders = fields.get("soft", False), fields.get("ttl_s", PURGE_TTL_S), []
-        named = [(what, fields[what]) for what in KINDS if what in fields]
-        for what, value in named + [
-            (what, one) for name, what in BATCHES.items() for one in fields.get(name, ())
-        ]:
+        for what, value in _named_purges(fields):
             purge = Purge(what, value, soft)
             if len(key := f"{what}:{purge.value}") > PURGE_MAX_BYTES:
                 raise ConfigError(what, f"has {len(key)} characters", f"use at most {PURGE_MAX_BYTES}")
@@ -107,10 +104,9 @@ class DurableEvents:
 
     async def wait_for_room(self, fields: dict[str, Any]) -> None:
         """Wait a moment if this node has not yet applied enough earlier purges to accept those of a request."""
-        count = sum(len(fields.get(name, ())) for name in BATCHES) + sum(what in fields for what in KINDS)
         with suppress(TimeoutError):
             async with asyncio.timeout(APPLY_TIMEOUT_S):
-                await self._purges.wait_for_room(count)
+                await self._purges.wait_for_room(len(_named_purges(fields)))
 
     def create_user_event(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Create a custom event from `key`, and perhaps `body` and `ttl_s`.
@@ -220,9 +216,8 @@ class DurableEvents:
         ]
         new = [event_json(self._node, event) for event in events if event not in known]
         new += [self._purges_json([entry]) for entry in entries if entry.serial not in known]
-        return sorted(new, key=lambda one: one["time"]), frozenset(
-            (*events, *(entry.serial for entry in entries))
-        )
+        new.sort(key=lambda one: one["time"])
+        return new, frozenset((*events, *(entry.serial for entry in entries)))
 
     def wall_s(self) -> float:
         """The cluster's time, by which events expire; seconds since 1970."""
@@ -293,3 +288,8 @@ class DurableEvents:
                     log.exception(
                         "the handler of %s events %s* failed on %s", kind.name.lower(), prefix, event.key
                     )
+
+
+def _named_purges(fields: dict[str, Any]) -> list[tuple[What, str]]:
+    single = [(what, fields[what]) for what in KINDS if what in fields]
+    return single + [(what, value) for name, what in BATCHES.items() for value in fields.get(name, ())]

@@ -32,6 +32,7 @@ CLOSE_S = 2.0
 NGINX_SETTLE_S = 35.0
 _PEERS_MAX = 8
 _JOBS_MAX = 4
+_WAITING_MAX = 16_384  # callbacks; more than the largest event log needs
 
 Callback = Callable[[], None]
 
@@ -111,6 +112,8 @@ class OrderStore:
 
     def when_stored(self, callback: Callback) -> None:
         """Call `callback` once all orders so far are stored, or `problem` says why they are not."""
+        if len(self._callbacks) >= _WAITING_MAX and self._file and not self.problem:
+            self._on_failure(self._file, UnusableStateError("the disk does not answer"))
         if self.problem or self._written == self._version:
             callback()
         else:

@@ -27,11 +27,12 @@ CREATE TABLE purges (last INTEGER PRIMARY KEY, json BLOB NOT NULL, crc INTEGER N
 PRAGMA user_version = {FORMAT};
 COMMIT;
 """
+# The last: a table is missing.
 _DAMAGED = (
     sqlite3.SQLITE_CORRUPT,
     sqlite3.SQLITE_NOTADB,
     sqlite3.SQLITE_ERROR,
-)  # the last: a table is missing
+)
 
 Value = TypeVar("Value")
 Row = tuple[PurgeRecord, float]  # with the time at which it was ordered at the latest
@@ -144,9 +145,8 @@ class StateFile:
         if not self.path.exists():
             self.path.touch(mode=0o600)
         db = self._db = sqlite3.connect(self.path, timeout=0, isolation_level=None, check_same_thread=False)
-        db.execute(
-            "PRAGMA locking_mode = EXCLUSIVE"
-        )  # so it needs no shared memory, which network disks lack
+        # So it needs no shared memory, which network disks lack.
+        db.execute("PRAGMA locking_mode = EXCLUSIVE")
         if (found := _format_of(db)) > FORMAT:
             raise UnusableStateError(f"it has format {found}, which needs a newer version")
         db.execute("PRAGMA journal_mode = WAL")
