@@ -1,6 +1,6 @@
 """Creates durable events for HTTP requests, at the admin port and by `PURGE` at the public port."""
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 import orjson
@@ -13,7 +13,7 @@ from edge.model import ConfigError
 from edge.node.events import DurableEvents
 
 # Creates an event from a request's fields, and describes it.
-Accept = Callable[[dict[str, Any]], dict[str, Any]]
+Accept = Callable[[dict[str, Any]], dict[str, Any] | Awaitable[dict[str, Any]]]
 
 
 async def create_event_response(
@@ -29,9 +29,9 @@ async def create_event_response(
     """
     if fields.pop("majority", False) and (reason := events.minority_reason()):
         return web.Response(status=409, text=f"{reason}\n")
-    await events.wait_for_room(fields)
     try:
-        event = accept(fields)
+        created = accept(fields)
+        event = created if isinstance(created, dict) else await created
     except ConfigError as error:
         return web.Response(status=400, text=f"{error}\n")
     except EventRejectedError as refusal:
@@ -69,7 +69,7 @@ class PurgeMethod:
         fields = {"prefix": path.removesuffix("*")} if path.endswith("/*") else {"url": path}
         soft = request.headers.get("Fastly-Soft-Purge") == "1"
         response = await create_event_response(
-            self._events, self._events.create_purge, fields | {"soft": soft}, 200
+            self._events, self._events.create_purge_gently, fields | {"soft": soft}, 200
         )
         self._authorizer.write_audit_entry(request, PURGE_METHOD, response)
         return response

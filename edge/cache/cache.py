@@ -238,7 +238,7 @@ class EdgeCache:
         After a crash, the latest purges are repeated. Those that were applied to this disk already are skipped, so that
         newer responses stay.
         """
-        if purge.what == "url":
+        if purge.what == "url" and "?" in purge.value:  # a service may ignore parts of the query
             purge = Purge("url", self.services.key_of(purge.value).target, purge.soft)
         now = self._clock()
         self._gap_at = now + _ROUNDING_S if purge.for_gap else self._gap_at

@@ -147,7 +147,7 @@ class GossipNode:
         self._purge_events = PurgeEvents(core, purges, self._events, log)
         self._catch_up = CatchUp(core, purges, self._purge_sync, self._sync, self._joiner)
         purges.on_applied = self._publish_applied
-        self._clock = ClusterClock(core, self._on_clock_step)
+        self._clock = ClusterClock(core, self._events.on_clock_step)
         self._prober.on_clock = self._clock.on_probe
         self._publisher = Publisher(
             core, self._events, versions, now, purges=purges, purge_sync=self._purge_sync
@@ -430,10 +430,6 @@ class GossipNode:
     def _publish_applied(self, now: float) -> None:
         self._publisher.publish_applied(now)
         self._ticker.speed_up(now)
-
-    def _on_clock_step(self, step_s: float, now: float) -> None:
-        self._events.on_clock_step(step_s, now)
-        self.purges.on_clock_step()
 
     def _on_ping(self, message: messages.Ping, address: Address, now: float) -> None:
         self._prober.on_ping(message, address, now)

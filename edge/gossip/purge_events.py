@@ -38,10 +38,11 @@ class PurgeEvents:
         self._events_max = core.config.events_max - core.config.events_max // 8
         self._waiting: deque[PurgeRecord] = deque(maxlen=self._events_max)
         self._rate = TokenBucket(_COPIES_PER_S, _COPIES_BURST, 0.0)
+        # That need copies, at a version of the member table.
         self._members: tuple[int, list[Member]] = (
             -1,
             [],
-        )  # that need copies, at a version of the member table
+        )
         self._copied = 0  # serial of the last entry that was considered
         purges.on_created, purges.check_room = self._copy, self._check_room
         events.on_new.append(self._on_event)

@@ -10,6 +10,7 @@ from edge.gossip.core import Core
 from edge.gossip.purges import Purges
 from edge.model import HARD, Address, Status
 from edge.state.bounded import BoundedDict
+from edge.state.purges import LATE_S
 from edge.state.token_bucket import TokenBucket
 from edge.wire.errors import DecodeError
 from edge.wire.messages import (
@@ -27,6 +28,7 @@ from edge.wire.purges import age_ms, decode_parts, encode_purge
 
 WAITING_MAX = 16  # peers to ask; further ones are noticed again by their next load rows
 _ANSWER_MAX_BYTES = 48 * 1024  # before compression
+_FRESH_WEIGHT = 4  # records that are not late count so many times
 _ANSWER_DATAGRAMS = 64  # that the rate limit does not count, because they were requested
 _QUERIES_PER_S, _QUERIES_BURST = 25.0, 40.0  # half of what the peer's rate limit allows
 _DELAY_S = 0.1  # after a row with an unknown digest, because the purges are probably on their way
@@ -153,7 +155,8 @@ class PurgeSync:
             while size < _ANSWER_MAX_BYTES and (entry := streams.find(stream, number)):
                 parts = encode_purge(entry.record, now - entry.ordered_at)
                 messages += parts
-                number, size = number + 1, size + sum(map(len, parts))
+                weight = 1 if now - entry.ordered_at > LATE_S else _FRESH_WEIGHT
+                number, size = number + 1, size + weight * sum(map(len, parts))
         heads = sorted(
             (one for one in streams.heads() if one.stream >= query.low), key=lambda one: one.stream
         )

@@ -12,7 +12,7 @@ from edge.gossip.core import Core
 from edge.gossip.events import EventRejectedError
 from edge.gossip.propagation import PropagationLatency
 from edge.model import HARD, PROTOCOL_TAG, Address, PurgeRecord, Status
-from edge.state.events import TICK_BITS, HybridClock
+from edge.state.events import TICK_BITS
 from edge.state.purges import Entry, PurgeStreams, SavedPurges
 from edge.wire.purges import encode_purge
 
@@ -20,9 +20,8 @@ PENDING_MAX = 8192  # entries that the application has not taken; further ones w
 _KEPT_FREE = PENDING_MAX // 2  # of these, for purges that are ordered at this node
 _STREAM_IDS = 1 << 48
 _PAUSE_S = 0.05  # between two forwards, and between two acknowledgements
-_FORWARD_MAX_BYTES = (
-    4096  # before compression; of more, the receiver gets the last record and fetches the others
-)
+# Before compression; of more, the receiver gets the last record and fetches the others.
+_FORWARD_MAX_BYTES = 4096
 _FRESH_S = 30.0  # older records were fetched by a node that was away, and the others have them
 
 
@@ -55,7 +54,6 @@ class Purges:
         self.on_applied: Callable[[float], None] = lambda _: None  # `applied` is to be published
         self.check_room: Callable[[Sequence[Order]], None] = lambda _: None
         self.stream = 0  # of this process; 0: none yet
-        self._clock = HybridClock()
         self._applied_up_to: dict[str, int] = {}  # latest serial that each node is known to have applied
         self._ack_latency = AckLatency()
         self._propagation = PropagationLatency(core, now)
@@ -101,7 +99,8 @@ class Purges:
         wall_ms = core.cluster_ms(now)
         for key, body, ttl_s, cdns in orders:
             number, rank = streams.last(self.stream) + 1, max(streams.rank + 1, wall_ms)
-            at = self._clock.next(wall_ms)
+            # Caches tell purges apart by `at`, so it must differ even if the clock repeats a millisecond.
+            at = wall_ms << TICK_BITS | (self.stream + number) % (1 << TICK_BITS)
             record = PurgeRecord(self.stream, number, rank, core.name, at, key, body, ttl_s, cdns)
             entries.append(streams.add(record, now))
         if entries[-1].record.is_purge:
@@ -110,10 +109,6 @@ class Purges:
         self._forwarding.request(now)
         self.on_created(now)
         return entries
-
-    def on_clock_step(self) -> None:
-        """Date further records by the new time, even if that is earlier."""
-        self._clock = HybridClock()
 
     def on_record(self, record: PurgeRecord, age_s: float, source: Address, now: float) -> None:
         """Add a received record, which is the next one of its stream."""

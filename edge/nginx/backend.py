@@ -185,7 +185,7 @@ class NginxBackend:
 
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
         """Purge this process's cache at once, and start to purge nginx's. Return how many objects match."""
-        if purge.what == "url":
+        if purge.what == "url" and "?" in purge.value:
             purge = replace(purge, value=self._cache.services.key_of(purge.value).target)
         own = self._cache.purge(purge, ident, issued_s)
         return max(own, self._start_purge(purge))  # most objects are in both caches

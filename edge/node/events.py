@@ -4,7 +4,7 @@ import asyncio
 import logging
 import time
 from collections import Counter
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -16,7 +16,7 @@ from edge.model import HARD, PATH_MAX_BYTES, PURGE_MAX_BYTES, SOFT, ConfigError,
 from edge.node.cdn_purges import CdnPurges
 from edge.node.event_json import entries_of, event_json, purge_json
 from edge.node.order_store import OrderStore, is_stored
-from edge.node.purges import PurgeRunner
+from edge.node.purges import PAUSE_S, PurgeRunner
 from edge.state.purges import Entry
 from edge.wire.key_commands import KeyCommand
 
@@ -31,6 +31,7 @@ LISTED_MAX = 1024  # purges
 ORIGINS_MAX = 64
 OTHERS = "others"
 BATCHES: dict[str, What] = {"urls": "url", "prefixes": "prefix", "tags": "tag"}
+_CHECKED_AT_ONCE = 25  # purges of a batch
 
 Handler = Callable[[Durable], None]
 SaveElsewhere = Callable[[Durable], Awaitable[str]]  # returns why it has failed; empty if it has not
@@ -91,22 +92,19 @@ class DurableEvents:
             ConfigError: a path or tag cannot be purged.
             EventRejectedError: this node, or a member of an earlier version, cannot take so many now.
         """
-        soft, ttl_s, orders = fields.get("soft", False), fields.get("ttl_s", PURGE_TTL_S), []
-        for what, value in _named_purges(fields):
-            purge = Purge(what, value, soft)
-            if len(key := f"{what}:{purge.value}") > PURGE_MAX_BYTES:
-                raise ConfigError(what, f"has {len(key)} characters", f"use at most {PURGE_MAX_BYTES}")
-            orders.append(Order(key, SOFT if soft else HARD, ttl_s, self._cdns.names_for(purge)))
-        entries = self._node.purges.create(orders, time.monotonic())
-        self.process()
-        self._flush()
-        return self._purges_json(entries)
+        return self._create_purges(list(self._orders(fields)))
 
-    async def wait_for_room(self, fields: dict[str, Any]) -> None:
-        """Wait a moment if this node has not yet applied enough earlier purges to accept those of a request."""
+    async def create_purge_gently(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """As `create_purge`, with pauses for viewers. It waits a moment if too many earlier purges are not applied."""
+        orders = []
+        for order in self._orders(fields):
+            orders.append(order)
+            if not len(orders) % _CHECKED_AT_ONCE:
+                await asyncio.sleep(PAUSE_S)
         with suppress(TimeoutError):
             async with asyncio.timeout(APPLY_TIMEOUT_S):
-                await self._purges.wait_for_room(len(_named_purges(fields)))
+                await self._purges.wait_for_room(len(orders))
+        return self._create_purges(orders)
 
     def create_user_event(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Create a custom event from `key`, and perhaps `body` and `ttl_s`.
@@ -241,6 +239,22 @@ class DurableEvents:
         self._flush()
         return event_json(self._node, event)
 
+    def _orders(self, fields: dict[str, Any]) -> Iterator[Order]:
+        soft, ttl_s = fields.get("soft", False), fields.get("ttl_s", PURGE_TTL_S)
+        named = [(what, fields[what]) for what in KINDS if what in fields]
+        named += [(what, value) for name, what in BATCHES.items() for value in fields.get(name, ())]
+        for what, value in named:
+            purge = Purge(what, value, soft)
+            if len(key := f"{what}:{purge.value}") > PURGE_MAX_BYTES:
+                raise ConfigError(what, f"has {len(key)} characters", f"use at most {PURGE_MAX_BYTES}")
+            yield Order(key, SOFT if soft else HARD, ttl_s, self._cdns.names_for(purge))
+
+    def _create_purges(self, orders: list[Order]) -> dict[str, Any]:
+        entries = self._node.purges.create(orders, time.monotonic())
+        self.process()
+        self._flush()
+        return self._purges_json(entries)
+
     def _purges_json(self, entries: list[Entry]) -> dict[str, Any]:
         cdns = self._cdns.describe(entry.record for entry in entries)
         return purge_json(self._node, entries[-1], len(entries)) | {"cdns": cdns}
@@ -288,8 +302,3 @@ class DurableEvents:
                     log.exception(
                         "the handler of %s events %s* failed on %s", kind.name.lower(), prefix, event.key
                     )
-
-
-def _named_purges(fields: dict[str, Any]) -> list[tuple[What, str]]:
-    single = [(what, fields[what]) for what in KINDS if what in fields]
-    return single + [(what, value) for name, what in BATCHES.items() for value in fields.get(name, ())]

@@ -12,12 +12,13 @@ from edge.gossip import GossipNode
 from edge.model import HARD, SOFT, ConfigError, Durable, PurgeRecord
 from edge.node.order_store import OrderStore, Restored
 from edge.state.bounded import BoundedDict
-from edge.state.purges import Entry
+from edge.state.purges import LATE_S, Entry
 
 log = logging.getLogger(__name__)
 
-SLICE = 8  # purges that are applied in one turn of the event loop
-PAUSE_S = 0.001  # between two slices, for viewers
+# Purges in one turn of the event loop, and the pause after it. Many purges then take about a tenth of a core.
+SLICE, PAUSE_S = 4, 0.002
+HURRIED_SLICE = 32  # for purges that are late, and before the node serves
 BACKLOG_MAX = 4096  # of the cache, which replaces twice as many by one purge of everything
 _IDENTS_MAX = 8192  # as many as the largest event log holds
 
@@ -108,7 +109,11 @@ class PurgeRunner:
 
     def _apply_slice(self) -> None:
         self._timer, now = None, time.monotonic()
-        for entry in self._purges.take(SLICE if self._cache.backlog < BACKLOG_MAX else 0):
+        is_late = any(
+            now - one.ordered_at > LATE_S for one in self._purges.streams.after(self._purges.taken, 1)
+        )
+        count_max = HURRIED_SLICE if is_late or not self.is_current else SLICE
+        for entry in self._purges.take(count_max if self._cache.backlog < BACKLOG_MAX else 0):
             self._taken, record = entry, entry.record
             if record.is_gap:
                 count: int | None = self._cache.purge(

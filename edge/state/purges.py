@@ -20,6 +20,7 @@ from edge.state.bounded import BoundedDict
 RECORDS_MAX = 32_768
 RECORDS_MAX_BYTES = 8 << 20  # of keys and bodies
 STREAMS_MAX = 1024
+LATE_S = 5.0  # younger purges are fetched and applied at a pace that viewers do not notice, older ones at full speed
 _HISTORY = 4096  # earlier digests of this node that those of other nodes are compared with
 _DIGEST_BYTES = 6
 _POSITION = struct.Struct(">QQ")
@@ -53,6 +54,7 @@ class PurgeStreams:
     def __init__(self, records_max: int = RECORDS_MAX) -> None:
         self.records_max = records_max
         self._heads: dict[int, Head] = {}
+        self._digests: dict[int, int] = {}  # of the heads
         self._by_serial: dict[int, Entry] = {}
         self._by_number: dict[int, dict[int, Entry]] = {}  # by stream
         self._size_bytes = 0
@@ -166,7 +168,9 @@ class PurgeStreams:
             del self._heads[before.stream]
             self._by_number.pop(before.stream, None)
         self._heads[head.stream] = head
-        self.digest ^= _digest_of(head) ^ (_digest_of(before) if before else 0)
+        digest = _digest_of(head)
+        self.digest ^= digest ^ (self._digests.pop(before.stream) if before else 0)
+        self._digests[head.stream] = digest
         self.rank = max(self.rank, head.rank)
 
 

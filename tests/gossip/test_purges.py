@@ -97,6 +97,15 @@ def test_purges_do_not_depend_on_clocks(ahead_s):
     cluster.run_until(lambda: cluster.have(2), within_s=1)
 
 
+def test_purges_differ_although_the_clock_repeats_a_millisecond():
+    cluster = Cluster().add_all(1)
+    node = cluster.nodes["1"]
+    first = cluster.purge("1", "/a")
+    node.set_wall_offset(100.0, cluster.now)
+    node.set_wall_offset(0.0, cluster.now)
+    assert cluster.purge("1", "/b").record.at != first.record.at
+
+
 def test_node_catches_up_from_a_peer_that_has_restarted_too():
     cluster = Cluster().add_all(2)
     cluster.purge("1", "/before")

@@ -17,6 +17,7 @@ log = logging.getLogger(__name__)
 RECORDS_MAX = 8192  # in the journal; then the older half is dropped, once it is applied to all files
 WAITING_MAX = 8192  # then all waiting purges are replaced by one that matches everything
 RETRY_S = 1.0
+_GATHER_S = 0.05
 _JOBS_MAX = 4  # appending, and sometimes `touch`
 _STARTS_SHIFT = 32
 
@@ -137,6 +138,8 @@ class PurgeRecorder:
                 self._records += batch
             self._waiting = [record for record in self._waiting if record.number > number]
             self._on_recorded(number)
+            if len(batch) > 1:  # more will follow, and each sync costs as much as many purges
+                await asyncio.sleep(_GATHER_S)
 
     def _on_recorded(self, number: int) -> None:
         self._recorded_number = number
