@@ -14,7 +14,7 @@ from edge.model import Address, ConfigError
 from edge.net.text import printable
 from edge.net.text_files import read_text
 
-TIMEOUT_S = 8.0  # longer than a node waits for its disk
+TIMEOUT_S = 10.0  # longer than a node waits for its disk and for earlier purges
 _HINT = "check the address of the admin port, --token-file, and --cert and --key if it needs them"
 _META = "edge.admin."
 _HINTS = {

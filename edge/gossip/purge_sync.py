@@ -28,7 +28,7 @@ from edge.wire.purges import age_ms, decode_parts, encode_purge
 
 WAITING_MAX = 16  # peers to ask; further ones are noticed again by their next load rows
 _ANSWER_MAX_BYTES = 48 * 1024  # before compression
-_FRESH_WEIGHT = 4  # records that are not late count so many times
+_FRESH_WEIGHT = 8  # records that are not late count so many times
 _ANSWER_DATAGRAMS = 64  # that the rate limit does not count, because they were requested
 _QUERIES_PER_S, _QUERIES_BURST = 25.0, 40.0  # half of what the peer's rate limit allows
 _DELAY_S = 0.1  # after a row with an unknown digest, because the purges are probably on their way

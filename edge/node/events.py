@@ -27,6 +27,9 @@ EVENT_TTL_S = 3600
 TTL_MAX_S = 7 * 86_400
 STORE_TIMEOUT_S = 3.0
 APPLY_TIMEOUT_S = 2.0
+TURN_TIMEOUT_S = (
+    4.0  # for the purges before it; this slows down a client that sends more than the node applies
+)
 LISTED_MAX = 1024  # purges
 ORIGINS_MAX = 64
 OTHERS = "others"
@@ -180,7 +183,7 @@ class DurableEvents:
         stored, saved, _ = await asyncio.gather(
             self._wait_until_stored(),
             self._save(event),
-            self._wait_until_applied(entries[-1].serial if entries else 0),
+            self._wait_for_turn(entries[-1].serial if entries else 0),
         )
         now = self._purges_json(entries) if entries else event_json(self._node, event) if event else {}
         problem = "; ".join(filter(None, (stored, saved)))
@@ -274,6 +277,12 @@ class DurableEvents:
         except TimeoutError:
             return f"this node's disk has not stored it within {STORE_TIMEOUT_S:g} s"
         return self._store.problem
+
+    async def _wait_for_turn(self, serial: int) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(TURN_TIMEOUT_S):
+                await self._purges.wait_until_taken(serial)
+        await self._wait_until_applied(serial)
 
     async def _wait_until_applied(self, serial: int) -> None:
         with suppress(TimeoutError):

@@ -16,8 +16,8 @@ from edge.state.purges import LATE_S, Entry
 
 log = logging.getLogger(__name__)
 
-# Purges in one turn of the event loop, and the pause after it. Many purges then take about a tenth of a core.
-SLICE, PAUSE_S = 4, 0.002
+# Purges in one turn of the event loop, and the pause after it.
+SLICE, PAUSE_S = 2, 0.002
 HURRIED_SLICE = 32  # for purges that are late, and before the node serves
 BACKLOG_MAX = 4096  # of the cache, which replaces twice as many by one purge of everything
 _IDENTS_MAX = 8192  # as many as the largest event log holds
@@ -71,7 +71,7 @@ class PurgeRunner:
             self._store.forget_peers()
         serial = self._purges.streams.serial
         self.process()
-        await self._until(lambda: self._purges.taken >= serial)
+        await self.wait_until_taken(serial)
         self._cache.when_recorded(partial(setattr, self, "is_current", True))
 
     def process(self) -> None:
@@ -92,6 +92,10 @@ class PurgeRunner:
     async def wait_for_room(self, count: int) -> None:
         """Wait until the node can accept so many purges."""
         await self._until(lambda: self._purges.room >= count)
+
+    async def wait_until_taken(self, serial: int) -> None:
+        """Wait until the cache has begun all entries up to a serial."""
+        await self._until(lambda: self._purges.taken >= serial)
 
     async def wait_until_applied(self, serial: int) -> None:
         """Wait until all entries up to a serial are applied and stored."""
