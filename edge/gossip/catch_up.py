@@ -9,6 +9,7 @@ from edge.model import HARD, PROTOCOL_TAG, SOFT, Status
 
 PATIENCE_S = 3.0  # for a first peer, and for equal tables of members and events
 SEEDS_PATIENCE_S = 1.0  # for the other seeds, because the first one to answer may have been away too
+IDLE_PATIENCE_S = 10.0  # for a moment in which nothing is missing; there is none while purges keep coming
 CATCH_UP_MAX_S = 30.0
 _ASKED_MAX = 8  # members; the load rows of the others show whether they have more
 _CHECK_EVERY_S = 0.02
@@ -58,7 +59,8 @@ class CatchUp:
                 self._purge_sync.ask(member.address, now)
         has_answers = self._purge_sync.completed > 0 if self._asked else bool(members)
         knows_all = self._sync.was_equal and (self._joiner.knows_all_seeds or waited_s >= SEEDS_PATIENCE_S)
-        if self._purge_sync.is_idle and has_answers and (knows_all or waited_s >= PATIENCE_S):
+        is_done = self._purge_sync.is_idle or (waited_s >= IDLE_PATIENCE_S and not self._purge_sync.is_asking)
+        if is_done and has_answers and (knows_all or waited_s >= PATIENCE_S):
             self._end("", "", now)
         elif self._purge_sync.is_idle and waited_s >= PATIENCE_S:
             # Soft, because a node that is cut off may have lost the origin too, and stale objects then help.

@@ -44,6 +44,7 @@ class _Round:
     peer: Address
     low: int  # the first stream of the present page
     is_whole: bool  # False: ends after one page
+    is_asked: bool = False  # by `ask`
     digest: int | None = None  # of the peer, at its first answer
     targets: dict[int, int] | None = None  # numbers on this page at first sight; None: not seen yet
     next_low: int = 0
@@ -80,6 +81,11 @@ class PurgeSync:
     def is_idle(self) -> bool:
         """Whether this node knows of no purge that it lacks and can still fetch."""
         return not (self._round or self._asked or self._ahead or self._holes)
+
+    @property
+    def is_asking(self) -> bool:
+        """Whether a round for `ask` has not ended yet."""
+        return bool(self._asked or (self._round and self._round.is_asked))
 
     def start(self) -> None:
         """The purges of an earlier process are restored."""
@@ -249,7 +255,7 @@ class PurgeSync:
     def _next_round(self) -> _Round | None:
         core, streams = self._core, self._streams
         if self._asked:
-            return _Round(self._asked.popitem()[0], 0, is_whole=True)
+            return _Round(self._asked.popitem()[0], 0, is_whole=True, is_asked=True)
         while self._holes:
             stream, (source, number) = self._holes.popitem(last=False)
             if streams.last(stream) < number:

@@ -305,3 +305,12 @@ def test_journal_finds_a_purge_of_one_query():
     table = PurgeTable([Record(2, "url", "/a.jpg?width=640", soft=False, at=0.0, ident="")])
     found = [table.stale_from(key, (), 1) for key in ("/a.jpg?width=640", "/a.jpg?width=320", "/a.jpg")]
     assert found == [REMOVED, UNTOUCHED, UNTOUCHED]
+
+
+async def test_journal_stays_short_while_purges_keep_coming(world, monkeypatch):
+    monkeypatch.setattr(recorder, "RECORDS_MAX", 50)
+    cache = await world.start()
+    for number in range(600):
+        cache.purge(Purge("url", f"/{number}"))
+        await asyncio.sleep(0.001)
+    assert len(tier(cache).recorder._records) < 300

@@ -119,6 +119,17 @@ def test_node_catches_up_from_a_peer_that_has_restarted_too():
     assert cluster.applied == {"1": [], "2": ["url:/a", "url:/b"]}
 
 
+def test_node_catches_up_while_purges_keep_coming():
+    cluster = Cluster().add_all(2)
+    away = cluster.stop("2")
+    cluster.purge("1", *paths(300))
+    returned = cluster.add("2", away, catch_up=True)
+    while returned.caught_up_at is None:
+        cluster.purge("1", *paths(60))
+        cluster.run(0.05)
+    assert (returned.purges.gaps, cluster.now < 11) == (0, True)
+
+
 def test_node_revalidates_everything_if_missed_purges_are_no_longer_kept():
     cluster = Cluster().add_all(2)
     away = cluster.stop("2")

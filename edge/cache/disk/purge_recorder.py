@@ -140,6 +140,7 @@ class PurgeRecorder:
             self._on_recorded(number)
             if len(batch) > 1:  # more will follow, and each sync costs as much as many purges
                 await asyncio.sleep(_GATHER_S)
+            return  # further purges have woken `run` again, which compacts the journal in between
 
     def _on_recorded(self, number: int) -> None:
         self._recorded_number = number
