@@ -1,6 +1,7 @@
 """What a node has acknowledged outlives its process, and a state file that fails does not stop it."""
 
 import asyncio
+import json
 import os
 import sqlite3
 import time
@@ -254,6 +255,8 @@ async def test_command_says_if_there_is_no_folder(running):
     pune = await running.start("pune")
     result = await run_edge("purge", "--url=/a", f"--admin={pune.member.admin}")
     assert (result.exit_code, result.stderr) == (0, f"edge: not stored: {order_store.NO_FOLDER}\n")
+    result = await run_edge("purge", "--url=/a", "--output=json", f"--admin={pune.member.admin}")
+    assert (json.loads(result.stdout)["not_stored"], result.stderr) == (order_store.NO_FOLDER, "")
 
 
 async def test_two_nodes_cannot_share_a_folder(running, tmp_path):

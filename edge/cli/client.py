@@ -140,9 +140,9 @@ def request(
 
 
 def _warn_once(text: str) -> None:
-    """Print a warning at the end of the running command, once."""
+    """Print a warning at the end of the running command, once. JSON output has it as a field instead."""
     command = click.get_current_context(silent=True)
-    if command and command.meta.get(f"{_META}warning") != text:
+    if command and command.params.get("output") != "json" and command.meta.get(f"{_META}warning") != text:
         command.meta[f"{_META}warning"] = text
         command.call_on_close(lambda: click.echo(f"edge: {printable(text)}", err=True))
 

@@ -21,6 +21,8 @@ def differences(released, today):
             was, now = fact.get(key), today[name].get(key)
             if key == "pattern" and fact.get("type") in ("integer", "number"):
                 continue  # it limits only text, which the release did not accept
+            if key == "maxLength" and name.startswith("body ") and was and now and now > was:
+                continue  # a request may be longer than before
             if isinstance(now, list) and isinstance(was, str):
                 was = [was]
             if isinstance(was, list) and isinstance(now, list):
