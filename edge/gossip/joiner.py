@@ -47,7 +47,7 @@ class Joiner:
 
     @property
     def knows_all_seeds(self) -> bool:
-        """Whether each seed is a member of which this node has heard, alive or not."""
+        """Whether every seed is in the member table, with any status."""
         return all(self._core.members.by_address(seed) for seed in self._seeds)
 
     def on_join(self, message: Join, source: Address, now: float) -> None:

@@ -69,7 +69,8 @@ class PurgeSync:
         self._timer = core.timers.at(now, self._step)
         self._asked: dict[Address, None] = {}  # peers that are to be asked in any case
         self._ahead = BoundedDict[str, None](WAITING_MAX)  # members whose rows have an unknown digest
-        self._holes = BoundedDict[int, tuple[Address, int]](WAITING_MAX)  # by stream: who has which number
+        # By stream: the sender and the number of a record that this node could not take yet.
+        self._holes = BoundedDict[int, tuple[Address, int]](WAITING_MAX)
         self._parts = BoundedDict[tuple[int, int], bytes](WAITING_MAX)  # of records that are still arriving
         self._queries = TokenBucket(_QUERIES_PER_S, _QUERIES_BURST, now)
         self._requested_datagrams = 0

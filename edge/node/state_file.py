@@ -27,7 +27,7 @@ CREATE TABLE purges (last INTEGER PRIMARY KEY, json BLOB NOT NULL, crc INTEGER N
 PRAGMA user_version = {FORMAT};
 COMMIT;
 """
-# The last: a table is missing.
+# SQLITE_ERROR means that a table is missing.
 _DAMAGED = (
     sqlite3.SQLITE_CORRUPT,
     sqlite3.SQLITE_NOTADB,
@@ -145,7 +145,7 @@ class StateFile:
         if not self.path.exists():
             self.path.touch(mode=0o600)
         db = self._db = sqlite3.connect(self.path, timeout=0, isolation_level=None, check_same_thread=False)
-        # So it needs no shared memory, which network disks lack.
+        # In this mode SQLite needs no shared memory, which network disks lack.
         db.execute("PRAGMA locking_mode = EXCLUSIVE")
         if (found := _format_of(db)) > FORMAT:
             raise UnusableStateError(f"it has format {found}, which needs a newer version")
