@@ -13,7 +13,8 @@ class ViewerCurve:
 
     def __init__(self, scenario: Scenario) -> None:
         self._peak = scenario.audience.peak
-        self._curve = Curve(scenario.audience.start, scenario.event)
+        points, start = scenario.points, scenario.audience.start
+        self._curve = Curve.through(points) if points else Curve(start, scenario.event)
 
     def viewers(self, at_s: float) -> float:
         """Number of viewers at a time."""

@@ -23,7 +23,7 @@ class IspLoss(Dated, frozen=True, tag="isp-loss"):
     """A share of the datagrams is lost, by provider, or by city for those in `zones`."""
 
     for_s: Span
-    losses: dict[str, Share]
+    losses: dict[str, Share] = {}  # noqa: RUF012  (msgspec copies it)
     rise_s: Span = 60
     zones: dict[str, Share] = {}  # noqa: RUF012  (msgspec copies it)
     note: Note = ""

@@ -1,28 +1,29 @@
-"""Reads scenario files; an error names the field and what to write there."""
+"""Reads scenario files and curves; an error names the field and what to write there."""
 
-import difflib
+import os.path
 import re
-from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, get_args
 
 import msgspec
+from msgspec.structs import replace
 
 from edge.config.toml import read_toml
-from edge.demo.cities import CITIES
-from edge.demo.match.events import Event
+from edge.demo.match.events import DAY_S, Event
 from edge.model import ConfigError
 from edge.net.text_files import read_text
-from loadtest.scenario.faults import Fault, IspLoss, Partition
-from loadtest.scenario.figures import FIGURES
-from loadtest.scenario.schema import Audience, Scenario
+from loadtest.scenario.checks import check, closest
+from loadtest.scenario.curve_file import read_curve
+from loadtest.scenario.faults import Fault
+from loadtest.scenario.schema import ENDLESS_SESSION_S, VIEWERS_MAX, Audience, Points, Scenario
 
 FOLDER = Path(__file__).resolve().parent.parent / "scenarios"
-_ROUNDING = 0.001
 _AT = re.compile(r" - at `\$\.?(.*)`$")
 _TABLES = {"event": Event, "fault": Fault}
-ZONES = tuple(one.name for one in CITIES)
-ISPS = tuple(sorted({one.isp for one in CITIES}))
+_NOT_WRITTEN = {
+    "name": "the name of the file is that of the scenario",
+    "points": 'put them in a CSV file, and write curve = "viewers.csv"',
+}
 
 
 def names() -> list[str]:
@@ -31,26 +32,94 @@ def names() -> list[str]:
 
 
 def load(name: str) -> Scenario:
-    """A scenario of this package by its name, or any by the path of its file; raises ConfigError if it is wrong."""
-    path = Path(name) if name.lower().endswith(".toml") else FOLDER / f"{name}.toml"
-    if not path.is_file():
-        raise ConfigError(
-            "scenario", f"no {name}", _closest(name, names()) + "; or give the path of a .toml file"
-        )
-    return parse(read_text(str(path), "scenario"), path.name)
+    """A scenario of this package by its name, or that of a .toml file, or of a CSV file of viewers over time.
+
+    ``viewers.csv#total`` selects one of several series. Raises ConfigError if the file is missing or wrong.
+    """
+    path, series = (FOLDER / f"{name}.toml", "") if name in names() else _find_file(name, Path())
+    if path is None:
+        hint = closest(name, names()) + "; or give the path of a .toml or .csv file"
+        raise ConfigError("scenario", f"no {name}", hint)
+    if path.suffix.lower() == ".toml":
+        return parse(read_text(str(path), "scenario"), path.name, path.parent)
+    title = f"Viewers of {path.name}" + (f", {series}" if series else "")
+    return _with_points(_without_file(path.stem, title), read_curve(path, series))
 
 
-def parse(text: str, where: str) -> Scenario:
-    """A scenario from the text of the file `where`; raises ConfigError if it is wrong."""
+def steady(viewers: int, seconds: float, ramp_s: float) -> Scenario:
+    """`viewers` arrive within `ramp_s` and stay until the end; `seconds` includes that time.
+
+    Raises ConfigError if a number is out of bounds.
+    """
+    if not 1 <= viewers <= VIEWERS_MAX:
+        raise ConfigError("viewers", f"is {viewers}", f"give 1 to {VIEWERS_MAX:,.0f}")
+    if not 0 < seconds <= DAY_S:
+        raise ConfigError("duration", f"is {seconds:g} s", "give more than 0 s, and at most a day")
+    if not 0 <= ramp_s <= seconds:
+        raise ConfigError("ramp", f"is {ramp_s:g} s", f"give at most the duration, {seconds:g} s")
+    points = {0.0: 0.0} | {float(ramp_s): float(viewers), float(seconds): float(viewers)}
+    return _with_points(_without_file("steady", f"{viewers:,} viewers"), tuple(points.items()))
+
+
+def parse(text: str, where: str, folder: Path = Path()) -> Scenario:
+    """A scenario from the text of the file `where` in `folder`; raises ConfigError if it is wrong."""
     raw = read_toml(text, where, "write [section] lines and field = value lines")
-    if "name" in raw:
-        raise ConfigError(f"{where}: name", "is not a field", "the name of the file is that of the scenario")
+    for field, hint in _NOT_WRITTEN.items():
+        if field in raw:
+            raise ConfigError(f"{where}: {field}", "is not a field", hint)
     try:
         scenario = msgspec.convert(raw, Scenario, strict=False)  # numbers may be text
     except msgspec.ValidationError as error:
         raise _explain(str(error), raw, where) from None
-    _check(scenario, where)
-    return msgspec.structs.replace(scenario, name=Path(where).stem)
+    if scenario.curve:
+        scenario = _with_curve(scenario, raw.get("audience", {}), where, folder)
+    else:
+        for field, value in (("for_s", scenario.for_s), ("audience.peak", scenario.audience.peak)):
+            if not value:
+                raise ConfigError(f"{where}: {field}", "is missing", 'write it, or curve = "viewers.csv"')
+        if not (scenario.event or scenario.audience.start):
+            hint = 'add an [[event]], audience.start, or curve = "viewers.csv"'
+            raise ConfigError(where, "has no viewers at any time", hint)
+    check(scenario, where)
+    return replace(scenario, name=Path(where).stem, title=scenario.title or Path(where).stem)
+
+
+def _find_file(name: str, folder: Path) -> tuple[Path | None, str]:
+    """The file, if there is one, and the series that follows a # in its name."""
+    for end in (len(name), *(index for index, letter in enumerate(name) if letter == "#")):
+        if os.path.isfile(folder / name[:end]):  # noqa: PTH113  (Path raises if the name is too long)
+            return folder / name[:end], name[end + 1 :]
+    return None, ""
+
+
+def _without_file(name: str, title: str) -> Scenario:
+    return Scenario(name=name, title=title, audience=Audience(session_s=ENDLESS_SESSION_S))
+
+
+def _with_curve(scenario: Scenario, audience_fields: dict[str, Any], where: str, folder: Path) -> Scenario:
+    """The scenario with the points of the file that it names."""
+    if scenario.event or "start" in audience_fields:
+        field = "[[event]]" if scenario.event else "audience.start"
+        raise ConfigError(f"{where}: curve", f"gives the viewers, and so does {field}", "remove one of them")
+    path, series = _find_file(scenario.curve, folder)
+    if path is None:
+        hint = f"give the path of a CSV file, relative to {where}"
+        raise ConfigError(f"{where}: curve", f"no file {folder / scenario.curve}", hint)
+    try:
+        points = read_curve(path, series)
+    except ConfigError as error:
+        raise ConfigError(f"{where}: curve: {error.field}", error.problem, error.hint) from None
+    if "session_s" not in audience_fields:
+        scenario = replace(scenario, audience=replace(scenario.audience, session_s=ENDLESS_SESSION_S))
+    return _with_points(scenario, points)
+
+
+def _with_points(scenario: Scenario, points: Points) -> Scenario:
+    """The scenario with these numbers of viewers; its own peak scales them, and its own length is kept."""
+    peak = max(viewers for _, viewers in points)
+    shares = tuple((at_s, viewers / peak) for at_s, viewers in points)
+    audience = replace(scenario.audience, peak=scenario.audience.peak or peak, start=shares[0][1])
+    return replace(scenario, for_s=scenario.for_s or points[-1][0], audience=audience, points=shares)
 
 
 def _explain(message: str, raw: dict[str, Any], where: str) -> ConfigError:
@@ -68,94 +137,8 @@ def _explain(message: str, raw: dict[str, Any], where: str) -> ConfigError:
         if kind in kinds:
             known = f"{kind} has {', '.join(kinds[kind].__struct_fields__)}"
         if kind and kind not in kinds:
-            return ConfigError(f"{where}: {place}", f"no kind {kind!r}", _closest(kind, kinds))
+            return ConfigError(f"{where}: {place}", f"no kind {kind!r}", closest(kind, kinds))
     elif not place or "[" not in place:
-        known = f"a scenario has {', '.join(one for one in Scenario.__struct_fields__ if one != 'name')}"
-    hint = known or "loadtest/scenario/schema.py lists the fields and their bounds"
+        known = f"a scenario has {', '.join(one for one in Scenario.__struct_fields__ if one not in _NOT_WRITTEN)}"
+    hint = known or "docs/simulation.md lists the fields"
     return ConfigError(f"{where}: {place}" if place else where, problem[:1].lower() + problem[1:], hint)
-
-
-def _check(scenario: Scenario, where: str) -> None:
-    """Check rules between fields."""
-    _check_audience(scenario.audience, f"{where}: audience")
-    for index, one in enumerate(scenario.event):
-        if one.at_s >= scenario.for_s:
-            raise ConfigError(
-                f"{where}: event[{index}].at_s", f"{one.at_s:g} is after the end", _end(scenario)
-            )
-        if index and one.at_s < scenario.event[index - 1].at_s:
-            raise ConfigError(
-                f"{where}: event[{index}].at_s", "is before the event above", "write them in order of time"
-            )
-    for index, fault in enumerate(scenario.fault):
-        if fault.at_s >= scenario.for_s:
-            raise ConfigError(
-                f"{where}: fault[{index}].at_s", f"{fault.at_s:g} is after the end", _end(scenario)
-            )
-        _check_places(fault, f"{where}: fault[{index}]")
-    for index, expected in enumerate(scenario.expect):
-        if expected.figure not in FIGURES:
-            raise ConfigError(
-                f"{where}: expect[{index}].figure",
-                f"no {expected.figure!r}",
-                _closest(expected.figure, FIGURES),
-            )
-    _check_sources(scenario, where)
-
-
-def _check_audience(audience: Audience, where: str) -> None:
-    for name, parts in (("rung", audience.rung), ("network", audience.network)):
-        total = sum(one.share for one in parts)
-        if parts and abs(total - 1) > _ROUNDING:
-            raise ConfigError(f"{where}.{name}", f"the shares add up to {total:g}", "make them add up to 1")
-    for city in audience.cities:
-        if city not in ZONES:
-            raise ConfigError(f"{where}.cities", f"no {city!r}", _closest(city, ZONES))
-    total = sum(audience.cities.values())
-    if total > 1 + _ROUNDING or (len(audience.cities) == len(ZONES) and total < 1 - _ROUNDING):
-        raise ConfigError(
-            f"{where}.cities",
-            f"the shares add up to {total:g}",
-            "make them add up to 1, or less without some cities",
-        )
-
-
-def _check_places(fault: Fault, where: str) -> None:
-    """Check the names of zones and providers."""
-    if isinstance(fault, Partition):
-        zones: tuple[str, ...] = fault.zones
-    elif isinstance(fault, IspLoss):
-        zones = tuple(fault.zones)
-        for isp in fault.losses:
-            if isp not in ISPS:
-                raise ConfigError(f"{where}.losses", f"no provider {isp!r}", _closest(isp, ISPS))
-    else:
-        zones = (fault.zone,) if hasattr(fault, "zone") else ()
-    for zone in zones:
-        if zone not in ZONES:
-            raise ConfigError(f"{where}: zone", f"no {zone!r}", _closest(zone, ZONES))
-
-
-def _check_sources(scenario: Scenario, where: str) -> None:
-    known = [one.where for one in scenario.source]
-    for index, point in enumerate(scenario.published):
-        if point.source not in known:
-            raise ConfigError(
-                f"{where}: published[{index}].source",
-                f"{point.source!r} is not a source",
-                _closest(point.source, known),
-            )
-        if point.at_s > scenario.for_s:
-            raise ConfigError(
-                f"{where}: published[{index}].at_s", f"{point.at_s:g} is after the end", _end(scenario)
-            )
-
-
-def _end(scenario: Scenario) -> str:
-    return f"the scenario ends at for_s = {scenario.for_s:g}"
-
-
-def _closest(name: str, known: Iterable[str]) -> str:
-    every = sorted(known)
-    near = difflib.get_close_matches(name, every, n=1)
-    return f"did you mean {near[0]}?" if near else f"known are {', '.join(every)}"

@@ -9,6 +9,11 @@ from loadtest.scenario.faults import Fault
 
 Operator = Literal["<=", ">=", "=="]
 Text = Annotated[str, Meta(min_length=1, max_length=400)]
+Label = Annotated[str, Meta(max_length=32)]
+Points = tuple[tuple[float, float], ...]  # seconds, and a value then; in order of time
+VIEWERS_MAX = 1e9
+CITIES_MAX = 64
+ENDLESS_SESSION_S = 1e10  # viewers leave only when their number falls
 
 
 class Rung(Struct, frozen=True, forbid_unknown_fields=True):
@@ -30,19 +35,30 @@ class Network(Struct, frozen=True, forbid_unknown_fields=True):
     )
 
 
+class CityDetails(Struct, frozen=True, forbid_unknown_fields=True):
+    """Where a city is, and the provider of its nodes."""
+
+    name: Label
+    lat: Annotated[float, Meta(ge=-90, le=90)] | None = None
+    lon: Annotated[float, Meta(ge=-180, le=180)] | None = None
+    region: Label = ""
+    isp: Label = ""
+
+
 class Fleet(Struct, frozen=True, forbid_unknown_fields=True):
     """The nodes, which are in the cities in proportion to their viewers."""
 
-    nodes: Annotated[int, Meta(ge=1, le=5000)]
-    capacity: Annotated[int, Meta(ge=1, le=10_000_000)]  # viewers of one node, on average
+    nodes: Annotated[int, Meta(ge=1, le=5000)] = 0  # 0: as many as the peak needs
+    capacity: Annotated[int, Meta(ge=1, le=10_000_000)] = 0  # viewers of a node on average; 0: as measured
 
 
 class Audience(Struct, frozen=True, forbid_unknown_fields=True):
     """The viewers."""
 
-    peak: Annotated[float, Meta(gt=0, le=1e9)]  # viewers
-    rung: Annotated[tuple[Rung, ...], Meta(min_length=1, max_length=12)]
-    cities: dict[str, Share] = {}  # of all viewers; cities that are not named share the rest as usual
+    peak: Annotated[float, Meta(gt=0, le=VIEWERS_MAX)] = 0  # viewers; 0 in a file: that of the curve
+    rung: Annotated[tuple[Rung, ...], Meta(min_length=1, max_length=12)] = (Rung("top", 2000, 1.0),)
+    cities: dict[str, Share] = {}  # of all viewers; built-in cities that are not named share the rest
+    city: Annotated[tuple[CityDetails, ...], Meta(max_length=CITIES_MAX)] = ()
     network: Annotated[tuple[Network, ...], Meta(max_length=12)] = ()  # empty: fast enough for all bitrates
     start: Share = 0.0  # of the peak, at the beginning
     session_s: Span = 2400  # mean length of a session; another viewer follows each who leaves; assumption
@@ -88,14 +104,16 @@ class Expect(Struct, frozen=True, forbid_unknown_fields=True):
 class Scenario(Struct, frozen=True, forbid_unknown_fields=True):
     """One file."""
 
-    title: Text
-    for_s: Annotated[float, Meta(gt=0, le=DAY_S)]
-    fleet: Fleet
-    audience: Audience
-    event: Annotated[tuple[Event, ...], Meta(min_length=1, max_length=200)]
-    source: Annotated[tuple[Source, ...], Meta(min_length=1, max_length=50)]
-    expect: Annotated[tuple[Expect, ...], Meta(min_length=1, max_length=50)]
+    title: Text = ""
+    for_s: Annotated[float, Meta(gt=0, le=DAY_S)] = 0  # 0 in a file: the length of the curve
+    fleet: Fleet = Fleet()
+    audience: Audience = Audience()
+    curve: Annotated[str, Meta(max_length=1000)] = ""  # a CSV file of viewers over time, in place of events
+    event: Annotated[tuple[Event, ...], Meta(max_length=200)] = ()
+    source: Annotated[tuple[Source, ...], Meta(max_length=50)] = ()
+    expect: Annotated[tuple[Expect, ...], Meta(max_length=50)] = ()
     fault: Annotated[tuple[Fault, ...], Meta(max_length=50)] = ()
     assumption: Annotated[tuple[Assumption, ...], Meta(max_length=50)] = ()
     published: Annotated[tuple[Published, ...], Meta(max_length=50)] = ()
     name: str = ""  # the file's; not written in it
+    points: Points = ()  # of the curve, as shares of the peak; not written in the file

@@ -61,7 +61,7 @@ PUBLISHED = '[[published]]\nat_s = 1\nfigure = "viewers"\nvalue = 1\nsource = "n
     ("old", "new", "message"),
     [
         ("peak = 5000", "peak = -1", r"small\.toml: audience\.peak: expected float > 0"),
-        ("peak = 5000", "", r"small\.toml: audience: object missing required field peak"),
+        ("peak = 5000", "", r"small\.toml: audience\.peak: is missing; write it, or curve ="),
         ('kind = "toss"', 'kind = "tos"', r"event\[0\]\.kind: no kind 'tos'; did you mean toss\?"),
         ("at_s = 0", "at_s = 0\nx = 1", r"event\[0\]: .*unknown field x; toss has at_s, share, over_s"),
         ("at_s = 0", "at_s = 700", r"event\[0\]\.at_s: 700 is after the end; .* ends at for_s = 600"),

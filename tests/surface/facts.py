@@ -23,6 +23,8 @@ def differences(released, today):
                 continue  # it limits only text, which the release did not accept
             if key == "maxLength" and name.startswith("body ") and was and now and now > was:
                 continue  # a request may be longer than before
+            if name.startswith("scenario.") and _became_optional(key, fact, today[name]):
+                continue
             if isinstance(now, list) and isinstance(was, str):
                 was = [was]
             if isinstance(was, list) and isinstance(now, list):
@@ -31,6 +33,13 @@ def differences(released, today):
             elif was != now:
                 found.append(f"{name}: {key} is {now!r}; make it {was!r} again, as in the release")
     return found
+
+
+def _became_optional(key, released, today):
+    """Whether a difference only lets a file leave out what it had to have."""
+    if not released.get("required") or today.get("required"):
+        return False
+    return key in ("required", "default") or (key == "minItems" and key not in today)
 
 
 def of_schema(name, schema, definitions=None):

@@ -1,7 +1,7 @@
 """The audience over time: straight lines between points, changed by one event after another, minus breaks."""
 
 from bisect import bisect_right
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from edge.demo.match.events import Drinks, Event, Innings, Rain, StarWalksIn, Wicket
@@ -38,6 +38,14 @@ class Curve:
         self._breaks: list[_Break] = []
         for event in events:
             self._add(event)
+
+    @classmethod
+    def through(cls, points: Sequence[tuple[float, float]]) -> "Curve":
+        """Straight lines between these times and shares, which are in order of time."""
+        curve = cls(0.0, ())
+        curve._times = [at_s for at_s, _ in points]
+        curve._shares = [share for _, share in points]
+        return curve
 
     def share(self, at_s: float) -> float:
         """Their share at a time."""
