@@ -24,13 +24,15 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
-.PHONY: help install run monitoring test integration sim check tools ci bench speed swarm fuzz soak chart metrics settings
+.PHONY: help install install-loadtest run monitoring test integration sim check tools ci bench speed swarm fuzz soak chart metrics settings
 .PHONY: dist release image loadtest-image image-test e2e e2e-kind clean lock
 
 help:  ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "make %-14s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' Makefile
 
 install: $(VENV)/.installed  ## what `edge` needs to run, in .venv
+
+install-loadtest: $(VENV)/.installed-dev  ## the same, and what `edge loadtest` and the tests need
 
 run: $(VENV)/.installed  ## the demo: eight cities, a live stream, viewers and the live page
 	@$(BIN)/edge demo $(ARGS)
@@ -126,7 +128,7 @@ clean:  ## remove the virtual environment, the fetched player and all caches
 lock: $(VENV)/.installed-dev  ## write the lock files anew, keeping pins that still fit (ARGS=--upgrade: the newest)
 	$(LOCK) --group build -o requirements.lock pyproject.toml
 	$(LOCK) --group build --extra tracing -o requirements-tracing.lock pyproject.toml
-	$(LOCK) --group dev --extra tracing -o requirements-dev.lock pyproject.toml
+	$(LOCK) --group dev --extra loadtest --extra tracing -o requirements-dev.lock pyproject.toml
 	$(LOCK) --group drive -c requirements-dev.lock -o loadtest/requirements.lock
 
 LOCK = $(BIN)/uv pip compile --universal --python-version 3.11 --generate-hashes \

@@ -21,3 +21,8 @@ def create_client(**options: Any) -> aiohttp.ClientSession:
     One client sends the requests of many viewers. With aiohttp's cookie jar, all would act as the last who logged in.
     """
     return aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar(), **options)
+
+
+def create_viewer_client(**options: Any) -> aiohttp.ClientSession:
+    """A client for one simulated viewer, which keeps cookies as a browser does, also those of IP addresses."""
+    return aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True, quote_cookie=False), **options)

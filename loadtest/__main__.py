@@ -1,11 +1,11 @@
 """`python -m loadtest COMMAND`."""
 
-import importlib
 import sys
 
 import click
 
 from edge.model import ConfigError
+from loadtest.extra import import_command
 
 COMMANDS = {  # module of each
     "bench": "loadtest.bench.command",
@@ -14,6 +14,7 @@ COMMANDS = {  # module of each
     "epidemic": "loadtest.epidemic.command",
     "liars": "loadtest.liars.command",
     "merge": "loadtest.drive.command",
+    "play": "loadtest.drive.play_command",
     "record": "loadtest.traffic.recording",
     "report": "loadtest.report.command",
     "sim": "loadtest.match.command",
@@ -30,10 +31,7 @@ class _Commands(click.Group):
         return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:  # noqa: ARG002
-        if cmd_name not in COMMANDS:
-            return None
-        command: click.Command = getattr(importlib.import_module(COMMANDS[cmd_name]), f"{cmd_name}_command")
-        return command
+        return import_command(COMMANDS[cmd_name], cmd_name) if cmd_name in COMMANDS else None
 
 
 @click.group(cls=_Commands)

@@ -19,6 +19,7 @@ NAMES = (
     "init",
     "keygen",
     "keys",
+    "loadtest",
     "log-level",
     "members",
     "monsoon",
@@ -76,6 +77,10 @@ def main() -> None:
 
 def _import_command(name: str) -> click.Command | None:
     """Import only the module of this command, so that nodes start faster and `edge keygen` prints at once."""
+    if name == "loadtest":
+        from loadtest.extra import import_command
+
+        return import_command("loadtest.drive.play_command", "play")
     return _service_command(name) or _client_command(name)
 
 

@@ -13,7 +13,7 @@ from edge.config import TOKEN_FIELD
 from edge.http.keys import Kind, kind_of
 from edge.model import ConfigError
 from edge.public.signing.container import claim_for_prefix, claim_for_uri
-from edge.public.signing.keys import Key, read_keys
+from edge.public.signing.keys import read_signing_key
 from edge.public.signing.token import RENEW_BY_COOKIE, create_token
 
 _KEY_FILE = "--key-file"
@@ -86,7 +86,7 @@ def sign_url(
     if renew_s:
         claims |= {"cdnistt": RENEW_BY_COOKIE, "cdniets": renew_s}
     claims |= {name: value for name, value in (("iss", issuer), ("aud", audience)) if value}
-    token = create_token(claims, _signer(key_file, key_id))
+    token = create_token(claims, read_signing_key(key_file, key_id, _KEY_FILE))
     query = f"{parsed.raw_query_string}&" if parsed.raw_query_string else ""
     signed = f"{url_without_query}?{query}{TOKEN_FIELD}={token}"
     if output == "json":
@@ -95,12 +95,3 @@ def sign_url(
         )
     else:
         click.echo(signed)
-
-
-def _signer(path: str, key_id: str | None) -> Key:
-    keys = read_keys(path, _KEY_FILE)
-    matching = [key for key in keys if key.sign_key is not None and key_id in (None, key.kid)]
-    if not matching:
-        which = f"no private key with the id {key_id}" if key_id else "public keys only"
-        raise ConfigError(_KEY_FILE, f"{path} has {which}", "pass the file that `edge keygen --jwks` created")
-    return matching[0]

@@ -1,9 +1,15 @@
-"""What a player reports with each request: CTA-5004, version 1, as a query field."""
+"""What a player reports with each request: CTA-5004, version 1, as a query field or as headers."""
 
 from typing import NamedTuple
 from urllib.parse import quote
 
 _ROUNDING = 100  # of buffer in milliseconds and throughput in kilobits
+_HEADERS = {
+    "CMCD-Object": ("br", "ot"),
+    "CMCD-Request": ("bl", "mtp", "su"),
+    "CMCD-Session": ("sf", "sid", "st"),
+    "CMCD-Status": ("bs",),
+}
 
 
 class PlayerState(NamedTuple):
@@ -16,23 +22,40 @@ class PlayerState(NamedTuple):
     kbps: float | None = None  # bitrate of the object
     buffer_s: float | None = None
     throughput_kbps: float | None = None
+    is_dash: bool = False
+    is_live: bool = True
 
 
 def cmcd_query(state: PlayerState) -> str:
-    """`CMCD=…`, percent-encoded, with the keys in alphabetical order, for a live HLS stream."""
+    """`CMCD=…`, percent-encoded."""
+    return "CMCD=" + quote(",".join(_fields(state).values()), safe="")
+
+
+def cmcd_headers(state: PlayerState) -> dict[str, str]:
+    """The headers that have a value."""
+    fields = _fields(state)
+    headers = {
+        name: ",".join(fields[key] for key in keys if key in fields) for name, keys in _HEADERS.items()
+    }
+    return {name: value for name, value in headers.items() if value}
+
+
+def _fields(state: PlayerState) -> dict[str, str]:
+    """The text of each key that has a value, in alphabetical order."""
     keys: dict[str, int | str | bool | None] = {
         "bl": None if state.buffer_s is None else _round(state.buffer_s * 1000),
         "br": None if state.kbps is None else round(state.kbps),
         "bs": state.starved or None,
         "mtp": None if state.throughput_kbps is None else _round(state.throughput_kbps),
         "ot": state.object_type,
-        "sf": "h",
+        "sf": "d" if state.is_dash else "h",
         "sid": f'"{state.session_id}"',
-        "st": "l",
+        "st": "l" if state.is_live else "v",
         "su": state.startup or None,
     }
-    fields = [key if value is True else f"{key}={value}" for key, value in keys.items() if value is not None]
-    return "CMCD=" + quote(",".join(fields), safe="")
+    return {
+        key: key if value is True else f"{key}={value}" for key, value in keys.items() if value is not None
+    }
 
 
 def _round(value: float) -> int:

@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from edge.model import ConfigError
-from loadtest.drive.histograms import merge_histograms
 from loadtest.drive.report import complete
 from loadtest.drive.report_line import find_report
 from loadtest.drive.series import add_series
+from loadtest.player.histograms import merge_histograms
 from loadtest.report.files import REPORT_FILE
 
 SAME = ("kind", "scenario", "seed", "viewers", "speed", "of")  # fields that must be equal

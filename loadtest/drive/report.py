@@ -1,22 +1,21 @@
 """The report of a drive as data: requests, latencies, failures and playback, with verdicts."""
 
-import operator
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from loadtest.drive.counters import KINDS, Failure, WorkerResult
 from loadtest.drive.faults import GRACE_S, CausedFault
-from loadtest.drive.histograms import merge_histograms
+from loadtest.drive.verdicts import verdicts
+from loadtest.player.counters import KINDS, Failure, WorkerResult
+from loadtest.player.histograms import merge_histograms
 
-_VIEWERS_SHARE = 0.95  # of the requested viewers, who must watch at the peak
-_LATENESS_MAX_MS = 100.0  # a machine that sends requests later is too slow
-_OPERATORS = {"<=": operator.le, ">=": operator.ge, "==": operator.eq}
+_COUNTS = "requests", "bytes", "held_back", "sessions", "watched_s"  # that a report has even if they are 0
 
 
 def add_results(results: Sequence[WorkerResult], faults: Sequence[CausedFault]) -> dict[str, Any]:
     """The sums of all workers' totals."""
     failures, nodes, rungs, counts = Counter[Failure](), Counter[str](), Counter[str](), Counter[str]()
+    counts.update(dict.fromkeys(_COUNTS, 0))
     for one in results:
         failures.update(one.failures)
         nodes.update(one.nodes)
@@ -31,7 +30,7 @@ def add_results(results: Sequence[WorkerResult], faults: Sequence[CausedFault]) 
         else:
             outside[failure.reason] += count
     names = results[0].histograms
-    stalls = {"count": counts.pop("stalls"), "seconds": counts.pop("stalled_s")}
+    stalls = {"count": counts.pop("stalls", 0), "seconds": counts.pop("stalled_s", 0.0)}
     return {
         "histograms": {
             name: merge_histograms(one.histograms[name] for one in results).encode() for name in names
@@ -57,23 +56,30 @@ def complete(sums: Mapping[str, Any]) -> dict[str, Any]:
     }
     report["latency_ms"] = {kind: figures[kind] for kind in KINDS}
     report["startup_ms"], report["lateness_ms"] = figures["startup"], figures["lateness"]
-    watched_s, stalls = sums["counts"].get("watched_s", 0.0), sums["stalls"]
-    report["stalls"] = {**stalls, "share": stalls["seconds"] / watched_s if watched_s else 0.0}
-    viewers = max(sums["series"]["viewers"], default=0)
-    report["verdicts"] = [
-        _verdict("failed-outside", "==", 0, sums["failed_outside"]),
-        _verdict("viewers-peak", ">=", _VIEWERS_SHARE * sums["asked"], viewers),
-        _verdict("held-back", "==", 0, sums["counts"]["held_back"], reported_only=True),
-        _verdict("lateness-p99-ms", "<=", _LATENESS_MAX_MS, figures["lateness"]["p99"], reported_only=True),
-    ]
-    if cdn := sums.get("cdn"):
-        report["verdicts"].append(_verdict("cdn-mbps", "<=", cdn["max_mbps"], cdn["peak_mbps"]))
+    counts, stalls = Counter(sums["counts"]), sums["stalls"]
+    report["stalls"] = {**stalls, "share": _ratio(stalls["seconds"], counts["watched_s"]) or 0.0}
+    failed = counts["failed_starts"]
+    report["failed_starts"] = {"count": failed, "share": _ratio(failed, counts["sessions"]) or 0.0}
+    report["waited_s"] = counts["waited_s"]
+    report["bitrate_kbps"] = _ratio(8 * counts["media_bytes"] / 1000, counts["media_s"]) or 0.0
+    known = counts["cache_hit"] + counts["cache_miss"] + counts["cache_origin"]
+    report["hit_ratio"] = _ratio(counts["cache_hit"], known)
+    report["origin"] = _origin_load(sums, known)
+    report["verdicts"] = verdicts(report)
     return report
 
 
-def _verdict(
-    figure: str, op: str, value: float, found: float, *, reported_only: bool = False
-) -> dict[str, Any]:
-    """With `reported_only`, a miss does not fail the run."""
-    holds = bool(_OPERATORS[op](found, value))
-    return {"figure": figure, "op": op, "value": value, "found": found, "holds": holds, "told": reported_only}
+def _origin_load(sums: Mapping[str, Any], known: float) -> dict[str, Any] | None:
+    """Requests to the origin as the nodes have counted them, or else as headers of `known` responses say."""
+    if (requests := sums.get("origin_requests")) is not None:
+        source, of = "nodes", sums["counts"]["requests"]
+    elif known:
+        source, requests, of = "headers", sums["counts"].get("cache_origin", 0), known
+    else:
+        return None
+    per_s, share = requests / sums["seconds"], min(1.0, requests / max(1, of))
+    return {"requests": requests, "per_s": per_s, "share": share, "source": source}
+
+
+def _ratio(part: float, whole: float) -> float | None:
+    return part / whole if whole else None

@@ -4,7 +4,7 @@ import asyncio
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
@@ -14,20 +14,23 @@ from edge.model import ConfigError
 from loadtest.drive import report
 from loadtest.drive.arrivals import Demand, create_demand, places_of
 from loadtest.drive.coordination import Coordinated, Start
-from loadtest.drive.counters import SecondCounts
 from loadtest.drive.faults import FaultInjector, kind_of, skipped_faults
+from loadtest.drive.node_metrics import OriginCount
 from loadtest.drive.series import Second, SecondsLog
 from loadtest.drive.worker import WorkerSettings
 from loadtest.drive.worker_pool import WorkerPool
 from loadtest.nodes.cdn import measure_mbps, run_mock_cdn
 from loadtest.nodes.client import wait_until_joined, wait_until_served
 from loadtest.nodes.cluster import DRAIN_MAX_S, DRAIN_S, SPARE_CAPACITY, Cluster, run_cluster, run_origin
+from loadtest.player.access import Access, without_secrets
+from loadtest.player.counters import SecondCounts
 from loadtest.scenario.audience import city_shares
 from loadtest.scenario.faults import RollingUpdate
 from loadtest.scenario.schema import Scenario
 
 DEFAULT_PATH = "/live/main.m3u8"
 _START_IN_S = 0.5
+OnSecond = Callable[[int, Second], bool | None]  # gets the seconds so far and the last; True ends the run
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,7 +41,12 @@ class Setting:
     nodes: int = 0  # to start on this machine
     backend: str = "embedded"
     urls: tuple[str, ...] = ()  # entry points of a running cluster
-    path: str = DEFAULT_PATH
+    backups: tuple[str, ...] = ()  # for viewers at whom all of these have failed
+    path: str = DEFAULT_PATH  # follows each of these URLs
+    access: Access = field(default_factory=Access)
+    cities: tuple[tuple[str, float], ...] = ()  # and their shares, for {city}; local nodes have their own
+    admin_urls: tuple[str, ...] = ()  # of the nodes of a running cluster, which count requests to the origin
+    expect: tuple[dict[str, Any], ...] = ()  # from `scenario_expectations`
     viewers: int = 500  # at the peak, of all machines
     speed: float = 1.0
     max_rate: int = 5000  # requests a second of this machine
@@ -62,7 +70,7 @@ class Setting:
 
 
 async def drive(
-    setting: Setting, on_second: Callable[[int, Second], None], coordinated: Coordinated | None = None
+    setting: Setting, on_second: OnSecond, coordinated: Coordinated | None = None
 ) -> dict[str, Any]:
     """Run a drive, alone or together with other machines; its report.
 
@@ -97,23 +105,22 @@ async def drive(
 async def _drive(
     setting: Setting,
     cluster: Cluster | None,
-    on_second: Callable[[int, Second], None],
+    on_second: OnSecond,
     coordinated: Coordinated | None,
 ) -> dict[str, Any]:
     demand = create_demand(setting.scenario, setting.viewers, setting.speed)
     seconds = SecondsLog(setting.workers)
 
     def on_counts(counts: SecondCounts) -> None:
-        before = seconds.last
-        seconds.add(counts)
-        if seconds.last is not before:
-            on_second(counts.second + 1, seconds.last)
+        if seconds.add(counts) and on_second(counts.second + 1, seconds.complete[-1]):
+            pool.finish()
 
     workers = [_worker_settings(setting, demand, cluster, number) for number in range(setting.workers)]
     pool = WorkerPool(workers, on_counts)
     skipped = skipped_faults(setting.scenario.fault, cluster)
     injector = FaultInjector(cluster, setting.speed) if cluster else None
     injecting: asyncio.Task[None] | None = None
+    origin = OriginCount([one.admin_url for one in cluster.nodes] if cluster else setting.admin_urls)
     try:
         if cluster:
             await _wait_for_cluster(cluster, setting.path)  # while the workers start
@@ -126,7 +133,8 @@ async def _drive(
         if injector:
             faults = [one for index, one in enumerate(setting.scenario.fault) if index not in skipped]
             injecting = asyncio.create_task(injector.run(faults, begin))
-        results = await pool.results()
+        async with origin:
+            results = await pool.results()
     finally:
         pool.stop()
         if injecting:
@@ -135,9 +143,10 @@ async def _drive(
     if injecting and not injecting.cancelled():
         injecting.result()  # raises an error in the injector
     share = len(setting.places) / setting.viewers
-    wanted = [demand.at(second + 1) * share for second in range(len(seconds.rows))]
+    wanted = [demand.at(second + 1) * share for second in range(len(seconds.complete))]
     sums = report.add_results(results, injector.caused if injector else ())
-    sums |= {"began_s": start.began_s, "series": seconds.series(wanted)}
+    sums |= {"began_s": start.began_s, "series": seconds.series(wanted), "origin_requests": origin.requests}
+    sums["seconds"] = min(setting.seconds, len(seconds.complete))
     return report.complete(_describe(setting, cluster, injector, skipped) | sums)
 
 
@@ -156,13 +165,15 @@ async def _wait_for_cluster(cluster: Cluster, path: str) -> None:
 def _worker_settings(
     setting: Setting, demand: Demand, cluster: Cluster | None, number: int
 ) -> WorkerSettings:
+    entries = [one.public_url for one in cluster.nodes] if cluster else setting.urls
     return WorkerSettings(
         demand=demand,
         places=setting.places[number :: setting.workers],
         seed=setting.seed,
-        path=setting.path,
-        entries=tuple(one.public_url for one in cluster.nodes) if cluster else setting.urls,
-        zones=cluster.zones if cluster else (),
+        urls=tuple(url + setting.path for url in entries),
+        backups=tuple(url + setting.path for url in setting.backups),
+        access=setting.access,
+        zones=cluster.zones if cluster else setting.cities,
         rung_shares=tuple(one.share for one in setting.scenario.audience.rung),
         networks=setting.scenario.audience.network,
         route=setting.route,
@@ -208,11 +219,11 @@ def _describe(
         "target": {
             "local": setting.nodes,
             "backend": setting.backend if cluster else None,
-            "urls": list(setting.urls),
-            "path": setting.path,
+            "urls": [without_secrets(url) for url in setting.urls],
+            "path": without_secrets(setting.path),
             "nodes": {one.name: one.public_url for one in cluster.nodes} if cluster else {},
         },
-        "seconds": setting.seconds,
+        "expect": list(setting.expect),
         "speed": setting.speed,
         "faults": faults,
         "left_out": left_out,

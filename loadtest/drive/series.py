@@ -1,15 +1,19 @@
 """Counts of all workers for each second, as series of a report."""
 
 import math
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from loadtest.drive.counters import SecondCounts
-from loadtest.drive.histograms import COARSE, Histogram
+from loadtest.player.counters import SecondCounts
+from loadtest.player.histograms import COARSE, Histogram
 from loadtest.report.files import mean, thin_series
 
-_WORST = ("p50_ms", "p99_ms")  # combined by their maximum, and not by mean or sum
-_NAMES = ("wanted", "viewers", "requests", "failed", "held_back", "stalled", "mbps", *_WORST)
+_WORST = ("p50_ms", "p99_ms", "lateness_ms", "processor")  # combined by their maximum, and not by mean or sum
+_SUMS = (
+    *("viewers", "starting", "stalled", "lowered", "requests", "failed", "held_back"),
+    *("media_bytes", "media_s", "cache_hit", "cache_miss", "cache_origin"),
+)
 Series = dict[str, list[float]]
 
 
@@ -18,14 +22,12 @@ class Second:
     """One second of all workers."""
 
     workers: int = 0  # that have reported
-    viewers: int = 0
-    requests: int = 0
-    failed: int = 0
-    held_back: int = 0
-    stalled: int = 0
-    received_bytes: int = 0
+    sums: defaultdict[str, float] = field(default_factory=lambda: defaultdict(int))  # as in `SecondCounts`
+    errors: Counter[str] = field(default_factory=Counter)
     p50_ms: float = 0.0
     p99_ms: float = 0.0
+    lateness_ms: float = 0.0
+    processor: float = 0.0  # of the busiest worker, as a share of a core
     latencies: Histogram | None = field(default_factory=lambda: Histogram(COARSE))
 
 
@@ -34,37 +36,36 @@ class SecondsLog:
 
     def __init__(self, workers: int) -> None:
         self._workers = workers
-        self.rows: list[Second] = []
-        self.last = Second()  # the last one that is complete
+        self._rows: list[Second] = []
+        self.complete: list[Second] = []  # those that all workers have reported
 
-    def add(self, counts: SecondCounts) -> None:
-        """Add one second of one worker."""
-        while len(self.rows) <= counts.second:
-            self.rows.append(Second())
-        row = self.rows[counts.second]
+    def add(self, counts: SecondCounts) -> bool:
+        """Add one second of one worker; whether that second is complete now."""
+        while len(self._rows) <= counts.second:
+            self._rows.append(Second())
+        row = self._rows[counts.second]
+        assert row.latencies
         row.workers += 1
-        row.viewers += counts.viewers
-        row.requests += counts.requests
-        row.failed += counts.failed
-        row.held_back += counts.held_back
-        row.stalled += counts.stalled
-        row.received_bytes += counts.received_bytes
-        if row.latencies is None:
-            return
+        for name, value in counts.sums.items():
+            row.sums[name] += value
+        row.errors.update(counts.errors)
+        row.lateness_ms = max(row.lateness_ms, round(1000 * counts.lateness_s, 1))
+        row.processor = max(row.processor, round(counts.processor, 3))
         row.latencies.add(counts.latencies)
-        if row.workers == self._workers:
-            row.p50_ms, row.p99_ms = row.latencies.percentile_ms(50), row.latencies.percentile_ms(99)
-            row.latencies = None  # thousands of histograms would fill the memory
-            self.last = row
+        if row.workers < self._workers:
+            return False
+        row.p50_ms, row.p99_ms = row.latencies.percentile_ms(50), row.latencies.percentile_ms(99)
+        row.latencies = None  # thousands of histograms would fill the memory
+        self.complete.append(row)
+        return True
 
     def series(self, wanted: Sequence[float]) -> Series:
         """Series of at most 2,000 points; `wanted` has the viewers of the scenario for each second."""
-        rows = self.rows
+        rows = self.complete
         series: Series = {"t_s": [float(second) for second in range(len(rows))]}
         series["wanted"] = [round(one, 3) for one in wanted[: len(rows)]]
-        for name in ("viewers", "requests", "failed", "held_back", "stalled"):
-            series[name] = [getattr(one, name) for one in rows]
-        series["mbps"] = [round(8 * one.received_bytes / 1e6, 3) for one in rows]
+        series |= {name: [round(one.sums[name], 3) for one in rows] for name in _SUMS}
+        series["mbps"] = [round(8 * one.sums["bytes"] / 1e6, 3) for one in rows]
         return _thin(series | {name: [getattr(one, name) for one in rows] for name in _WORST})
 
 
@@ -73,7 +74,7 @@ def add_series(machines: Sequence[Series], offsets_s: Sequence[float]) -> Series
     pairs = list(zip(machines, offsets_s, strict=True))
     length = max(math.ceil(one["t_s"][-1] + offset_s) + 1 for one, offset_s in pairs)
     total: Series = {"t_s": [float(second) for second in range(length)]}
-    for name in _NAMES:
+    for name in (name for name in machines[0] if name != "t_s" and all(name in one for one in machines)):
         values = [0.0] * length
         for one, offset_s in pairs:
             for second, value in _by_second(one["t_s"], one[name]):

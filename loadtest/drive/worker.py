@@ -5,22 +5,29 @@ import gc
 import random
 import signal
 import time
+from collections import Counter
 from dataclasses import dataclass
 from multiprocessing.connection import Connection
 
 import uvloop
 
+from edge.net.machine import allow_open_files
 from loadtest.drive.arrivals import Demand, Session, create_sessions
-from loadtest.drive.counters import Counters
-from loadtest.drive.last_mile import LastMile
-from loadtest.drive.requester import Requester
-from loadtest.drive.viewer import Viewer, ViewerProfile
-from loadtest.nodes.client import http_client
+from loadtest.player.access import Access, Ticket
+from loadtest.player.counters import Counters
+from loadtest.player.last_mile import LastMile
+from loadtest.player.requester import RateLimit, sleep_until
+from loadtest.player.viewer import Viewer, ViewerProfile
 from loadtest.scenario.schema import Network
 
-READY = "ready"
+READY, FINISH = "ready", "finish"
 _LANGUAGES = 64  # more than any stream has
-_TIMEOUT_S, _CONNECT_TIMEOUT_S = 6.0, 2.0
+_TIMER_S = 0.02  # whose lateness is measured
+_GC_THRESHOLDS = (
+    20_000,
+    20,
+    100,
+)  # with the defaults, collections stop thousands of viewers several times a minute
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,9 +37,10 @@ class WorkerSettings:
     demand: Demand
     places: range  # of the audience
     seed: int
-    path: str
-    entries: tuple[str, ...]  # base URLs of nodes
-    zones: tuple[tuple[str, float], ...]  # and their shares; empty: viewers do not report a zone
+    urls: tuple[str, ...]  # of the stream; each viewer begins with any
+    backups: tuple[str, ...]  # for viewers at whom all of these have failed
+    access: Access
+    zones: tuple[tuple[str, float], ...]  # and their shares; empty: viewers have no city
     rung_shares: tuple[float, ...]
     networks: tuple[Network, ...]  # empty: as fast as this machine
     route: bool
@@ -40,10 +48,15 @@ class WorkerSettings:
 
 
 def run_worker(settings: WorkerSettings, pipe: Connection) -> None:
-    """Send READY, receive the start time (Unix seconds), then send the counts of each second, and the totals."""
+    """Send READY, receive the start time (Unix seconds), then send the counts of each second, and the totals.
+
+    FINISH ends the run early.
+    """
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent process ends its workers
+    allow_open_files()
     sessions = create_sessions(settings.demand, settings.places, settings.seed)
     gc.freeze()
+    gc.set_threshold(*_GC_THRESHOLDS)
     try:
         pipe.send(READY)
         start = time.monotonic() + float(pipe.recv()) - time.time()
@@ -56,35 +69,37 @@ def run_worker(settings: WorkerSettings, pipe: Connection) -> None:
 class _Worker:
     def __init__(self, settings: WorkerSettings, sessions: list[Session], start: float) -> None:
         self._settings, self._sessions, self._start = settings, sessions, start
-        self._counters = Counters()
+        self._counters = Counters(start)
         self._viewers: dict[asyncio.Task[None], Viewer] = {}
         self._error: asyncio.Future[BaseException]
 
     async def run(self, pipe: Connection) -> None:
         self._error = asyncio.get_running_loop().create_future()
-        async with http_client(_TIMEOUT_S, _CONNECT_TIMEOUT_S) as session:
-            requester = Requester(session, self._counters, self._start, self._settings.rate)
-            reporting = asyncio.create_task(self._report(pipe))
-            starting = asyncio.create_task(self._start_sessions(requester))
-            await asyncio.wait((reporting, self._error), return_when=asyncio.FIRST_COMPLETED)
-            tasks = (reporting, starting, *self._viewers)
-            for task in tasks:
-                task.cancel()
-            outcomes = await asyncio.gather(*tasks, return_exceptions=True)
+        reporting = asyncio.create_task(self._report(pipe))
+        others = asyncio.create_task(self._start_sessions()), asyncio.create_task(self._measure_lateness())
+        await asyncio.wait((reporting, self._error), return_when=asyncio.FIRST_COMPLETED)
+        tasks = (reporting, *others, *self._viewers)
+        for task in tasks:
+            task.cancel()
+        outcomes = await asyncio.gather(*tasks, return_exceptions=True)
         if self._error.done():
             raise self._error.result()
         for outcome in outcomes:
             if isinstance(outcome, Exception):
                 raise outcome
         pipe.send(self._counters.result())
+        while pipe.poll():  # closing a pipe with unread messages would discard the totals
+            pipe.recv()
 
-    async def _start_sessions(self, requester: Requester) -> None:
+    async def _start_sessions(self) -> None:
+        limit = RateLimit(self._settings.rate, self._counters)
         for one in self._sessions:
             due = self._start + one.begin_s
-            await asyncio.sleep(max(0.0, due - time.monotonic()))
+            if due > time.monotonic():
+                await sleep_until(due)
             rng = random.Random(f"{self._settings.seed}:{one.place}:{one.number}")
-            viewer = Viewer(self._profile(one.place), requester, self._counters, rng)
-            task = asyncio.create_task(viewer.watch(due, self._start + one.end_s))
+            viewer = Viewer(self._profile(one.place), self._counters, limit, rng, due)
+            task = asyncio.create_task(viewer.watch(self._start + one.end_s))
             self._viewers[task] = viewer
             task.add_done_callback(self._on_end)
 
@@ -93,26 +108,42 @@ class _Worker:
         if not task.cancelled() and (error := task.exception()) and not self._error.done():
             self._error.set_result(error)  # a bug in `Viewer`
 
+    async def _measure_lateness(self) -> None:
+        """Timers that were missed count too, so that a long pause weighs as much as it lasted."""
+        due = self._start
+        while True:
+            await sleep_until(due)
+            now = time.monotonic()
+            while due <= now:
+                self._counters.on_timer(now - due)
+                due += _TIMER_S
+
     async def _report(self, pipe: Connection) -> None:
         """Send the counts of each second when it is over."""
-        second = 0
-        while second < self._settings.demand.seconds:
-            await asyncio.sleep(max(0.0, self._start + second + 1 - time.monotonic()))
+        await sleep_until(self._start)
+        second, before, used_s = 0, time.monotonic(), time.process_time()
+        while second < self._settings.demand.seconds and not (second and pipe.poll()):
+            await sleep_until(
+                min(self._start + second + 1, self._start + self._settings.demand.seconds - _TIMER_S)
+            )
             now = time.monotonic()
-            stalled = sum(one.is_stalled(now) for one in self._viewers.values())
-            pipe.send(self._counters.take_second(second, stalled))
-            second += 1
+            states = Counter(state for one in self._viewers.values() for state in one.states(now))
+            processor = (time.process_time() - used_s) / max(now - before, 1.0)
+            pipe.send(self._counters.take_second(second, dict(states), processor))
+            second, before, used_s = second + 1, now, time.process_time()
 
     def _profile(self, place: int) -> ViewerProfile:
         settings, rng = self._settings, random.Random(f"{self._settings.seed}:place:{place}")
         names = [name for name, _ in settings.zones]
         zone = rng.choices(names, [share for _, share in settings.zones])[0] if names else ""
         rank = rng.choices(range(len(settings.rung_shares)), settings.rung_shares)[0]
-        first = rng.randrange(len(settings.entries))
-        entries = settings.entries[first:] + settings.entries[:first]
+        first = rng.randrange(len(settings.urls))
+        urls = settings.urls[first:] + settings.urls[:first] + settings.backups
         screen = (rank, len(settings.rung_shares))
         language, last_mile = rng.randrange(_LANGUAGES), None
         if settings.networks:
             network = rng.choices(settings.networks, [one.share for one in settings.networks])[0]
             last_mile = LastMile(network, rng.uniform(0, 60))
-        return ViewerProfile(entries, settings.path, zone, settings.route, screen, language, last_mile)
+        return ViewerProfile(
+            urls, Ticket(settings.access, place, zone), settings.route, screen, language, last_mile
+        )

@@ -1,13 +1,14 @@
 """Starts worker processes, lets them begin together, and receives their counts."""
 
 import asyncio
+import contextlib
 import multiprocessing
 import time
 from collections.abc import Callable, Sequence
 from multiprocessing.connection import Connection
 
-from loadtest.drive.counters import SecondCounts, WorkerResult
-from loadtest.drive.worker import READY, WorkerSettings, run_worker
+from loadtest.drive.worker import FINISH, READY, WorkerSettings, run_worker
+from loadtest.player.counters import SecondCounts, WorkerResult
 
 _READY_S = 120.0  # for imports, and for creating the sessions
 _LATE_S = 60.0  # for the totals, after the end of the run
@@ -45,6 +46,12 @@ class WorkerPool:
         """Let all workers begin at the same moment, so many seconds from now."""
         for pipe in self._pipes:
             pipe.send(time.time() + in_s)
+
+    def finish(self) -> None:
+        """Let all workers end their run after the current second."""
+        for pipe in self._pipes:
+            with contextlib.suppress(OSError):  # it has ended already
+                pipe.send(FINISH)
 
     async def results(self) -> list[WorkerResult]:
         """Wait for the totals of all workers; raises RuntimeError if one ends early, TimeoutError if one is late."""

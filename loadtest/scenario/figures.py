@@ -22,3 +22,12 @@ FIGURES = {
     "login-burst": "log-in calls of the busiest second over the mean of the minute before",
     "growth": "most additional viewers within a minute, as a share of the scenario's peak",
 }
+
+# Figures that only real viewers have.
+VIEWER_FIGURES = {
+    "stall-share": "share of the viewing time in which playback was interrupted, 0–1",
+    "failed-starts": "sessions without a picture after 10 s, or that ended without one after an error",
+    "startup-p90-s": "time to the first picture, 90th percentile, seconds",
+    "bitrate-kbps": "mean bitrate of the received media, kb/s",
+    "failed-outside": "requests that failed, except during faults and in the seconds after them",
+}

@@ -58,7 +58,12 @@ def steady(viewers: int, seconds: float, ramp_s: float) -> Scenario:
     if not 0 <= ramp_s <= seconds:
         raise ConfigError("ramp", f"is {ramp_s:g} s", f"give at most the duration, {seconds:g} s")
     points = {0.0: 0.0} | {float(ramp_s): float(viewers), float(seconds): float(viewers)}
-    return _with_points(_without_file("steady", f"{viewers:,} viewers"), tuple(points.items()))
+    return through(tuple(points.items()), "steady", f"{viewers:,} viewers")
+
+
+def through(points: Points, name: str, title: str) -> Scenario:
+    """A scenario whose viewers follow these points."""
+    return _with_points(_without_file(name, title), points)
 
 
 def parse(text: str, where: str, folder: Path = Path()) -> Scenario:

@@ -4,8 +4,8 @@ import pytest
 
 from edge.demo.cities import CITIES
 from edge.model import ConfigError
-from loadtest.drive.last_mile import LastMile
 from loadtest.match.fleet import ZONES, create_fleet
+from loadtest.player.last_mile import LastMile
 from loadtest.scenario.audience import city_shares, limit_bitrates
 from loadtest.scenario.load import FOLDER, load, parse
 from loadtest.scenario.schema import Network

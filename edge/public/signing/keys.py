@@ -61,6 +61,21 @@ def read_keys(path: str, field: str = FIELD) -> tuple[Key, ...]:
     return parse_keys(read_keys_file(path, field), path, field)
 
 
+def read_signing_key(path: str, key_id: str | None, field: str) -> Key:
+    """The private key with this id in a file, or the first one.
+
+    Raises:
+        ConfigError: there is none.
+    """
+    matching = [
+        key for key in read_keys(path, field) if key.sign_key is not None and key_id in (None, key.kid)
+    ]
+    if not matching:
+        which = f"no private key with the id {key_id}" if key_id else "public keys only"
+        raise ConfigError(field, f"{path} has {which}", "pass the file that `edge keygen --jwks` created")
+    return matching[0]
+
+
 def read_keys_file(path: str, field: str) -> bytes:
     """The contents of a keys file.
 

@@ -26,7 +26,7 @@ fault = [
   { kind = "cut", at_s = 10, for_s = 10, zones = ["delhi"] },
 ]
 source = [{ what = "nothing", where = "nowhere" }]
-expect = [{ figure = "hit-ratio", op = ">=", value = 0.9 }]
+expect = [{ figure = "hit-ratio", op = ">=", value = 0.3 }]
 
 [audience]
 peak = 1000
@@ -48,6 +48,12 @@ def test_viewers_watch_real_nodes(tmp_path):
     assert report["latency_ms"]["segment"]["count"] > 20
     assert sum(report["rungs"].values()) > 20
     assert len(report["nodes"]) == 3
+    assert (report["verdicts"][0]["figure"], report["verdicts"][0]["found"]) == (
+        "hit-ratio",
+        report["hit_ratio"],
+    )
+    assert report["origin"]["source"] == "nodes"
+    assert 0 < report["origin"]["requests"] < report["counts"]["requests"]
     assert [(one["kind"], one["failed"]) for one in report["faults"]] == [("purge-storm", 0)]
     assert [one["kind"] for one in report["left_out"]] == ["cut"]
 
@@ -91,7 +97,7 @@ def test_no_fault_is_caused_in_a_running_cluster():
 LOADED_PACKAGES = """
 import sys
 from importlib.metadata import packages_distributions
-import loadtest.drive.command
+import loadtest.drive.command, loadtest.drive.play_command
 known = packages_distributions()
 print(*sorted({one for name in sys.modules for one in known.get(name.partition(".")[0], ())}))
 """

@@ -3,25 +3,25 @@
 import pytest
 
 from edge.model import ConfigError
-from loadtest.drive.counters import Counters, Failure
 from loadtest.drive.faults import CausedFault
 from loadtest.drive.merge import merge, read
 from loadtest.drive.report import add_results, complete
 from loadtest.drive.report_line import MARK, encode_line
 from loadtest.drive.series import SecondsLog, add_series
+from loadtest.player.counters import Counters, Failure
 from loadtest.report.files import holds, write_report
 
 
 def report(index, failures=0, **changes):
     """The report of one of two machines, with ten viewers, two seconds and two requests."""
-    counters, seconds = Counters(), SecondsLog(1)
+    counters, seconds = Counters(0.0), SecondsLog(1)
     for second in range(2):
-        counters.watching, counters.requests = 10, second + 1
+        counters.counts["requests"] = second + 1
         counters.on_response("segment", 0.010 * (index + 1))
         counters.on_served(f"10.0.0.{index}:80")
-        seconds.add(counters.take_second(second, stalled=1))
-    for _ in range(failures):
-        counters.on_failure(Failure(100, 100, "segment status 500"))
+        seconds.add(counters.take_second(second, {"viewers": 10, "stalled": 1}, 0.5))
+    if failures:
+        counters.failures[Failure(100, 100, "segment status 500")] = failures
     run = {"kind": "drive", "scenario": "s", "seed": 1, "viewers": 20, "speed": 1.0, "of": 2}
     run |= {"indices": [index], "asked": 10, "workers": 1, "max_rate": 100, "faults": [], "left_out": []}
     run |= {"seconds": 2.0, "began_s": 1000.0 + index, "series": seconds.series([10.0, 10.0])}
@@ -68,9 +68,9 @@ def test_reports_of_different_runs_are_refused(changes, message):
 
 
 def test_failures_during_and_after_a_fault_are_counted_separately():
-    counters = Counters()
+    counters = Counters(0.0)
     for due_s, ended_s in ((9, 9), (8, 14), (29, 29), (36, 36)):
-        counters.on_failure(Failure(due_s, ended_s, "route unreachable"))
+        counters.failures[Failure(due_s, ended_s, "route unreachable")] += 1
     sums = add_results([counters.result()], [CausedFault("node-kill", "delhi", 12.5, 24.0)])
     assert (sums["failed_in_faults"], sums["failed_outside"]) == (2, 2)
 
@@ -89,12 +89,12 @@ def test_thinned_series_can_be_added():
 def test_percentiles_of_a_second_are_those_of_all_workers():
     seconds = SecondsLog(2)
     for latency_s in (0.1, 0.001):
-        counters = Counters()
+        counters = Counters(0.0)
         for _ in range(50):
             counters.on_response("playlist", latency_s)
-        seconds.add(counters.take_second(0, 0))
-    assert seconds.last is seconds.rows[0]
-    assert seconds.last.p99_ms == pytest.approx(100, rel=0.02)
+        seconds.add(counters.take_second(0, {}, 0.0))
+    (both,) = seconds.complete
+    assert both.p99_ms == pytest.approx(100, rel=0.02)
 
 
 def test_report_is_read_from_a_folder_or_a_log(tmp_path):

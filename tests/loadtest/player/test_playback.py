@@ -2,7 +2,7 @@
 
 import pytest
 
-from loadtest.drive.playback import Playback
+from loadtest.player.playback import Playback
 
 
 def test_playback_needs_all_tracks():

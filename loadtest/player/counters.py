@@ -1,10 +1,11 @@
 """What a worker counts, for each second while it runs and in total at its end."""
 
-from collections import Counter
+import time
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from loadtest.drive.histograms import COARSE, Histogram
+from loadtest.player.histograms import COARSE, Histogram
 
 KINDS = ("route", "playlist", "segment", "steering")  # of requests
 _KEYS_MAX = 20_000
@@ -23,13 +24,11 @@ class SecondCounts(NamedTuple):
     """One second of one worker."""
 
     second: int
-    viewers: int  # whose playback has begun
-    stalled: int  # of these, whose playback is interrupted
-    requests: int
-    failed: int
-    held_back: int
-    received_bytes: int
+    sums: dict[str, float]  # growth of `Counters.counts`, and viewers by their state
+    errors: dict[str, int]  # by reason
     latencies: str  # an encoded coarse histogram
+    lateness_s: float  # the worst
+    processor: float  # share of a core that the worker used
 
 
 class WorkerResult(NamedTuple):
@@ -44,59 +43,58 @@ class WorkerResult(NamedTuple):
 
 @dataclass(slots=True)
 class Counters:
-    """Counters of one worker."""
+    """Counters of one worker; `start` is the beginning of the run, monotonic seconds."""
 
-    watching: int = 0
-    requests: int = 0
-    failed: int = 0
-    held_back: int = 0
-    received_bytes: int = 0
+    start: float
     latencies: dict[str, Histogram] = field(default_factory=lambda: {kind: Histogram() for kind in KINDS})
     startup: Histogram = field(default_factory=Histogram)
-    lateness: Histogram = field(default_factory=Histogram)  # of planned requests
+    lateness: Histogram = field(default_factory=Histogram)  # of the worker's timers
     failures: Counter[Failure] = field(default_factory=Counter)
     nodes: Counter[str] = field(default_factory=Counter)
     rungs: Counter[str] = field(default_factory=Counter)
-    counts: Counter[str] = field(default_factory=Counter)  # sessions, segments, abandoned requests …
-    stalls: int = 0
-    stalled_s: float = 0.0
-    watched_s: float = 0.0
+    counts: defaultdict[str, float] = field(default_factory=lambda: defaultdict(int))  # requests, bytes …
+    _counts_before: dict[str, float] = field(default_factory=dict)
     _second_latencies: Histogram = field(default_factory=lambda: Histogram(COARSE))
-    _last: tuple[int, int, int, int] = (0, 0, 0, 0)
+    _second_errors: Counter[str] = field(default_factory=Counter)
+    _second_lateness_s: float = 0.0
 
     def on_response(self, kind: str, seconds: float) -> None:
         """Count a latency, from when the request was due."""
         self.latencies[kind].record(seconds)
         self._second_latencies.record(seconds)
 
-    def on_failure(self, failure: Failure) -> None:
-        """Count a failed request."""
-        self.failed += 1
+    def on_failure(self, reason: str, due: float) -> None:
+        """Count a request that was due at a time, monotonic seconds, and has failed now."""
+        failure = Failure(int(due - self.start), int(time.monotonic() - self.start), reason)
         if failure not in self.failures and len(self.failures) >= _KEYS_MAX:
             failure = failure._replace(reason=_OTHERS)
         self.failures[failure] += 1
+        self.counts["failed"] += 1
+        self._second_errors[reason] += 1
 
     def on_served(self, host: str) -> None:
         """Count a response of a node."""
         self.nodes[host if host in self.nodes or len(self.nodes) < _KEYS_MAX else _OTHERS] += 1
 
-    def take_second(self, second: int, stalled: int) -> SecondCounts:
-        """What was counted since the last call."""
-        current = (self.requests, self.failed, self.held_back, self.received_bytes)
-        requests, failed, held_back, size = (new - old for new, old in zip(current, self._last, strict=True))
-        self._last, latencies = current, self._second_latencies.encode()
+    def on_timer(self, late_s: float) -> None:
+        """Count how late a timer was."""
+        self.lateness.record(late_s)
+        self._second_lateness_s = max(self._second_lateness_s, late_s)
+
+    def take_second(self, second: int, viewers: dict[str, float], processor: float) -> SecondCounts:
+        """What was counted since the last call; `viewers` are their numbers by state."""
+        sums = {name: value - self._counts_before.get(name, 0) for name, value in self.counts.items()}
+        errors, latencies = dict(self._second_errors), self._second_latencies.encode()
+        counts = SecondCounts(second, sums | viewers, errors, latencies, self._second_lateness_s, processor)
+        self._counts_before, self._second_lateness_s = dict(self.counts), 0.0
         self._second_latencies.reset()
-        return SecondCounts(second, self.watching, stalled, requests, failed, held_back, size, latencies)
+        self._second_errors.clear()
+        return counts
 
     def result(self) -> WorkerResult:
         """All totals."""
         histograms = self.latencies | {"startup": self.startup, "lateness": self.lateness}
-        playback = {"stalls": self.stalls, "stalled_s": self.stalled_s, "watched_s": self.watched_s}
-        totals = {"requests": self.requests, "held_back": self.held_back, "bytes": self.received_bytes}
+        encoded = {name: one.encode() for name, one in histograms.items()}
         return WorkerResult(
-            {name: one.encode() for name, one in histograms.items()},
-            dict(self.failures),
-            dict(self.nodes),
-            dict(self.rungs),
-            {**self.counts, **playback, **totals},
+            encoded, dict(self.failures), dict(self.nodes), dict(self.rungs), dict(self.counts)
         )

@@ -33,6 +33,11 @@ class Playback:
         self._update(now)
         return max(0.0, self._playable_s() - self._played_s)
 
+    def ahead_s(self, track: str, now: float) -> float:
+        """Seconds of buffered media of one track."""
+        self._update(now)
+        return self._received_s.get(track, 0.0) - self._played_s
+
     def is_stalled(self, now: float) -> bool:
         """Whether playback had begun and is interrupted."""
         self._update(now)

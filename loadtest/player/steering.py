@@ -1,0 +1,109 @@
+"""Content steering in a player (RFC 8216bis §7, ETSI TS 103 998)."""
+
+import time
+from collections.abc import Iterable
+from typing import Any
+from urllib.parse import quote
+
+import orjson
+from yarl import URL
+
+from edge.demo.player import PlaybackError, Throughput, resolve_url
+from loadtest.player.requester import Request, Requester, sleep_until, with_query
+from loadtest.player.stream import Pathway, Presentation, Rendition, Resource
+
+_TTL_S = 300.0  # default
+_TTL_MIN_S, _TTL_MAX_S = 1.0, 3600.0
+_GONE, _TOO_MANY = 410, 429
+_INVALID = AttributeError, KeyError, TypeError, ValueError
+
+
+class Steering:
+    """Which pathway a player uses; `server_url` is empty without steering, and `protocol` is HLS or DASH."""
+
+    def __init__(self, presentation: Presentation, protocol: str) -> None:
+        self._protocol = protocol
+        self._listed = self._pathways = presentation.pathways
+        self._clones: list[Any] = []
+        self.current = presentation.first
+        self.server_url = presentation.steering_url
+        self.ttl_s = _TTL_S
+
+    def pathway(self, presentation: Presentation) -> Pathway:
+        """The current pathway in the newest presentation; the first one if that no longer has it."""
+        if presentation.pathways is not self._listed:
+            self._listed = presentation.pathways
+            self._pathways = _with_clones(self._listed, self._clones)
+        return self._pathways.get(self.current) or self._pathways[presentation.first]
+
+    async def follow(self, requester: Requester, throughput: Throughput) -> None:
+        """Request steering manifests as often as the server says, until it answers 410. Failures are only counted."""
+        while True:
+            due, pause_s = time.monotonic(), None
+            resource = Resource(self.request_url(throughput.kbps))
+            try:
+                response = await requester.send(
+                    Request(resource, "steering", "o", expected=(_GONE, _TOO_MANY))
+                )
+                if response.status == _GONE:
+                    return
+                if response.status == _TOO_MANY:
+                    retry_after = response.headers.get("Retry-After", "")
+                    pause_s = float(retry_after) if retry_after.isdecimal() else None
+                elif self.apply(response.body, response.url.partition("?")[0]):
+                    requester.counters.counts["steered"] += 1
+            except PlaybackError as error:
+                requester.count_failure(error)
+            await sleep_until(due + (pause_s or self.ttl_s))
+
+    def request_url(self, kbps: float | None) -> str:
+        """The URL of the next manifest, with the current pathway and the throughput."""
+        query = f"_{self._protocol}_pathway={quote(chr(34) + self.current + chr(34), safe='')}"
+        if kbps is not None:
+            query += f"&_{self._protocol}_throughput={round(kbps * 1000)}"
+        return with_query(self.server_url, query)
+
+    def apply(self, body: bytes, url: str) -> bool:
+        """Follow a steering manifest; whether the pathway changes. Raises PlaybackError if it is invalid."""
+        try:
+            manifest: dict[str, Any] = orjson.loads(body)
+            ttl_s = float(manifest.get("TTL", _TTL_S))
+            names = manifest.get("SERVICE-LOCATION-PRIORITY") or manifest["PATHWAY-PRIORITY"]
+            priority = [str(one) for one in names]
+            reload_uri = str(manifest.get("RELOAD-URI", ""))
+            clones = list(manifest.get("PATHWAY-CLONES", ()))
+        except _INVALID:
+            raise PlaybackError("bad steering") from None
+        self._pathways, self._clones = _with_clones(self._listed, clones), clones
+        self.ttl_s = min(max(ttl_s, _TTL_MIN_S), _TTL_MAX_S)
+        self.server_url = resolve_url(url, reload_uri) if reload_uri else self.server_url
+        before = self.current
+        self.current = next((one for one in priority if one in self._pathways), before)
+        if self.current not in self._pathways:  # a clone that the server no longer describes
+            self.current = next(iter(self._pathways))
+        return self.current != before
+
+
+def _with_clones(pathways: dict[str, Pathway], clones: Iterable[Any]) -> dict[str, Pathway]:
+    """Pathways with those of `PATHWAY-CLONES` (RFC 8216bis §7.2); raises PlaybackError if these are invalid."""
+    every = dict(pathways)
+    try:
+        for one in clones:
+            if base := every.get(one["BASE-ID"]):
+                every[one["ID"]] = _clone(base, one["URI-REPLACEMENT"])
+    except _INVALID:
+        raise PlaybackError("bad steering") from None
+    return every
+
+
+def _clone(base: Pathway, replacement: Any) -> Pathway:
+    """A pathway at another host but the same port, with more query parameters."""
+    host, params = replacement.get("HOST"), replacement.get("PARAMS") or {}
+
+    def move(rendition: Rendition) -> Rendition:
+        url = URL(rendition.url, encoded=True)
+        return rendition._replace(url=str((url.with_host(host) if host else url).update_query(params)))
+
+    groups = dict.fromkeys(one.audio for one in base.variants)
+    audios = {group: tuple(map(move, base.audios.get(group, ()))) for group in groups}
+    return Pathway(tuple(map(move, base.variants)), audios)

@@ -1,0 +1,95 @@
+"""A stream as the player sees it, whether it is HLS or DASH."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import NamedTuple, Protocol
+
+from edge.demo.player import PlaybackError
+
+DEFAULT_PATHWAY = "."
+
+
+class InvalidStreamError(PlaybackError):
+    """A playlist, an MPD or an index cannot be played; `detail` says why."""
+
+    def __init__(self, detail: str) -> None:
+        super().__init__("playlist invalid")
+        self.detail = detail
+
+
+class Resource(NamedTuple):
+    """A URL, or a part of it."""
+
+    url: str
+    byte_range: str = ""  # first-last
+
+
+class Rendition(NamedTuple):
+    """One bitrate or language."""
+
+    kbps: float  # 0: not given
+    url: str  # HLS: of its playlist; DASH: the base URL of the MPD
+    audio: str = ""  # the group of its audio renditions; empty if it has sound itself
+
+
+class Pathway(NamedTuple):
+    """All bitrates and languages at one server."""
+
+    variants: tuple[Rendition, ...]  # lowest bitrate first
+    audios: dict[str, tuple[Rendition, ...]]  # by group
+
+    def audio(self, variant: int, language: int) -> Rendition | None:
+        """The sound of a variant in a language, which is any number; None if there is no separate audio."""
+        renditions = self.audios.get(self.variants[variant].audio, ())
+        return renditions[language % len(renditions)] if renditions else None
+
+
+class Presentation(NamedTuple):
+    """What a multivariant playlist or an MPD offers."""
+
+    pathways: dict[str, Pathway]
+    first: str  # name of the first pathway
+    steering_url: str = ""
+
+
+class Segment(NamedTuple):
+    """A segment or a part to fetch."""
+
+    resource: Resource | None  # None: a gap, which is played without a request
+    seconds: float
+    kbps: float
+    next_position: float
+    needs: tuple[Resource, ...] = ()  # initialization section and key
+    is_part: bool = False
+    may_be_late: bool = False  # only the clock says that it exists, so it may be missing for a moment
+
+
+@dataclass(slots=True)
+class Track:
+    """How far a viewer is in the video or the audio; it stays the same at another node.
+
+    A position is a media sequence number in HLS, and a time in DASH.
+    """
+
+    kind: str  # CMCD object type: v, a or av
+    first: float | None = None  # position at which it began
+    position: float | None = None  # of the next segment
+    target_s: float = 2.0  # duration of a segment
+    skipped: int = 0  # times that it fell behind the stream's window and went on at the live edge
+
+
+Choice = Callable[[], Rendition]
+
+
+class Stream(Protocol):
+    """A stream at one node. Its methods raise PlaybackError."""
+
+    protocol: str  # HLS or DASH
+    presentation: Presentation  # the newest
+    is_live: bool
+
+    async def next_segment(self, track: Track, choose: Choice, other: Track | None) -> Segment:
+        """Wait for the segment at a track's position, in the rendition that `choose` returns by then.
+
+        A new track begins where `other` has begun. A stream that has ended begins again.
+        """
