@@ -147,6 +147,11 @@ class Throughput:
         """Add a segment of `size` bytes."""
         self._rates.append(8 * size / 1000 / max(seconds, _SHORTEST_S))
 
+    def restart(self, size: int, seconds: float) -> None:
+        """Forget all segments but this one."""
+        self._rates.clear()
+        self.add(size, seconds)
+
     @property
     def kbps(self) -> float | None:
         """Kilobits a second; None before the first segment."""

@@ -45,7 +45,7 @@ class Adaptation:
 
     def on_too_slow(self, kbits: float, seconds: float) -> None:
         """Go to the lowest bitrate, because a segment was given up after some time. Assumes that half had come."""
-        self.throughput.add(round(1000 * kbits / 8 / 2), seconds)
+        self.throughput.restart(round(1000 * kbits / 8 / 2), seconds)
         self._kbps = 0.0
 
     def _allowed(self, pathway: Pathway, now: float) -> list[float]:

@@ -5,19 +5,21 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from loadtest.report.reported_run import ReportedRun
+from loadtest.scenario.figures import FIGURES, VIEWER_FIGURES
 
 _PERCENTILES = ("p50", "p90", "p99", "p999", "max")
 _DRIVE_MEANINGS = {
-    "failed-outside": "requests that failed, except during faults and in the seconds after them",
+    **FIGURES,
+    **VIEWER_FIGURES,
     "viewers-peak": "most viewers at a time; 95% of the requested number are enough",
-    "held-back": "requests that were not sent because of --max-rate; reported only",
-    "lateness-p99-ms": "how late this machine sent requests; reported only",
+    "held-back": "requests that had to wait because of --max-rate; reported only",
+    "lateness-p99-ms": "how late the timers of the load generator were; reported only",
     "failed in faults": "requests that failed during a fault, or in the seconds after it",
     "stalls count": "interruptions of playback",
     "stalls seconds": "their total length",
     "stalls share": "their share of the viewing time",
 }
-_HIGHER_IS_BETTER = ("hit-ratio", "origin-offload")
+_HIGHER_IS_BETTER = ("hit-ratio", "origin-offload", "bitrate-kbps")
 _LOWER_IS_BETTER = (
     "origin-per-segment",
     "balance",
@@ -71,6 +73,13 @@ def direction(name: str, operator: str = "") -> int:
 def _drive_figures(report: Mapping[str, Any]) -> Iterator[tuple[str, float | None]]:
     if "failed_in_faults" in report:
         yield "failed in faults", report["failed_in_faults"]
+    if "failed_starts" in report:
+        yield from (
+            ("bitrate-kbps", report["bitrate_kbps"]),
+            ("failed-starts", report["failed_starts"]["count"]),
+        )
+    if report.get("hit_ratio") is not None:
+        yield "hit-ratio", report["hit_ratio"]
     for name, value in report.get("startup_ms", {}).items():
         yield f"startup {name}, ms", value
     for group in ("stalls", "errors"):

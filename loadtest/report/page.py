@@ -9,6 +9,7 @@ from matplotlib.figure import Figure
 from loadtest.report import sections
 from loadtest.report.bars import draw_fidelity, draw_levels, draw_node_loads
 from loadtest.report.event_spread import draw_event_spread
+from loadtest.report.experience import findings, warnings
 from loadtest.report.html import Markup, document, join_lines, tag
 from loadtest.report.reported_run import ReportedRun
 from loadtest.report.series import DRIVE, SIM
@@ -66,6 +67,7 @@ def create_page(report: dict[str, Any]) -> str:
     run = ReportedRun(report)
     body = [
         sections.heading(run),
+        _experience(report),
         sections.verdicts(run),
         sections.key_figures(run),
         tag("h2", "Plots"),
@@ -74,6 +76,18 @@ def create_page(report: dict[str, Any]) -> str:
         *sections.details(run),
     ]
     return document(str(report.get("title") or report.get("scenario", "A run")), [one for one in body if one])
+
+
+def _experience(report: dict[str, Any]) -> Markup:
+    """What real viewers saw; nothing for a simulation."""
+    if not (found := findings(report)):
+        return Markup()
+    cards = [
+        tag("div", tag("dt", one.name), tag("dd", one.value), tag("dd", one.detail, class_="soft"))
+        for one in found
+    ]
+    notes = [tag("p", one, class_="sum missed") for one in warnings(report)]
+    return join_lines([tag("h2", "What viewers saw"), *notes, tag("dl", *cards, class_="findings")])
 
 
 def write(report: dict[str, Any], folder: Path) -> Path:

@@ -9,6 +9,8 @@ from typing import Any
 
 from loadtest.report.files import Spans, merge_spans
 
+_SUMMED = 4  # points
+
 
 @dataclass(frozen=True)
 class ReportedRun:
@@ -43,6 +45,11 @@ class ReportedRun:
         if name == "origin_offload":
             pairs = zip(self.series("requests_rps"), self.series("origin_rps"), strict=False)
             return [1 - origin / requests if requests else 1.0 for requests, origin in pairs]
+        if name == "bitrate_kbps":
+            return _ratios([8 * one / 1000 for one in self.series("media_bytes")], self.series("media_s"))
+        if name == "hit_ratio" and self.kind == "drive":
+            results = [self.series(f"cache_{one}") for one in ("hit", "miss", "origin")]
+            return _ratios(results[0], [sum(one) for one in zip(*results, strict=True)])
         points = self.report.get("series", {}).get(name, [])
         return [math.nan if one is None else float(one) for one in points[: len(self.times)]]
 
@@ -55,3 +62,9 @@ class ReportedRun:
             times.append(at_s)
             values.append(value)
         yield from pieces.values()
+
+
+def _ratios(parts: list[float], wholes: list[float]) -> list[float]:
+    """Of sums over several points: the video of a second may come with the audio of another."""
+    spans = [slice(max(0, end - _SUMMED), end) for end in range(1, len(parts) + 1)]
+    return [sum(parts[one]) / whole if (whole := sum(wholes[one])) else math.nan for one in spans]

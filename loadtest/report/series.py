@@ -104,8 +104,33 @@ DRIVE = (
     Plot(
         "viewers",
         "Viewers",
-        "The number of watching viewers should follow that of the scenario; a gap shows that this machine is too slow.",
+        "Watching viewers should follow the scenario; a gap shows viewers who wait for a picture.",
         (Panel("viewers", (Line("wanted", "scenario", RED, dashed=True), Line("viewers", "watching"))),),
+    ),
+    Plot(
+        "stalls",
+        "Stalled viewers",
+        "Viewers whose playback is interrupted, and viewers who have had a higher bitrate before.",
+        (
+            Panel("stalled", (Line("stalled", "stalled", RED),)),
+            Panel("at a lowered bitrate", (Line("lowered", "lowered", PURPLE),)),
+        ),
+        "Playback was never interrupted.",
+    ),
+    Plot(
+        "egress",
+        "Bitrate and egress",
+        "What the viewers received. They begin with the lowest bitrate.",
+        (
+            Panel("mean bitrate", (Line("bitrate_kbps", "bitrate", GREEN),), unit="b/s", factor=1e3),
+            Panel("received by all", (Line("mbps", "received"),), unit="b/s", factor=1e6),
+        ),
+    ),
+    Plot(
+        "hits",
+        "Hit ratio",
+        "By the headers of the responses. It rises with the number of viewers.",
+        (Panel("responses that the nearest cache had ready", (Line("hit_ratio", "hit ratio"),), "percent"),),
     ),
     Plot(
         "requests",
@@ -125,16 +150,12 @@ DRIVE = (
         (Panel("milliseconds", (Line("p99_ms", "99th percentile", RED), Line("p50_ms", "median")), "plain"),),
     ),
     Plot(
-        "stalls",
-        "Stalled viewers",
-        "Viewers whose playback is interrupted.",
-        (Panel("viewers", (Line("stalled", "stalled", RED),)),),
-        "Playback was never interrupted.",
-    ),
-    Plot(
-        "egress",
-        "Egress",
-        "What the viewers received.",
-        (Panel("received by viewers", (Line("mbps", "received"),), unit="b/s", factor=1e6),),
+        "generator",
+        "Load generator",
+        "Near a whole core, or with late timers, the figures above show this machine and not the servers.",
+        (
+            Panel("processor time of its busiest process", (Line("processor", "used"),), "percent"),
+            Panel("lateness of its timers, milliseconds", (Line("lateness_ms", "lateness", RED),), "plain"),
+        ),
     ),
 )

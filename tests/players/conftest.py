@@ -8,9 +8,10 @@ from live_demo.conftest import page
 from nginx.site import Site, nodes_for_viewers
 from players import streams
 from players.encoder import Encoder
+from players.mediamtx import always_remux, mediamtx
 from wait import until
 
-__all__ = ["page"]  # a fixture
+__all__ = ["always_remux", "mediamtx", "page"]  # fixtures
 
 SETUPS = ("one node", "cluster", "nginx")
 CLUSTER = ("a", "b", "c")
