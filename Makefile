@@ -102,7 +102,7 @@ release: dist  ## publish them as a release on GitHub (TAG=v1.2.3); needs gh
 image:  ## the container image and its bill of materials, in build/; needs docker, podman or buildah
 	@.ci/image
 
-loadtest-image:  ## the same, and an image of `loadtest drive`, for manifests/loadtest
+loadtest-image:  ## the same, and an image for `edge loadtest`, for manifests/loadtest
 	@.ci/image loadtest
 
 image-test: $(VENV)/.installed-dev  ## build the image twice, compare, and run it as a pod would; as root on Debian

@@ -82,7 +82,9 @@ async def _wait_until_played(viewer: Viewer, counters: Counters) -> None:
     received_s, deadline = counters.counts["media_s"], time.monotonic() + (START_BEHIND + 1) * target_s
     while viewer.stream.is_live and counters.counts["media_s"] <= received_s:
         if time.monotonic() > deadline and playback.is_stalled(time.monotonic()):
-            raise InvalidStreamError("it is live, but no new segment came; the encoder may have stopped")
+            raise InvalidStreamError(
+                "it is live, but no new segment came: the encoder has stopped, or reuses sequence numbers"
+            )
         await asyncio.sleep(_POLL_S)
 
 

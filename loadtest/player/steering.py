@@ -97,12 +97,15 @@ def _with_clones(pathways: dict[str, Pathway], clones: Iterable[Any]) -> dict[st
 
 
 def _clone(base: Pathway, replacement: Any) -> Pathway:
-    """A pathway at another host but the same port, with more query parameters."""
+    """A pathway at another host, with more query parameters. The port stays unless the host has one, as in DASH."""
     host, params = replacement.get("HOST"), replacement.get("PARAMS") or {}
 
     def move(rendition: Rendition) -> Rendition:
         url = URL(rendition.url, encoded=True)
-        return rendition._replace(url=str((url.with_host(host) if host else url).update_query(params)))
+        if host:
+            other = URL(f"//{host}")
+            url = url.with_host(other.host or host).with_port(other.explicit_port or url.explicit_port)
+        return rendition._replace(url=str(url.update_query(params)))
 
     groups = dict.fromkeys(one.audio for one in base.variants)
     audios = {group: tuple(map(move, base.audios.get(group, ()))) for group in groups}

@@ -60,11 +60,10 @@ spec:
         - name: drive
           image: localhost/edge-loadtest:0.3.0
           imagePullPolicy: IfNotPresent
+          command: [edge, loadtest]
           args:
-            - drive
-            - $(SCENARIO)
-            - --url=$(ENTRY)
-            - --path=$(WATCHED)
+            - $(ENTRY)$(ROUTE)$(WATCHED)
+            - --curve=$(SCENARIO)
             - --viewers=$(VIEWERS)
             - --speed=$(SPEED)
             - --max-rate=$(MAX_RATE)
@@ -97,7 +96,15 @@ spec:
               mountPath: /out
             - name: tmp
               mountPath: /tmp
+            - name: files
+              mountPath: /files
+              readOnly: true
       volumes:
+        # Your curve, tokens, key and certificates, if you have some.
+        - name: files
+          secret:
+            secretName: drive-files
+            optional: true
         - name: out
           emptyDir:
             sizeLimit: 64Mi

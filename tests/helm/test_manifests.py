@@ -10,7 +10,7 @@ import yaml
 
 from helm.render import MANIFESTS, NEWEST, OLDEST, ROOT, Rendered, parse, render, values_of
 from helm.validate import errors, restricted_violations, schema_errors
-from loadtest.drive.command import drive_command
+from loadtest.drive.play_command import play_command
 from needs import needs
 from wait import PATIENCE_S
 
@@ -80,11 +80,13 @@ def test_drive_machines_have_consistent_settings():
     assert job["spec"]["completionMode"] == "Indexed"
     assert job["spec"]["completions"] == job["spec"]["parallelism"] == int(env["MACHINES"])
     (spec,) = DRIVE.pods().values()
-    name, *arguments = [
+    assert spec["containers"][0]["command"] == ["edge", "loadtest"]
+    arguments = [
         re.sub(r"\$\((\w+)\)", lambda match: env[match[1]], one) for one in spec["containers"][0]["args"]
     ]
-    given = drive_command.make_context(name, arguments).params
-    assert (name, given["name"], given["viewers"], given["of"]) == ("drive", "toss-to-toss", 2000, 4)
+    given = play_command.make_context("loadtest", arguments).params
+    assert given["urls"] == ("http://edge/v1/route/live/main.m3u8",)
+    assert (given["curve"], given["viewers"], given["of"]) == ("toss-to-toss", 2000, 4)
     host = f"{job['metadata']['name']}-0.{service['metadata']['name']}"
     assert given["meet"] == f"{host}:{service['spec']['ports'][0]['port']}"
     assert spec["subdomain"] == service["metadata"]["name"]

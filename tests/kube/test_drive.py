@@ -16,12 +16,14 @@ def write_overlay(namespace, folder):
     """A kustomization with another namespace and other numbers, as users would write it."""
     paths = ("/spec/completions", "/spec/parallelism")
     count = [{"op": "replace", "path": path, "value": MACHINES} for path in paths]
-    literals = [f"VIEWERS={VIEWERS}", "SPEED=24", f"MACHINES={MACHINES}"]
+    literals = [f"VIEWERS={VIEWERS}", "SPEED=24", f"MACHINES={MACHINES}", "SCENARIO=/files/final.csv"]
+    (folder / "final.csv").write_text("time,viewers\n19:30,100\n19:36,2000\n19:42,2000\n")
     overlay = {
         "namespace": namespace,
         "resources": ["base"],
         "patches": [{"target": {"kind": "Job", "name": "drive"}, "patch": yaml.safe_dump(count)}],
         "configMapGenerator": [{"name": "drive", "behavior": "merge", "literals": literals}],
+        "secretGenerator": [{"name": "drive-files", "files": ["final.csv"]}],
         "generatorOptions": {"disableNameSuffixHash": True},
     }
     (folder / "base").symlink_to(MANIFESTS / "loadtest")
@@ -51,9 +53,9 @@ def test_machines_simulate_viewers_together(live, job, note):
         f"segments p99 {result['latency_ms']['segment']['p99']} ms, {result['failed_outside']} failed"
     )
     assert result["indices"] == list(range(MACHINES))
-    assert 0.9 * VIEWERS < peak <= VIEWERS  # some viewers leave before the last ones arrive
+    assert peak == VIEWERS
     # Viewers of one stream gather on its owners, so not every node needs to have some.
-    through_service = result["nodes"].pop("edge:80")
+    through_service = result["nodes"].pop("edge")
     assert set(result["nodes"]) <= {f"{pod.ip}:7780" for pod in live.release.pods()}
     assert sum(result["nodes"].values()) > 10 * through_service
     assert len(machines) > 1

@@ -122,7 +122,7 @@ async def test_the_wheel_plays_ffmpeg(installed, encoder, origin, running, http,
     async with started_zone(
         "nginx", running, http, tmp_path, ["localhost"], **settings, **signing(signer)
     ) as (paid,):
-        free = await running.start("free", gossip__seeds="", **settings)
+        free = await running.start("free", gossip__seeds="", steering__enabled="true", **settings)
         await encoder.wait_for_segments(3)
         key, admin = f"--key-file={signer.file}", f"--admin={free.member.admin}"
         (output, report), _ = await asyncio.gather(
@@ -130,6 +130,7 @@ async def test_the_wheel_plays_ffmpeg(installed, encoder, origin, running, http,
             rehearse(installed, tmp_path / "b", f"{paid.url}/live/{name}", key, "--no-page"),
         )
     assert f"One viewer played: {description}, segments of 2 s" in output
+    assert report["latency_ms"]["steering"]["count"] >= 6
     assert report["origin"]["source"] == "nodes"
 
 

@@ -129,6 +129,10 @@ def test_cloned_pathway_has_another_host_and_the_same_port(steered):
     assert steered.current == "new"
     assert steered.pathway(STEERED).variants[0].url == "http://127.0.0.9:8080/live/v240/playlist.m3u8"
     assert steered.pathway(STEERED).audio(0, 1).url == "http://127.0.0.9:8080/live/a-en/playlist.m3u8"
+    steered.apply(
+        b'{"PATHWAY-PRIORITY":["new"],"PATHWAY-CLONES":[' + clone.replace(b".9", b".9:81") + b"]}", URL
+    )
+    assert steered.pathway(STEERED).variants[0].url == "http://127.0.0.9:81/live/v240/playlist.m3u8"
     steered.apply(b'{"VERSION":1,"PATHWAY-PRIORITY":["unknown"]}', URL)
     assert steered.current in {"pune", "goa", "http-8080"}
 

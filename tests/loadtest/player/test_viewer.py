@@ -103,7 +103,7 @@ async def test_a_viewer_follows_an_encoder_that_numbers_anew(origin):
 async def test_a_slow_segment_is_given_up_for_the_lowest_bitrate(origin):
     async with watching(f"{origin.url}/main.m3u8") as (viewer, counters):
         await asyncio.sleep(10.5)
-        origin.delay_s["high"] = 9
+        origin.delay_s = {"high": 6, "low": 1.5}
         await until(lambda: "lowered" in viewer.states(time.monotonic()), 6)
         await asyncio.sleep(30)
     assert counters.counts["abandoned"] >= 1
