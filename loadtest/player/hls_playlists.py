@@ -26,6 +26,16 @@ _AUDIO_CODECS = ("mp4a", "ac-3", "ec-3", "ac-4", "opus", "flac", "alac")
 _DEFINE = re.compile(rb"^#EXT-X-DEFINE:(.*)$", re.MULTILINE)
 _ATTRIBUTE = re.compile(r'([A-Z]+)="([^"]*)"')
 _VARIABLE = re.compile(r"\{\$([\w-]+)\}")
+_SEGMENT = b"#EXTINF:"
+_TAIL_SEGMENTS = 150
+_NEEDS_ALL = re.compile(
+    rb"#EXT-X-(?:ENDLIST|PLAYLIST-TYPE:VOD|BYTERANGE:\d+\s)"
+)  # the last: a range without offset
+_URI_LINE = re.compile(rb"^[^#\s].*\n", re.MULTILINE)
+_HEADER_LINE = re.compile(
+    rb"#EXT(?:M3U|-X-(?:TARGETDURATION|MEDIA-SEQUENCE|SERVER-CONTROL|PART-INF|SKIP)).*\n"
+)
+_LASTING_TAGS = b"#EXT-X-MAP:", b"#EXT-X-KEY:"
 _CACHED = 64  # playlists
 
 
@@ -50,7 +60,7 @@ class MediaPlaylist(NamedTuple):
 
     segments: tuple[Entry, ...]
     parts: tuple[Entry, ...]
-    first: int  # media sequence number, also if a delta update leaves that segment out
+    first: int  # number of the oldest segment that can be played, also if a delta update leaves it out
     end: float  # position after the last segment or part
     target_s: float
     part_s: float  # 0: no parts
@@ -110,7 +120,7 @@ def parse_multivariant(body: bytes, url: str, variables: Mapping[str, str]) -> P
     variants: dict[str, list[Rendition]] = {}
     for one in [one for one in listed if _has_picture(one["stream_info"])] or listed:
         info = one["stream_info"]
-        kbps, address = info.get("bandwidth", 0) / 1000, resolve_uri(url, one["uri"], variables)
+        kbps, address = max(0, info.get("bandwidth", 0)) / 1000, resolve_uri(url, one["uri"], variables)
         variant = Rendition(kbps, address, info.get("audio", ""))
         variants.setdefault(info.get("pathway_id", DEFAULT_PATHWAY), []).append(variant)
     if not variants:
@@ -129,11 +139,12 @@ def parse_multivariant(body: bytes, url: str, variables: Mapping[str, str]) -> P
 @functools.lru_cache(maxsize=_CACHED)
 def parse_media(body: bytes) -> MediaPlaylist:
     """A media playlist, parsed once for all viewers who received the same."""
-    playlist = _parse(body)
-    first, control = playlist["media_sequence"] or 0, playlist.get("server_control", {})
+    tail, cut = _tail(body)
+    playlist = _parse(tail)
+    first, control = (playlist["media_sequence"] or 0) + cut, playlist.get("server_control", {})
     try:
         entries = list(_entries(playlist["segments"], first + playlist["skip"].get("skipped_segments", 0)))
-    except (KeyError, ValueError) as error:
+    except (KeyError, ValueError, OverflowError) as error:
         raise InvalidStreamError(f"a segment of the playlist is invalid: {error!r}") from None
     if not entries:
         raise InvalidStreamError("the playlist has no segments")
@@ -153,6 +164,19 @@ def parse_media(body: bytes) -> MediaPlaylist:
         skip_s=control.get("can_skip_until", 0.0),
         has_ended=playlist["is_endlist"] or playlist["playlist_type"] == "vod",
     )
+
+
+def _tail(body: bytes) -> tuple[bytes, int]:
+    """A long live playlist without its older segments, and their number. Parsing hours of them takes too long."""
+    if body.count(_SEGMENT) <= _TAIL_SEGMENTS or _NEEDS_ALL.search(body):
+        return body, 0
+    end = _URI_LINE.search(body, len(body.rsplit(_SEGMENT, _TAIL_SEGMENTS + 1)[0]))
+    older = body[: end.end() if end else 0]
+    header = _HEADER_LINE.findall(older, 0, older.find(_SEGMENT))
+    in_force = [
+        older[at : older.find(b"\n", at) + 1] for tag in _LASTING_TAGS if (at := older.rfind(tag)) >= 0
+    ]
+    return b"".join([*header, *in_force, body[len(older) :]]), older.count(_SEGMENT)
 
 
 def _entries(segments: list[dict[str, Any]], first: int) -> Iterator[Entry]:

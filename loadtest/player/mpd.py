@@ -187,13 +187,13 @@ def _representation(levels: Sequence[Element]) -> Representation:
     ]
     given = {name: value for one in sources for name, value in one.attrib.items()}
     children = {child.tag: child for one in sources for child in one}
-    name, bandwidth = levels[-1].get("id", ""), int(levels[-1].get("bandwidth", 0))
+    name, bandwidth = levels[-1].get("id", ""), _whole(levels[-1].get("bandwidth", 0))
     init = None
     if template := given.get("initialization"):
         init = Resource(_join(base, _fill(template, RepresentationID=name, Bandwidth=bandwidth)))
     elif (element := children.get("Initialization")) is not None:
         init = Resource(_join(base, element.get("sourceURL", "")), element.get("range", ""))
-    timescale, offset = int(given.get("timescale", 1)), int(given.get("presentationTimeOffset", 0))
+    timescale, offset = _whole(given.get("timescale", 1)), _whole(given.get("presentationTimeOffset", 0))
     resources = tuple(
         Resource(_join(base, one.get("media", "")), one.get("mediaRange", ""))
         for source in sources
@@ -203,7 +203,7 @@ def _representation(levels: Sequence[Element]) -> Representation:
     if "SegmentTimeline" in children:
         runs = tuple(_runs(children["SegmentTimeline"].findall("S")))
     elif "duration" in given:
-        runs = (Run(offset, int(given["duration"]), len(resources) or math.inf, 0),)
+        runs = (Run(offset, _whole(given["duration"]), len(resources) or math.inf, 0),)
     elif "indexRange" not in given:
         raise InvalidStreamError(f"representation {name!r} has no SegmentTemplate, SegmentList or indexRange")
     if timescale <= 0 or any(one.duration <= 0 for one in runs):
@@ -212,7 +212,7 @@ def _representation(levels: Sequence[Element]) -> Representation:
     return Representation(
         *(name, bandwidth, base, init, timescale, offset, runs),
         template=given.get("media", ""),
-        first_number=int(given.get("startNumber", 1)),
+        first_number=_whole(given.get("startNumber", 1)),
         resources=resources,
         index_range="" if runs else given.get("indexRange", ""),
         early_s=early_s if math.isfinite(early_s) else 0.0,
@@ -223,14 +223,24 @@ def _runs(elements: Sequence[Element]) -> Iterator[Run]:
     """A timeline. A negative number of repetitions lasts until the next element."""
     time = index = 0
     for position, one in enumerate(elements):
-        time, duration, length = int(one.get("t", time)), int(one.attrib["d"]), int(one.get("r", 0)) + 1
+        time, duration, length = (
+            _whole(one.get("t", time)),
+            _whole(one.attrib["d"]),
+            _whole(one.get("r", 0), least=-1) + 1,
+        )
         if length <= 0 and position + 1 == len(elements):
             yield Run(time, duration, math.inf, index)
             return
         if length <= 0:
-            length = math.ceil((int(elements[position + 1].attrib["t"]) - time) / max(1, duration))
+            length = math.ceil((_whole(elements[position + 1].attrib["t"]) - time) / max(1, duration))
         yield Run(time, duration, length, index)
         time, index = time + length * duration, index + length
+
+
+def _whole(text: str | int, least: int = 0) -> int:
+    if not least <= (number := int(text)) < 1 << 64:
+        raise ValueError(f"{str(text)[:30]} is out of range")
+    return number
 
 
 def _fill(template: str, **values: object) -> str:

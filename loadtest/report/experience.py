@@ -48,8 +48,8 @@ def warnings(report: Mapping[str, Any]) -> Iterator[str]:
     missed = {one["figure"]: one["found"] for one in report["verdicts"] if not one["holds"]}
     if late_ms := missed.get("lateness-p99-ms"):
         yield (
-            f"The load generator was too slow: 1% of its timers were {late_ms:,.0f} ms late or more, so viewers fared worse "
-            "than the servers deserve. Use more cores or machines."
+            f"The load generator was too slow: 1% of its timers were {late_ms:,.0f} ms late or more, "
+            "so viewers fared worse than the servers deserve. Use more cores or machines."
         )
     if held_back := missed.get("held-back"):
         yield f"{held_back:,.0f} requests had to wait because of --max-rate, so viewers fared worse."

@@ -64,6 +64,17 @@ def test_media_playlist_gives_the_segments():
     assert playlist.start() == 899_999_997
 
 
+def test_only_the_end_of_a_long_live_playlist_is_read():
+    lines = [f"#EXTINF:2,\r\n#EXT-X-BYTERANGE:5@{one}\r\n{one}.ts\r\n" for one in range(7, 7207)]
+    for at in (0, 1000, 7190):
+        lines[at] = f'#EXT-X-MAP:URI="init-{at}"\r\n{lines[at]}'
+    body = f"#EXTM3U\r\n#EXT-X-TARGETDURATION:4\r\n#EXT-X-MEDIA-SEQUENCE:7\r\n{''.join(lines)}".encode()
+    live, ended = parse_media(body), parse_media(body + b"#EXT-X-ENDLIST\r\n")
+    assert (len(live.segments), len(ended.segments)) == (150, 7200)
+    assert live.segments == ended.segments[-150:]
+    assert (live.first, live.end, live.target_s) == (7057, 7207, 4)
+
+
 def test_parts_follow_each_other_and_a_whole_segment_goes_first():
     playlist = parse_media(LOW_LATENCY)
     assert playlist.start() == 8 + 2 * PART  # 1.5 s behind is a part with which playback cannot begin
