@@ -85,6 +85,7 @@ def parse_media(body: bytes) -> MediaPlaylist:
     return MediaPlaylist(playlist.media_sequence or 0, uris, init or "", float(target_s))
 
 
+@functools.lru_cache(maxsize=4096)
 def resolve_url(base: str, uri: str) -> str:
     """Resolve `uri` against the address `base`, without changing the percent-encoding.
 
