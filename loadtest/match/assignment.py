@@ -3,19 +3,21 @@
 import math
 from dataclasses import dataclass, replace
 
+import numpy as np
+
 from edge.config import AdmissionConfig, MonsoonConfig
 from edge.decide.admission import Priority, load_limit, others_with_capacity
 from edge.decide.degradation import DegradationPolicy, RequestInfo, policy_for_level, refusal_reason
 from edge.decide.routing import RouteQuery
 from loadtest.match.cdn import OverflowCdn
 from loadtest.match.faults import FaultState
-from loadtest.match.fleet import ZONES, Fleet, Floats, Ints
+from loadtest.match.fleet import Fleet, Floats, Ints
 from loadtest.match.routing import RecentRoutes, Router
-from loadtest.match.viewers import GROUPS, LANGUAGES, Flow, Viewers
+from loadtest.match.viewers import Flow, Viewers
 from loadtest.match.views import RouterView
 
 _BATCH = 0.01  # viewers who are routed together, as a share of a node's capacity
-_QUERIES_MAX = 24  # of one group in a second; the others are routed in the next
+_QUERIES_MAX = 24  # of one group in a second, or one for each of its nodes; the others are routed in the next
 _MIN_VIEWERS = 0.5
 _WAIT_S = 3  # a small group is routed only every so many seconds
 # In a fleet of this size a table for a zone costs more than all its queries, so the groups of a zone are routed in the
@@ -52,7 +54,7 @@ class Assigner:
         self._router = router
         self._cdn = cdn
         self._room_factor = 1.0  # of the nodes' load limits, for the viewers who are assigned now
-        self._recent = [RecentRoutes() for _ in ZONES]
+        self._recent = [RecentRoutes() for _ in self._fleet.zones]
         self._number = {one.name: number for number, one in enumerate(fleet.members)}
         self._load_limits = [
             load_limit(Priority.LIVE, AdmissionConfig().safe_load, level) for level in range(5)
@@ -67,6 +69,8 @@ class Assigner:
         self._one_router = False
         self._full: dict[tuple[int, bool], None] = {}  # zones without a route, for new viewers or others
         self._queries = 0
+        nodes = np.bincount(fleet.zone, minlength=len(fleet.zones))[:, None] * viewers.population.spoken
+        self._queries_max = np.maximum(_QUERIES_MAX, nodes).astype(np.int64)  # by group
 
     def assign(self, second: Second, flow: Flow, *, one_router: bool = False) -> None:
         """Assign all who look for a node in this second.
@@ -78,7 +82,7 @@ class Assigner:
             recent.next_second()
         if self._cdn:
             self._cdn.start_second(second.at_s)
-        for turn, group in enumerate(GROUPS):
+        for turn, group in enumerate(self._viewers.population.groups):
             displaced = float(self._viewers.displaced[group]) * self._notice_share
             if displaced > _MIN_VIEWERS:
                 left = self._assign_group(second, group, displaced, flow, new=False)
@@ -101,12 +105,12 @@ class Assigner:
     ) -> float:
         """Assign viewers of one zone and language; how many are left for the next second."""
         zone, language = group
-        path = f"/live/{LANGUAGES[language]}/main.m3u8"
+        path = f"/live/{self._viewers.population.languages[language]}/main.m3u8"
         self._room_factor = self._cdn.room_factor(zone) if self._cdn and new else 1.0
-        for _ in range(math.ceil(count / self._batch) if self._one_router else _QUERIES_MAX):
+        for _ in range(math.ceil(count / self._batch) if self._one_router else self._queries_max[group]):
             batch = min(count, self._batch)
-            query = RouteQuery(path, ZONES[zone], new, viewer=f"{zone}-{self._queries}")
-            node = self._route(second, zone, query)
+            query = RouteQuery(path, self._fleet.zones[zone], new, viewer=f"{zone}-{self._queries}")
+            node = self._route(second, zone, query, batch)
             if node is None:
                 return self._refuse(second, group, count, flow, new=new)
             self._recent[zone].add(self._fleet.members[node].name, batch)
@@ -114,11 +118,14 @@ class Assigner:
                 flow.to_dead += batch  # they try again in a second
                 return count
             if self._would_refuse(second, node, new=new):
-                node = self._redirect(second, (zone, node), query)
+                flow.clipped += batch
+                node = self._redirect(second, (zone, node), query, batch)
             if node is None:
                 return self._refuse(second, group, count, flow, new=new)
             if new:
-                batch = min(batch, self._free_capacity(second, node))
+                admitted = min(batch, self._free_capacity(second, node))
+                flow.clipped += batch - admitted
+                batch = admitted
                 if self._cdn:
                     self._cdn.on_room(zone)
             self._viewers.watching[node, zone, language] += batch
@@ -126,6 +133,7 @@ class Assigner:
             count -= batch
             if count <= 0:
                 return 0.0
+        flow.deferred += count
         return count
 
     def _free_capacity(self, second: Second, node: int) -> float:
@@ -137,26 +145,26 @@ class Assigner:
         faults = second.faults
         return bool(faults.up[node] and faults.sides[zone] == faults.sides[self._fleet.zone[node]])
 
-    def _redirect(self, second: Second, at: tuple[int, int], query: RouteQuery) -> int | None:
+    def _redirect(self, second: Second, at: tuple[int, int], query: RouteQuery, batch: float) -> int | None:
         """Where a node without capacity redirects new viewers; they are redirected only once."""
         zone, node = at
         view = replace(second.views[zone].whole, self_name=self._fleet.members[node].name)
         pending = self._recent[zone].known_to_one(max(1, len(self._fleet.nodes_in(zone))))
         others = others_with_capacity(view, pending, self._load_limits[0] * self._room_factor)
-        name = self._router(RouterView.of(others), query, pending) if query.new else None
+        name = self._router(RouterView.of(others), query, pending, batch) if query.new else None
         if name is None:
             return None
         other = self._number[name]
         admitted = self._is_reachable(second, zone, other) and not self._would_refuse(second, other, new=True)
         return other if admitted else None
 
-    def _route(self, second: Second, zone: int, query: RouteQuery) -> int | None:
+    def _route(self, second: Second, zone: int, query: RouteQuery, batch: float) -> int | None:
         view, key = second.views.get(zone), (zone, query.new)
         if view is None or key in self._full:
             return None
         self._queries += 1
         routers = 1 if self._one_router else max(1, len(self._fleet.nodes_in(zone)))
-        name = self._router(view, query, self._recent[zone].known_to_one(routers))
+        name = self._router(view, query, self._recent[zone].known_to_one(routers), batch)
         if name is None:
             self._full[key] = None  # no viewer leaves in this second, so further queries would give the same
             return None

@@ -11,7 +11,7 @@ import numpy as np
 from edge.decide.routing import RouteQuery
 from edge.state.view import ClusterView
 from loadtest.match.faults import FaultState
-from loadtest.match.fleet import ZONES, Fleet, Floats, create_fleet
+from loadtest.match.fleet import Fleet, Floats, create_fleet
 from loadtest.match.routing import ProductionRouter
 from loadtest.match.views import KnownLoads, LoadHistory, RouterView
 from loadtest.sim.viewers import BACKGROUND, EVENT, SESSION_S, Imbalance
@@ -37,7 +37,7 @@ class FluidCluster:
         self._router = ProductionRouter()
         self._number = {one.name: number for number, one in enumerate(self._fleet.members)}
         self._levels = np.zeros(nodes, dtype=np.int64)
-        self._state = _without_faults(nodes)
+        self._state = _without_faults(nodes, len(self._fleet.zones))
         self._streams: Floats = np.round(BACKGROUND * self._fleet.capacity)
 
     def imbalance_after(self, seconds: float, arrivals_per_s: float, event_share: float) -> float:
@@ -54,7 +54,7 @@ class FluidCluster:
         """Route the viewers of one step; how many each node gets."""
         rng, arrived = self._rng, np.zeros(self._fleet.size)
         loads = self._history.known_loads(self._age_steps)
-        views = [self._view(loads) for _ in ZONES]
+        views = [self._view(loads) for _ in self._fleet.zones]
         count = int(rng.poisson(expected))
         zones = self._fleet.zone[rng.integers(self._fleet.size, size=count)].tolist()
         channels = rng.integers(_CHANNELS, size=count).tolist()
@@ -62,14 +62,16 @@ class FluidCluster:
         viewers = rng.integers(2**62, size=count).tolist()
         for zone, channel, event, viewer in zip(zones, channels, is_event, viewers, strict=True):
             path = "/event/main.m3u8" if event else f"/channel/{channel}/main.m3u8"
-            node = self._router(views[zone], RouteQuery(path, ZONES[zone], viewer=f"{viewer:x}"), {})
+            node = self._router(
+                views[zone], RouteQuery(path, self._fleet.zones[zone], viewer=f"{viewer:x}"), {}, 1
+            )
             if node is not None:
                 arrived[self._number[node]] += 1
         return arrived
 
     def _view(self, loads: KnownLoads) -> RouterView:
         def create(zone: str | None) -> ClusterView:
-            number = None if zone is None else ZONES.index(zone)
+            number = None if zone is None else self._fleet.zones.index(zone)
             return ClusterView(0, "", self._history.nodes(self._state, 0, loads, number))
 
         return RouterView(create)
@@ -87,7 +89,7 @@ def measure_fluid_balance(nodes: int, capacity: int, seconds: int, *, ramp_s: in
     return Imbalance(tuple(ramp), tuple(steady))
 
 
-def _without_faults(nodes: int) -> FaultState:
+def _without_faults(nodes: int, zones: int) -> FaultState:
     up, down = np.ones(nodes, dtype=np.bool_), np.zeros(nodes, dtype=np.bool_)
-    sides = np.zeros(len(ZONES), dtype=np.int64)
-    return FaultState(up, down, up, down, sides, sides, True, np.ones(len(ZONES), dtype=np.bool_))
+    sides = np.zeros(zones, dtype=np.int64)
+    return FaultState(up, down, up, down, sides, sides, True, np.ones(zones, dtype=np.bool_))

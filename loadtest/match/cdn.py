@@ -5,7 +5,7 @@ from collections import deque
 
 from edge.config.cdns import Cdn
 from edge.decide.cdns import HYSTERESIS, Membership, viewers_max
-from loadtest.match.fleet import ZONES, Fleet
+from loadtest.match.fleet import Fleet
 from loadtest.scenario.curve import kbps_per_viewer
 from loadtest.scenario.schema import Audience
 
@@ -21,7 +21,7 @@ class OverflowCdn:
             viewer_kbps=math.ceil(kbps_per_viewer(audience)),
         )
         part = viewers_max(self.cdn, Membership(fleet.size))
-        self._room = [part * len(fleet.nodes_in(zone)) for zone in range(len(ZONES))]
+        self._room = [part * len(fleet.nodes_in(zone)) for zone in range(len(fleet.zones))]
         self._sent: deque[tuple[int, int, float]] = deque()  # time, zone and number of the viewers who count
         self._overflowing: set[int] = set()  # zones
 

@@ -15,7 +15,7 @@ from edge.decide.override import Override, create_override
 from edge.decide.signals import LocalSignals, Signals, collect_signals
 from edge.state.view import ClusterView
 from loadtest.match.faults import Faults, FaultState
-from loadtest.match.fleet import ZONES, Bools, Fleet, Floats
+from loadtest.match.fleet import Bools, Fleet, Floats
 
 _NEAR = 0.85  # of a threshold
 _QUIET_S = 20  # after which a machine at level 0 stops: its smoothed values are normal again
@@ -43,9 +43,9 @@ class Degradation:
         self._config = MonsoonConfig()
         self._machines: dict[int, Monsoon] = {}  # of nodes with a signal near a threshold
         self._quiet_since: dict[int, int] = {}
-        self._failing = np.zeros(len(ZONES))  # share of failed fills in each zone
+        self._failing = np.zeros(len(fleet.zones))  # share of failed fills in each zone
         self.levels = np.zeros(fleet.size, dtype=np.int64)
-        self._zone_levels = np.zeros(len(ZONES), dtype=np.int64)
+        self._zone_levels = np.zeros(len(fleet.zones), dtype=np.int64)
         self.changes: list[LevelChange] = []
         self.changes_dropped = 0  # beyond the maximum
 
@@ -62,17 +62,19 @@ class Degradation:
             del self._machines[node]
             self._quiet_since.pop(node, None)
         self.levels[~state.up] = 0
-        for zone in range(len(ZONES)):
+        for zone in range(len(self._fleet.zones)):
             self._update_zone(at_s, zone, (trouble, load, answered), view_of)
         self._note_changes(at_s)
 
     def _near_threshold(self, at_s: int, state: FaultState, load: Floats, answered: Floats) -> Bools:
         """Which nodes have a signal near a threshold."""
         zone, config = self._fleet.zone, self._config
-        streams = np.bincount(zone, weights=load * self._fleet.capacity, minlength=len(ZONES))
-        capacity = np.bincount(zone, weights=self._fleet.capacity, minlength=len(ZONES))
+        streams = np.bincount(zone, weights=load * self._fleet.capacity, minlength=len(self._fleet.zones))
+        capacity = np.bincount(zone, weights=self._fleet.capacity, minlength=len(self._fleet.zones))
         full = streams >= _NEAR * config.load_high * np.maximum(capacity, 1)
-        forced = np.array([self._faults.override(at_s, one) is not None for one in range(len(ZONES))])
+        forced = np.array(
+            [self._faults.override(at_s, one) is not None for one in range(len(self._fleet.zones))]
+        )
         zones = full | forced | (self._failing > 0) | state.partition_known
         nodes = load >= _NEAR * config.load_full
         trouble: Bools = nodes | (1 - answered >= _NEAR * (1 - config.quality_low) / 2) | zones[zone]
@@ -117,7 +119,7 @@ class Degradation:
         return create_override("cluster", "", one.level, int(1000 * (one.at_s + one.for_s)))
 
     def _note_changes(self, at_s: int) -> None:
-        for zone, name in enumerate(ZONES):
+        for zone, name in enumerate(self._fleet.zones):
             nodes = self._fleet.nodes_in(zone)
             if not len(nodes):
                 continue

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from loadtest.match.fleet import ZONES, Bools, Fleet, Floats, Ints
+from loadtest.match.fleet import Bools, Fleet, Floats, Ints
 from loadtest.match.gossip_delays import GossipDelays
 from loadtest.scenario.faults import (
     IspLoss,
@@ -89,8 +89,8 @@ class Faults:
             draining=self._nodes_of(draining & drains),
             known_up=~self._nodes_of(known_dead),
             known_draining=self._nodes_of(known_draining & drains),
-            sides=_sides([one for one in self.partitions if _lasts(one, at_s)]),
-            known_sides=_sides(known),
+            sides=_sides([one for one in self.partitions if _lasts(one, at_s)], self._fleet.zones),
+            known_sides=_sides(known, self._fleet.zones),
             settled=bool(known) and at_s >= max(one.at_s for one in known) + delays.cut_s + _SETTLED_S,
             origin_up=self._origin_up(at_s),
         )
@@ -148,7 +148,7 @@ class Faults:
             one
             for one in self.partitions
             if one.at_s <= override.at_s + delays.view_age_s < one.at_s + one.for_s
-            and (ZONES[zone] in one.zones) != (source in one.zones)
+            and (self._fleet.zones[zone] in one.zones) != (source in one.zones)
         ]
         sent_s = max([override.at_s, *(one.at_s + one.for_s + delays.heal_s for one in between)])
         return at_s >= sent_s + delays.view_age_s
@@ -158,12 +158,12 @@ class Faults:
         return partition.at_s + self._delays.cut_s <= at_s < end_s + self._delays.heal_s
 
     def _origin_up(self, at_s: float) -> Bools:
-        up = np.ones(len(ZONES), dtype=np.bool_)
+        up = np.ones(len(self._fleet.zones), dtype=np.bool_)
         if any(_lasts(one, at_s) for one in self._origin_outages):
             up[:] = False
         for one in self.partitions:
             if _lasts(one, at_s):
-                up &= np.array([(zone in one.zones) == one.origin for zone in ZONES])
+                up &= np.array([(zone in one.zones) == one.origin for zone in self._fleet.zones])
         return up
 
     def _loss_by_node(self, fault: IspLoss) -> Floats:
@@ -177,10 +177,10 @@ class Faults:
         return nodes
 
 
-def _sides(partitions: list[Partition]) -> Ints:
-    sides = np.zeros(len(ZONES), dtype=np.int64)
+def _sides(partitions: list[Partition], zones: tuple[str, ...]) -> Ints:
+    sides = np.zeros(len(zones), dtype=np.int64)
     for one in partitions:
-        sides = 2 * sides + np.array([zone in one.zones for zone in ZONES])
+        sides = 2 * sides + np.array([zone in one.zones for zone in zones])
     return sides
 
 
@@ -190,7 +190,7 @@ def _lasts(fault: _Lasting, at_s: float) -> bool:
 
 def _outages(fault: object, fleet: Fleet) -> Iterator[_Outage]:
     if isinstance(fault, NodeKill):
-        nodes = fleet.nodes_in(ZONES.index(fault.zone))
+        nodes = fleet.nodes_in(fleet.zones.index(fault.zone))
         for node in nodes[: max(1, round(fault.share * len(nodes)))]:
             yield _Outage(int(node), fault.at_s, fault.at_s, fault.at_s + fault.for_s)
     elif isinstance(fault, RollingUpdate):

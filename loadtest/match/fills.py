@@ -16,8 +16,8 @@ from edge.decide.popularity import build_snapshot, stream_of
 from edge.model import TOP_SEGMENTS, HotSegment, TopSegments
 from edge.state.view import ClusterView
 from loadtest.match.faults import FaultState
-from loadtest.match.fleet import ZONES, Fleet, Floats
-from loadtest.match.viewers import LANGUAGES
+from loadtest.match.fleet import Fleet, Floats
+from loadtest.match.population import Population
 from loadtest.match.views import RouterView
 from loadtest.scenario.schema import Audience
 
@@ -45,6 +45,7 @@ class FillCounter:
     def __init__(self, fleet: Fleet, audience: Audience, rng: np.random.Generator) -> None:
         self._fleet = fleet
         self._audience = audience
+        self._languages = Population(audience).languages
         self._rng = rng
         self._rung_shares = np.array([one.share for one in audience.rung])
         self._number = {one.name: number for number, one in enumerate(fleet.members)}
@@ -65,7 +66,7 @@ class FillCounter:
         """Fills in the time of one segment; `emptied` are nodes with an empty cache, and the number of purges."""
         number = int(at_s / self._audience.segment_s)
         streams = watching.sum(axis=1)[:, :, None] * self._rung_shares  # by node, language and bitrate
-        zone_streams = np.zeros((len(ZONES), *streams.shape[1:]))
+        zone_streams = np.zeros((len(self._fleet.zones), *streams.shape[1:]))
         np.add.at(zone_streams, self._fleet.zone, streams)
         empty_nodes, purges = emptied
         refills = np.full(self._fleet.size, purges)
@@ -76,7 +77,7 @@ class FillCounter:
             misses += _LIVE_SEGMENTS * float((refills[:, None, None] * _requested(streams)).sum())
         objects = _misses(zone_streams) + purges * _LIVE_SEGMENTS * _requested(zone_streams)
         origin, normal = 0.0, self._is_normal(state)
-        for zone in range(len(ZONES)):
+        for zone in range(len(self._fleet.zones)):
             if objects[zone].any():
                 if not (normal and (zone + number) % self._sample_every and zone in self._origin_shares):
                     self._origin_shares[zone] = self._sample_origin_share(zone, number, state, view_of)
@@ -107,7 +108,7 @@ class FillCounter:
         )
 
     def _path(self, language: int, rung: int, number: int) -> str:
-        return f"/live/{LANGUAGES[language]}/{self._audience.rung[rung].name}/{number}.m4s"
+        return f"/live/{self._languages[language]}/{self._audience.rung[rung].name}/{number}.m4s"
 
     def _is_normal(self, state: FaultState) -> bool:
         """Whether no fault lasts, and none did in the last segment's time."""
@@ -123,7 +124,7 @@ class FillCounter:
         up = [int(node) for node in self._fleet.nodes_in(zone) if state.up[node]]
         if not up:
             return 0.0  # its viewers are at other nodes, and count there
-        language, rung = self._rng.integers(len(LANGUAGES)), self._rng.integers(len(self._rung_shares))
+        language, rung = self._rng.integers(len(self._languages)), self._rng.integers(len(self._rung_shares))
         path = self._path(int(language), int(rung), number)
         replicas = 1 + int(self._streams.get(zone, {}).get(stream_of(path), 0.0) / _HOT_RATE)
         sampled = sorted(self._rng.permutation(up)[:_SAMPLED_NODES].tolist())
@@ -146,7 +147,7 @@ class FillCounter:
         while True:
             zone = self._fleet.zone[node]
             # Without a fault the first source answers, and that is never in another zone.
-            view = view_of(node).in_zone(ZONES[zone]) if self._was_normal else view_of(node).whole
+            view = view_of(node).in_zone(self._fleet.zones[zone]) if self._was_normal else view_of(node).whole
             for source in fill_sources(view, path, hops, replicas=replicas):
                 if source == ORIGIN:
                     if state.origin_up[zone]:

@@ -1,12 +1,12 @@
 """The nodes of a simulated match: their cities, capacities and member records."""
 
-from collections.abc import Mapping
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 import numpy as np
 import numpy.typing as npt
 
-from edge.demo.cities import CITIES
+from edge.demo.cities import CITIES, City
 from edge.model import Member, Status, incarnation_of
 from loadtest.sim.cities import places
 from loadtest.sim.world import EPOCH_S
@@ -14,8 +14,6 @@ from loadtest.sim.world import EPOCH_S
 Floats = npt.NDArray[np.float64]
 Ints = npt.NDArray[np.int64]
 Bools = npt.NDArray[np.bool_]
-ZONES = tuple(one.name for one in CITIES)
-ZONE_SHARES = {one.name: one.share for one in CITIES}  # of the viewers, unless a scenario has others
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,6 +21,7 @@ class Fleet:
     """All nodes, by number; arrays are in that order."""
 
     members: tuple[Member, ...]
+    zones: tuple[str, ...]  # names of the cities, also of those without a node
     zone: Ints  # number of each node's zone
     capacity: Ints  # streams
 
@@ -36,12 +35,17 @@ class Fleet:
         return np.flatnonzero(self.zone == zone)
 
 
-def create_fleet(nodes: int, capacity: int, shares: Mapping[str, float] = ZONE_SHARES) -> Fleet:
-    """Nodes in the cities in proportion to their `shares` of the viewers; `capacity` is that of a node on average."""
-    chosen = places(nodes, shares)
-    zone = np.array([ZONES.index(one.city) for one in chosen], dtype=np.int64)
-    counts = np.bincount(zone, minlength=len(ZONES))
-    capacities = [round(capacity * shares[ZONES[index]] * nodes / counts[index]) for index in zone]
+def create_fleet(nodes: int, capacity: int, cities: Sequence[City] = CITIES, *, equal: bool = False) -> Fleet:
+    """Nodes in the cities in proportion to their shares of the viewers.
+
+    `capacity` is that of a node on average: unless all are `equal`, the nodes of a city have its share of the whole.
+    """
+    chosen, zones = places(nodes, cities), tuple(one.name for one in cities)
+    zone = np.array([zones.index(one.city) for one in chosen], dtype=np.int64)
+    counts = np.bincount(zone, minlength=len(zones))
+    served = sum(one.share for one, count in zip(cities, counts, strict=True) if count)
+    sizes = [1.0 if equal else cities[index].share / served * nodes / counts[index] for index in zone]
+    capacities = [max(1, round(capacity * size)) for size in sizes]
     members = tuple(
         Member(
             name=f"edge-{number}",
@@ -56,4 +60,4 @@ def create_fleet(nodes: int, capacity: int, shares: Mapping[str, float] = ZONE_S
         )
         for number, place in enumerate(chosen)
     )
-    return Fleet(members, zone, np.array(capacities, dtype=np.int64))
+    return Fleet(members, zones, zone, np.array(capacities, dtype=np.int64))

@@ -1,12 +1,8 @@
 """How late nodes learn of changes: the last benchmark results of the packet simulation."""
 
-import json
 from dataclasses import dataclass
-from pathlib import Path
 
-from edge.model import ConfigError
-
-BENCHMARKS = Path(__file__).resolve().parents[2] / "docs" / "benchmarks.json"
+from loadtest.match.measured import measured
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,14 +16,11 @@ class GossipDelays:
 
 
 def measured_delays(view_age_s: float | None = None) -> GossipDelays:
-    """The last results, or `view_age_s` in place of the measured one; raises ConfigError if there are none."""
-    try:
-        rows = {row["id"]: float(row["value"]) for row in json.loads(BENCHMARKS.read_text("utf-8"))}
-        return GossipDelays(
-            view_age_s=rows["gossip.load-age.300.100ms.p95"] / 1000 if view_age_s is None else view_age_s,
-            death_s=rows["gossip.crash.serving.shunned.p99"],
-            cut_s=rows["gossip.partition.300.declared"],
-            heal_s=rows["gossip.partition.300.closed"],
-        )
-    except (OSError, KeyError) as error:
-        raise ConfigError(str(BENCHMARKS), f"lacks {error}", "`make bench ROWS=gossip` writes it") from None
+    """The last results, or `view_age_s` in place of the measured one."""
+    rows = measured()
+    return GossipDelays(
+        view_age_s=rows["gossip.load-age.300.100ms.p95"] / 1000 if view_age_s is None else view_age_s,
+        death_s=rows["gossip.crash.serving.shunned.p99"],
+        cut_s=rows["gossip.partition.300.declared"],
+        heal_s=rows["gossip.partition.300.closed"],
+    )

@@ -13,10 +13,13 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from edge.config import GossipConfig
+from edge.demo.cities import CITIES, City
 from edge.model import Status
 from loadtest.nodes.program import exit_with_parent
+from loadtest.scenario.audience import cities_of
 from loadtest.scenario.faults import IspLoss, NodeKill, Partition
 from loadtest.scenario.schema import Scenario
+from loadtest.sim.cities import places
 from loadtest.sim.event_spread import EventArrivals
 from loadtest.sim.measure import ChangingLoads, joined_cluster, percentile
 from loadtest.sim.network import LinkQuality
@@ -43,6 +46,7 @@ class Window:
     seed: int
     zones: tuple[str, ...] = ()  # that are cut off, or lose a node
     losses: tuple[tuple[str, float], ...] = ()  # by provider
+    cities: tuple[City, ...] = CITIES
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +64,10 @@ class WindowFigures:
 
 
 def choose_windows(scenario: Scenario, nodes: int, seed: int) -> tuple[Window, ...]:
-    """One for each event and fault that matters to gossip, except those within 20 s after the last."""
+    """One for each event and fault that matters to gossip, except those within 20 s after the last.
+
+    A fault that hits no node does not matter, nor does a partition with all nodes on one side.
+    """
     dates: list[tuple[float, str, object]] = []
     for one in (*scenario.event, *scenario.fault):
         if (kind := str(one.__struct_config__.tag)) in _KINDS:
@@ -68,6 +75,8 @@ def choose_windows(scenario: Scenario, nodes: int, seed: int) -> tuple[Window, .
         if isinstance(one, Partition):
             dates.append((one.at_s + one.for_s, "heal", one))
     windows: list[Window] = []
+    nodes, cities = min(nodes, _NODES_MAX), cities_of(scenario.audience)
+    used = dict.fromkeys(one.city for one in places(nodes, cities))
     for at_s, what, cause in sorted(dates, key=lambda one: one[:2]):
         if at_s >= scenario.for_s or (windows and at_s - windows[-1].at_s < LENGTH_S):
             continue
@@ -75,7 +84,9 @@ def choose_windows(scenario: Scenario, nodes: int, seed: int) -> tuple[Window, .
         if isinstance(cause, Partition | NodeKill):
             zones = cause.zones if isinstance(cause, Partition) else (cause.zone,)
         losses = tuple(sorted(cause.losses.items())) if isinstance(cause, IspLoss) else ()
-        windows.append(Window(at_s, what, min(nodes, _NODES_MAX), seed + int(at_s), zones, losses))
+        hit = sum(zone in zones for zone in used)
+        if nodes > 2 and (not zones or (hit and (hit < len(used) or what == "node-kill"))):
+            windows.append(Window(at_s, what, nodes, seed + int(at_s), zones, losses, cities))
     return tuple(windows)
 
 
@@ -97,12 +108,14 @@ def simulate_in_background(windows: Sequence[Window]) -> Iterator[Callable[[Wind
 
 def measure_window(window: Window) -> WindowFigures:
     """Simulate one window; the result depends only on the window."""
-    world = joined_cluster(window.nodes, GossipConfig(tick_min_s=TICK_S), seed=window.seed)
+    world = joined_cluster(
+        window.nodes, GossipConfig(tick_min_s=TICK_S), seed=window.seed, cities=window.cities
+    )
     ChangingLoads(world, _CHANGES_PER_S)
     arrivals, rng = EventArrivals(world), random.Random(f"{window.seed}:window:{window.at_s}")
     world.run(_SETTLE_S)
     is_known = _cause_fault(world, window)
-    creator = next(host for host in world.running() if host.place.city not in window.zones)
+    creator = min(world.running(), key=lambda host: host.place.city in window.zones)
     arrivals.create(creator.name)
     ages, start, seen_s = list[float](), world.now, None
     for _ in range(round(_MEASURE_S / _STEP_S)):

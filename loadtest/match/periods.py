@@ -4,6 +4,7 @@ A complete run simulates every second. A short one simulates those around each e
 number of viewers jumps to that of the curve.
 """
 
+import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal
@@ -37,15 +38,18 @@ class Period:
 
 def complete(scenario: Scenario, view_age_s: float) -> list[Period]:
     """Every second."""
-    return [Period(0, int(scenario.for_s), view_age_s)]
+    return [Period(0, math.ceil(scenario.for_s), view_age_s)]
 
 
 def short(scenario: Scenario, fault_spans: Spans, view_age_s: float) -> list[Period]:
     """Seconds around events and faults, and around the peak."""
-    curve, end_s = ViewerCurve(scenario), int(scenario.for_s)
-    peak_s = max(curve.knots(), key=lambda at_s: (curve.viewers(at_s) if at_s < end_s else 0.0, -at_s))
+    curve, end_s = ViewerCurve(scenario), math.ceil(scenario.for_s)
+    knots = [at_s for at_s in curve.knots() if at_s < end_s]
+    peak_s = max([*knots, end_s - 1], key=lambda at_s: (curve.viewers(at_s), -at_s))
     spans = [(at_s - _BEFORE_S, at_s + _AFTER_S) for at_s in [*(at_s for at_s, _ in dated(scenario)), peak_s]]
     crowds = [one.at_s for one in scenario.event if isinstance(one, StarWalksIn | PushNotice)]
+    if scenario.points:  # the minute in which most viewers arrive
+        crowds.append(max(range(end_s), key=lambda at_s: curve.growth_per_min(at_s + 60)))
     spans += [(at_s, at_s + _CROWD_S) for at_s in crowds]
     for fault_s, over_s in fault_spans:
         spans.append((fault_s - _BEFORE_S, min(over_s, fault_s + _FAULT_MAX_S)))

@@ -9,7 +9,7 @@ import numpy as np
 from edge.config import MonsoonConfig
 from edge.decide.degradation import policy_for_level
 from loadtest.match.fills import Fills
-from loadtest.match.fleet import ZONES, Bools, Fleet, Floats, Ints
+from loadtest.match.fleet import Bools, Fleet, Floats, Ints
 from loadtest.match.viewers import Flow
 from loadtest.report.files import mean, thin_series
 from loadtest.scenario.curve import kbps_per_viewer
@@ -46,6 +46,7 @@ class Recorder:
 
     def __init__(self, fleet: Fleet, audience: Audience) -> None:
         self.series: dict[str, list[float]] = {}
+        self.clipped = self.deferred = 0.0  # sums of those of `Flow`
         self._fleet = fleet
         self._peak = audience.peak
         self._rungs = [(one.kbps, one.share) for one in audience.rung]
@@ -55,7 +56,7 @@ class Recorder:
         self._load_max = np.zeros(fleet.size)
         self._load_sum = np.zeros(fleet.size)
         self._capped_share = np.zeros(fleet.size)  # of the viewers of each node
-        self._degraded = np.zeros(len(ZONES), dtype=np.bool_)
+        self._degraded = np.zeros(len(self._fleet.zones), dtype=np.bool_)
         self._fills = Fills(0.0, 0.0, 0.0, 0.0)
         self._totals = Fills(0.0, 0.0, 0.0, 0.0)
         self._segment_s = audience.segment_s
@@ -71,10 +72,12 @@ class Recorder:
     def add_second(self, second: SecondFigures, flow: Flow) -> None:
         """Add one second."""
         fleet, fills = self._fleet, self._fills
+        self.clipped += flow.clipped
+        self.deferred += flow.deferred
         load = second.streams / fleet.capacity
         np.maximum(self._load_max, load, out=self._load_max)
         self._load_sum += load
-        degraded = np.bincount(fleet.zone, weights=second.levels > 0, minlength=len(ZONES)) > 0
+        degraded = np.bincount(fleet.zone, weights=second.levels > 0, minlength=len(self._fleet.zones)) > 0
         self._degraded |= degraded
         points = {
             "t_s": second.at_s,
@@ -101,18 +104,20 @@ class Recorder:
             "home_rps": _HOME_CALLS * flow.left,
             "level_max": int(second.levels.max()),
         }
-        streams = np.bincount(fleet.zone, weights=second.streams, minlength=len(ZONES))
-        capacity = np.bincount(fleet.zone, weights=fleet.capacity, minlength=len(ZONES))
+        streams = np.bincount(fleet.zone, weights=second.streams, minlength=len(self._fleet.zones))
+        capacity = np.bincount(fleet.zone, weights=fleet.capacity, minlength=len(self._fleet.zones))
         zone_levels, node_counts = (
-            np.zeros(len(ZONES), dtype=np.int64),
+            np.zeros(len(self._fleet.zones), dtype=np.int64),
             np.bincount(second.levels, minlength=5),
         )
         np.maximum.at(zone_levels, fleet.zone, second.levels)
         points |= {
             f"load_{name}": float(one)
-            for name, one in zip(ZONES, streams / np.maximum(capacity, 1), strict=True)
+            for name, one in zip(self._fleet.zones, streams / np.maximum(capacity, 1), strict=True)
         }
-        points |= {f"level_{name}": int(one) for name, one in zip(ZONES, zone_levels, strict=True)}
+        points |= {
+            f"level_{name}": int(one) for name, one in zip(self._fleet.zones, zone_levels, strict=True)
+        }
         points |= {f"nodes_level_{level}": int(node_counts[level]) for level in range(5)}
         for name, value in points.items():
             self.series.setdefault(name, []).append(value)
@@ -168,7 +173,7 @@ class Recorder:
 
     def _balance(self, load: Floats, available: Bools) -> float:
         """The fullest node of a zone over the zone's mean, in the worst zone that is not idle."""
-        zone, size = self._fleet.zone[available], len(ZONES)
+        zone, size = self._fleet.zone[available], len(self._fleet.zones)
         counts = np.maximum(np.bincount(zone, minlength=size), 1)
         means = np.bincount(zone, weights=load[available], minlength=size) / counts
         most = np.zeros(size)

@@ -6,21 +6,25 @@ from typing import Any
 
 import msgspec
 
-from loadtest.match.fleet import ZONES
+from loadtest.match.capacity import capacity_note, measured_capacity, node_capacity, node_count
+from loadtest.match.methods import methods
 from loadtest.match.periods import Period
 from loadtest.match.recorder import thin
 from loadtest.match.run import Run
-from loadtest.match.viewers import ISP_SHARES, LANGUAGES, SPOKEN
 from loadtest.scenario.audience import city_shares
 from loadtest.scenario.curve import dated, value_of
+from loadtest.scenario.faults import NodeKill, Partition
 from loadtest.scenario.figures import FIGURES
 
 
-def create_report(run: Run, today: date) -> dict[str, Any]:
-    """The report; equal settings and dates give equal reports."""
+def create_report(run: Run, today: date, round_robin: Run | None = None) -> dict[str, Any]:
+    """The report, and the same match with `round_robin`; equal settings and dates give equal reports."""
     setting, scenario, recorder = run.setting, run.scenario, run.recorder
-    figures = recorder.figures(run.heal_s())
-    assert figures.keys() == FIGURES.keys()
+    series = dict(recorder.series)
+    if round_robin:
+        series |= {
+            f"round_robin_{name}": round_robin.recorder.series[name] for name in ("load_max", "balance")
+        }
     return {
         "kind": "sim",
         "scenario": scenario.name,
@@ -30,24 +34,16 @@ def create_report(run: Run, today: date) -> dict[str, Any]:
         "short": setting.short,
         "nodes": setting.nodes,
         "capacity": int(run.fleet.capacity.sum()),
+        "node_capacity": node_capacity(scenario),
+        "measured_capacity": measured_capacity(scenario),
+        "notes": _notes(run),
         "peak": scenario.audience.peak,
         "audience": _audience(run),
         "known": msgspec.to_builtins(setting.delays),
         "stretches": [_period(run, one) for one in run.periods],
-        "figures": {
-            name: {"value": round_value(value), "means": FIGURES[name]} for name, value in figures.items()
-        },
-        "verdicts": [
-            {
-                "figure": one.figure,
-                "op": one.op,
-                "value": one.value,
-                "found": round_value(figures[one.figure]),
-                "holds": one.holds(figures[one.figure]),
-            }
-            for one in scenario.expect
-        ],
-        "series": {name: [round_value(one) for one in each] for name, each in thin(recorder.series).items()},
+        **_results(run),
+        **({"round_robin": _results(round_robin)} if round_robin else {}),
+        "series": {name: [round_value(one) for one in each] for name, each in thin(series).items()},
         "per_node": [{name: round_value(value) for name, value in one.items()} for one in recorder.nodes()],
         "events": [{"at_s": at_s, "what": what} for at_s, what in dated(scenario)],
         "faults": msgspec.to_builtins(scenario.fault),
@@ -63,15 +59,48 @@ def create_report(run: Run, today: date) -> dict[str, Any]:
     }
 
 
+def _results(run: Run) -> dict[str, Any]:
+    """Figures, each with the way in which it was found, and verdicts."""
+    figures, marked = run.recorder.figures(run.heal_s()), methods(run)
+    assert figures.keys() <= FIGURES.keys()
+    described = {}
+    for name, value in figures.items():
+        method, how = marked.get(name, ("simulated", ""))
+        described[name] = {"value": round_value(value), "means": FIGURES[name], "method": method, "how": how}
+    verdicts = [
+        msgspec.to_builtins(one)
+        | {"found": round_value(figures[one.figure]), "holds": one.holds(figures[one.figure])}
+        for one in run.scenario.expect
+        if one.figure in figures
+    ]
+    return {"figures": described, "verdicts": verdicts}
+
+
+def _notes(run: Run) -> list[str]:
+    """What the reader must know about the inputs."""
+    scenario, notes = run.setting.scenario, [capacity_note(run.setting.scenario)]
+    if not scenario.fleet.nodes and not run.setting.short and run.setting.nodes == node_count(scenario):
+        notes.append(f"The scenario gives no number of nodes; {run.setting.nodes} are enough for its peak.")
+    if scenario.points and not scenario.audience.cities:
+        notes.append("The viewers are in the eight built-in cities; a scenario file can name others.")
+    names = [one.zone for one in scenario.fault if isinstance(one, NodeKill)]
+    names += [zone for one in scenario.fault if isinstance(one, Partition) for zone in one.zones]
+    notes += [
+        f"A fault names {name}, which has none of the {run.fleet.size} nodes."
+        for name in dict.fromkeys(names)
+        if not len(run.fleet.nodes_in(run.fleet.zones.index(name)))
+    ]
+    simulated = run.recorder.figures(run.heal_s())
+    if others := [one.figure for one in scenario.expect if one.figure not in simulated]:
+        notes.append(f"Not checked, because only real viewers have these figures: {', '.join(others)}.")
+    return [one for one in notes if one]
+
+
 def _audience(run: Run) -> dict[str, Any]:
-    languages = {
-        zone: {language: share for language, share in zip(LANGUAGES, row, strict=True) if share}
-        for zone, row in zip(ZONES, SPOKEN.tolist(), strict=True)
-    }
     return {
         "zones": city_shares(run.scenario.audience),
-        "languages": languages,
-        "isps": ISP_SHARES,
+        "languages": run.viewers.population.languages_by_zone,
+        "isps": run.viewers.population.isp_shares,
         "rungs": msgspec.to_builtins(run.scenario.audience.rung),
     }
 

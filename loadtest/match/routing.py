@@ -12,8 +12,9 @@ from loadtest.match.views import RouterView
 
 _CAREFUL_LEVEL = 3  # from this level on, routing also considers other zones (`edge.decide.routing`)
 
-# The name of the node for a query, or None; `pending` are the viewers who are on their way to each node.
-Router = Callable[[RouterView, RouteQuery, Mapping[str, int]], str | None]
+# The name of the node for a query, or None. It also gets the viewers who are on their way to each node, and the number
+# of viewers that the query stands for.
+Router = Callable[[RouterView, RouteQuery, Mapping[str, int], float], str | None]
 _POLICY = RoutingPolicy()
 
 
@@ -28,7 +29,9 @@ class ProductionRouter:
         self._zone_tables: dict[str, RoutingTable] = {}
         self._tables: dict[str, RoutingTable] = {}  # by zone of the viewers, with the nodes of all zones
 
-    def __call__(self, view: RouterView, query: RouteQuery, pending: Mapping[str, int]) -> str | None:
+    def __call__(
+        self, view: RouterView, query: RouteQuery, pending: Mapping[str, int], _viewers: float
+    ) -> str | None:
         """The name of the node, or None if no node takes the viewer."""
         node = _choose(self._zone_tables, view.in_zone(query.zone), query, pending)
         if node and node.load and node.level < _CAREFUL_LEVEL:

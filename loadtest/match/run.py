@@ -10,19 +10,20 @@ from msgspec.structs import replace
 from edge.demo.match.events import PushNotice
 from edge.state.view import ClusterView, NodeView
 from loadtest.match.assignment import Assigner, Second
+from loadtest.match.capacity import node_capacity, node_count
 from loadtest.match.cdn import OverflowCdn
 from loadtest.match.degradation import Degradation
 from loadtest.match.faults import Faults, FaultState
 from loadtest.match.fills import FillCounter
-from loadtest.match.fleet import ZONES, Floats, create_fleet
+from loadtest.match.fleet import Floats, create_fleet
 from loadtest.match.gossip_delays import GossipDelays
 from loadtest.match.packet_windows import Window, WindowFigures, measure_window
 from loadtest.match.periods import Period, complete, short, with_windows
 from loadtest.match.recorder import Recorder, SecondFigures
 from loadtest.match.routing import ProductionRouter, Router
-from loadtest.match.viewers import ISP_SHARES, Flow, Viewers
+from loadtest.match.viewers import Flow, Viewers
 from loadtest.match.views import LoadHistory, RouterView
-from loadtest.scenario.audience import city_shares, limit_bitrates
+from loadtest.scenario.audience import cities_of, limit_bitrates
 from loadtest.scenario.curve import ViewerCurve
 from loadtest.scenario.schema import Scenario
 
@@ -56,7 +57,8 @@ class Run:
     ) -> None:
         self.setting = setting
         scenario = self.scenario = _scale(setting)
-        self.fleet = create_fleet(setting.nodes, scenario.fleet.capacity, city_shares(scenario.audience))
+        capacity, cities = node_capacity(scenario), cities_of(scenario.audience)
+        self.fleet = create_fleet(setting.nodes, capacity, cities, equal=not scenario.fleet.capacity)
         self.faults = Faults(scenario, self.fleet, setting.delays)
         seeds = np.random.SeedSequence(setting.seed).spawn(3)
         rngs = [np.random.Generator(np.random.PCG64(one)) for one in seeds]
@@ -140,7 +142,9 @@ class Run:
     def _assign(self, at_s: int, views: "_Views", flow: Flow, *, one_router: bool = False) -> Floats:
         """Assign viewers to nodes, and update the nodes' levels; the streams of each node."""
         state, streams = views.state, self.viewers.streams
-        by_zone = {zone: view for zone in range(len(ZONES)) if (view := self._router_view(views, zone))}
+        by_zone = {
+            zone: view for zone in range(len(self.fleet.zones)) if (view := self._router_view(views, zone))
+        }
         second = Second(at_s, state, by_zone, self.degradation.levels, streams)
         self.assigner.assign(second, flow, one_router=one_router)
         self.degradation.update(at_s, state, streams, lambda node: self._view(views, node))
@@ -149,7 +153,7 @@ class Run:
 
     def _displaced_shares(self, state: FaultState) -> Floats:
         """Share of each node's viewers who must look for another one, by zone of the viewers."""
-        shares = np.zeros((self.fleet.size, len(ZONES)))
+        shares = np.zeros((self.fleet.size, len(self.fleet.zones)))
         shares[~state.up] = 1.0
         shares[state.sides[self.fleet.zone][:, None] != state.sides[None, :]] = 1.0
         # A draining node redirects each request, and each viewer sends two in the time of a segment.
@@ -175,7 +179,7 @@ class Run:
             if zone is None:
                 return self._view(views, node)
             side = int(views.state.known_sides[self.fleet.zone[node]])
-            known = views.nodes_for(side, ZONES.index(zone))
+            known = views.nodes_for(side, self.fleet.zones.index(zone))
             return ClusterView(0, self.fleet.members[node].name, known)
 
         return RouterView(create)
@@ -190,7 +194,7 @@ class Run:
         if segment == self._segment:
             return
         self._segment = segment
-        zone = segment // _POPULARITY_EVERY % len(ZONES)
+        zone = segment // _POPULARITY_EVERY % len(self.fleet.zones)
         nodes = self.fleet.nodes_in(zone)
         if len(nodes) and segment % _POPULARITY_EVERY == 0:
             tops = self.fills.top_segments(self.viewers.watching, at_s)
@@ -215,7 +219,7 @@ class Run:
             available=state.up & ~state.draining,
             waiting=float(viewers.new.sum() + viewers.displaced.sum()),
             stale=float(streams[~state.origin_up[self.fleet.zone]].sum()),
-            delivered=self.faults.delivered(at_s, ISP_SHARES),
+            delivered=self.faults.delivered(at_s, self.viewers.population.isp_shares),
             growth=self._curve.growth_per_min(at_s),
             login_calls=self._login_calls(at_s, flow.arrived + flow.retried),
             at_cdn=float(viewers.at_cdn.sum()),
@@ -255,5 +259,5 @@ def _scale(setting: Setting) -> Scenario:
     scenario = setting.scenario
     audience = limit_bitrates(scenario.audience)
     if setting.short:
-        audience = replace(audience, peak=audience.peak * (setting.nodes / scenario.fleet.nodes))
+        audience = replace(audience, peak=audience.peak * (setting.nodes / node_count(scenario)))
     return replace(scenario, audience=audience)

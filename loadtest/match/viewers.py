@@ -8,25 +8,10 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from loadtest.match.fleet import ZONES, Floats
-from loadtest.scenario.audience import city_shares
+from loadtest.match.fleet import Floats
+from loadtest.match.population import Population
 from loadtest.scenario.schema import Audience
 
-# Assumption: languages of the viewers in each city, as shares.
-_LANGUAGE_SHARES: dict[str, dict[str, float]] = {
-    "mumbai": {"hi": 0.6, "en": 0.2, "mr": 0.2},
-    "delhi": {"hi": 0.8, "en": 0.2},
-    "bangalore": {"kn": 0.5, "en": 0.25, "hi": 0.25},
-    "hyderabad": {"te": 0.6, "hi": 0.25, "en": 0.15},
-    "chennai": {"ta": 0.75, "en": 0.25},
-    "kolkata": {"bn": 0.6, "hi": 0.25, "en": 0.15},
-    "pune": {"mr": 0.4, "hi": 0.4, "en": 0.2},
-    "ahmedabad": {"hi": 0.5, "gu": 0.35, "en": 0.15},
-}
-LANGUAGES = tuple(sorted({language for each in _LANGUAGE_SHARES.values() for language in each}))
-SPOKEN = np.array([[_LANGUAGE_SHARES[zone].get(language, 0.0) for language in LANGUAGES] for zone in ZONES])
-ISP_SHARES = {"airtel": 0.35, "bsnl": 0.15, "jio": 0.50}  # of the viewers of each city; assumption
-GROUPS = tuple((int(zone), int(language)) for zone, language in np.argwhere(SPOKEN > 0))
 _RETRY_S = 5.0  # mean time until a refused viewer tries again (`Retry-After` at level 3)
 
 
@@ -42,6 +27,8 @@ class Flow:
     cut_off: float = 0.0  # found no node, although one had capacity
     unserved: float = 0.0  # had a node, and found no other one
     to_dead: float = 0.0  # were sent to a node that could not answer
+    clipped: float = 0.0  # were sent to a node that was at its limit
+    deferred: float = 0.0  # must wait because the simulation routes only so many in a second
 
 
 class Viewers:
@@ -50,9 +37,9 @@ class Viewers:
     def __init__(self, audience: Audience, nodes: int, rng: np.random.Generator) -> None:
         self._audience = audience
         self._rng = rng
-        cities = city_shares(audience)
-        self._shares = np.array([cities[zone] for zone in ZONES])[:, None] * SPOKEN  # of all viewers
-        shape = (len(ZONES), len(LANGUAGES))
+        self.population = Population(audience)
+        self._shares = self.population.shares
+        shape = self._shares.shape
         self.watching = np.zeros((nodes, *shape))
         self.new = np.zeros(shape)  # look for their first node
         self.never_refused = np.zeros(shape)  # among the new ones

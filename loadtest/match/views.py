@@ -13,7 +13,7 @@ from edge.model import Load, Status, TopSegments
 from edge.state.reports import Report
 from edge.state.view import ClusterView, NodeView, Partition
 from loadtest.match.faults import FaultState
-from loadtest.match.fleet import ZONES, Fleet, Floats, Ints
+from loadtest.match.fleet import Fleet, Floats, Ints
 
 _AGE_SHARE = 0.95  # the measured age is that of the 95th percentile
 _HISTORY_S = 64
@@ -131,8 +131,8 @@ class LoadHistory:
         reached = tuple(one.name for one, same in zip(nodes, same_side, strict=True) if same)
         lost = tuple(one.name for one, same in zip(nodes, same_side, strict=True) if not same)
         lost_zones = tuple(
-            (ZONES[index], int((self._fleet.zone == index).sum()))
-            for index in range(len(ZONES))
+            (self._fleet.zones[index], int((self._fleet.zone == index).sum()))
+            for index in range(len(self._fleet.zones))
             if state.known_sides[index] != side
         )
         majority = state.settled and len(reached) > len(lost)

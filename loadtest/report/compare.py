@@ -10,6 +10,7 @@ from loadtest.report.html import document, table, tag
 from loadtest.report.page import plots
 from loadtest.report.reported_run import ReportedRun
 from loadtest.report.sections import expected
+from loadtest.report.sim_results import marked
 
 COMPARISON_FILE = "compare.html"
 _CLASSES = {"better": "holds", "holds now": "holds", "worse": "missed", "now missed": "missed"}
@@ -85,8 +86,8 @@ def create_comparison(a: ReportedRun, b: ReportedRun) -> str:
     rows = [
         (
             tag("code", one.name),
-            figure(one.a),
-            figure(one.b),
+            marked(a.report, one.name, figure(one.a)),
+            marked(b.report, one.name, figure(one.b)),
             one.change,
             tag("span", one.verdict, class_=_CLASSES[one.verdict]) if one.verdict else "",
             one.expected,

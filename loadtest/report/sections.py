@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from loadtest.report import sim_results
 from loadtest.report.figures import figure, figures, meaning
 from loadtest.report.html import Markup, join_lines, table, tag
 from loadtest.report.reported_run import ReportedRun
@@ -16,6 +17,8 @@ _SETTINGS = {
     "seed": "seed",
     "nodes": "nodes",
     "capacity": "capacity, viewers",
+    "node_capacity": "capacity of a node, viewers",
+    "measured_capacity": "capacity of a node by measured costs, viewers",
     "peak": "peak, viewers",
     "asked": "viewers",
     "workers": "worker processes",
@@ -44,7 +47,8 @@ def heading(run: ReportedRun) -> Markup:
     parts += [f"seed {report['seed']}"] if "seed" in report else []
     parts += [str(report["made"])] if "made" in report else []
     title = str(report.get("title") or report.get("scenario", "A run"))
-    return join_lines([tag("h1", title), tag("p", "; ".join(parts), class_="soft")])
+    notes = [tag("p", one) for one in report.get("notes", ())]
+    return join_lines([tag("h1", title), tag("p", "; ".join(parts), class_="soft"), *notes])
 
 
 def verdicts(run: ReportedRun) -> Markup:
@@ -61,7 +65,7 @@ def verdicts(run: ReportedRun) -> Markup:
         (
             _verdict(one),
             tag("code", one["figure"]),
-            figure(one.get("found")),
+            sim_results.marked(run.report, one["figure"], figure(one.get("found"))),
             expected(one),
             meaning(run, one["figure"]),
         )
@@ -70,7 +74,7 @@ def verdicts(run: ReportedRun) -> Markup:
     parts = [tag("h2", "Verdicts"), summary]
     if rows:
         parts.append(table(("", "figure", "found", "expected", "meaning"), rows, (2, 3)))
-    return join_lines(parts)
+    return join_lines([*parts, *sim_results.round_robin(run.report)])
 
 
 def _verdict(one: Mapping[str, Any]) -> Markup:
@@ -95,13 +99,13 @@ def key_figures(run: ReportedRun) -> Markup:
         rows = [(kind, *(figure(one.get(name, "–")) for name in _LATENCY)) for kind, one in kinds.items()]
         parts.append(table(["latency, ms", *_LATENCY.values()], rows, range(1, 1 + len(_LATENCY))))
     others = [
-        (tag("code", name), figure(value), meaning(run, name))
+        (tag("code", name), sim_results.marked(run.report, name, figure(value)), meaning(run, name))
         for name, value in figures(run).items()
         if name not in known and not name.startswith(("latency ", "startup "))
     ]
     if others:
         parts.append(table(("figure", "value", "meaning"), others, (1,)))
-    return join_lines(parts)
+    return join_lines([*parts, *sim_results.methods(run.report)])
 
 
 def resolution(run: ReportedRun) -> Markup:

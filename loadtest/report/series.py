@@ -20,7 +20,11 @@ SIM = (
         (
             Panel(
                 "viewers, share of capacity",
-                (Line("load_max", "fullest node", RED), Line("load_mean", "mean of all")),
+                (
+                    Line("load_max", "fullest node", RED),
+                    Line("round_robin_load_max", "fullest with round robin", PURPLE, dashed=True),
+                    Line("load_mean", "mean of all"),
+                ),
                 "percent",
                 limit=(1.0, "capacity"),
             ),
@@ -33,7 +37,7 @@ SIM = (
         (
             Panel(
                 "fullest node of a zone over the zone's mean, worst zone",
-                (Line("balance", "balance"),),
+                (Line("balance", "edge"), Line("round_robin_balance", "round robin", PURPLE, dashed=True)),
                 "plain",
                 from_zero=False,
             ),
@@ -41,7 +45,7 @@ SIM = (
     ),
     Plot(
         "hits",
-        "Hit ratio and origin offload",
+        "Hit ratio and origin offload (formula)",
         "A dip shows an empty cache, a purge or an origin outage; the scales do not begin at zero.",
         (
             Panel(
@@ -60,7 +64,7 @@ SIM = (
     ),
     Plot(
         "requests",
-        "Requests",
+        "Requests (formula)",
         "Origin requests should stay constant while viewers arrive: they depend on zones and bitrates only.",
         (
             Panel("requests to nodes, a second", (Line("requests_rps", "requests"),), unit="/s"),
@@ -69,7 +73,7 @@ SIM = (
     ),
     Plot(
         "egress",
-        "Egress",
+        "Egress (formula)",
         "It is lower than the number of viewers suggests if bitrates are capped or datagrams are lost.",
         (Panel("sent to viewers", (Line("egress_gbps", "egress"),), unit="b/s", factor=1e9),),
     ),
@@ -91,7 +95,7 @@ SIM = (
     ),
     Plot(
         "calls",
-        "Calls to log in and to the home page",
+        "Calls to log in and to the home page (formula)",
         "A push notice causes a burst of log-ins; viewers who leave the player call the home page.",
         (
             Panel("log-in calls a second", (Line("login_rps", "log-in"),), unit="/s"),

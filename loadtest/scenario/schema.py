@@ -13,6 +13,7 @@ Label = Annotated[str, Meta(max_length=32)]
 Points = tuple[tuple[float, float], ...]  # seconds, and a value then; in order of time
 VIEWERS_MAX = 1e9
 CITIES_MAX = 64
+NODES_MAX = 5000
 ENDLESS_SESSION_S = 1e10  # viewers leave only when their number falls
 
 
@@ -48,8 +49,9 @@ class CityDetails(Struct, frozen=True, forbid_unknown_fields=True):
 class Fleet(Struct, frozen=True, forbid_unknown_fields=True):
     """The nodes, which are in the cities in proportion to their viewers."""
 
-    nodes: Annotated[int, Meta(ge=1, le=5000)] = 0  # 0: as many as the peak needs
+    nodes: Annotated[int, Meta(ge=1, le=NODES_MAX)] = 0  # 0: as many as the peak needs
     capacity: Annotated[int, Meta(ge=1, le=10_000_000)] = 0  # viewers of a node on average; 0: as measured
+    cores: Annotated[int, Meta(ge=1, le=1024)] = 16  # of a node, for the measured capacity
 
 
 class Audience(Struct, frozen=True, forbid_unknown_fields=True):

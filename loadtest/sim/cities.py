@@ -1,10 +1,10 @@
-"""The latency model: nodes in Indian cities, connected by fibre with detours."""
+"""The latency model: nodes in cities, by default Indian ones, connected by fibre with detours."""
 
 import math
-from collections.abc import Mapping
+from collections.abc import Sequence
 from dataclasses import dataclass
 
-from edge.demo.cities import CITIES
+from edge.demo.cities import CITIES, City
 
 _BASE_S = 0.0005
 _DETOUR = 1.6  # over the great circle
@@ -23,17 +23,16 @@ class Place:
     region: str
 
 
-def places(count: int, shares: Mapping[str, float] | None = None) -> list[Place]:
+def places(count: int, cities: Sequence[City] = CITIES) -> list[Place]:
     """Cities for `count` nodes, in proportion to their shares of the viewers (largest remainder)."""
-    share = shares or {one.name: one.share for one in CITIES}
-    cities = [Place(one.name, one.lat, one.lon, one.isp, one.region) for one in CITIES]
-    nodes = [0] * len(CITIES)
+    known = [Place(one.name, one.lat, one.lon, one.isp, one.region) for one in cities]
+    nodes = [0] * len(cities)
     chosen = []
     for number in range(1, count + 1):
-        missing = [share[one.name] * number - nodes[index] for index, one in enumerate(CITIES)]
+        missing = [one.share * number - nodes[index] for index, one in enumerate(cities)]
         index = missing.index(max(missing))
         nodes[index] += 1
-        chosen.append(cities[index])
+        chosen.append(known[index])
     return chosen
 
 

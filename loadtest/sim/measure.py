@@ -8,8 +8,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from edge.config import GossipConfig
+from edge.demo.cities import CITIES, City
 from edge.model import Load, Status
-from loadtest.sim.cities import Place
+from loadtest.sim.cities import Place, places
 from loadtest.sim.network import LinkQuality
 from loadtest.sim.world import Host, World
 
@@ -33,11 +34,12 @@ def joined_cluster(
     seed: int = 1,
     loss: float = 0.0,
     place: Place | None = None,
+    cities: Sequence[City] = CITIES,
 ) -> World:
     """A cluster whose members know each other, spread over the cities unless all are in one `place`."""
     world = World(seed, config)
     world.network.quality = LinkQuality(loss=loss)
-    world.add_hosts(nodes, (lambda _: place) if place else None)
+    world.add_hosts(nodes, ([place] * nodes if place else places(nodes, cities)).__getitem__)
     world.start_all()
     return world
 

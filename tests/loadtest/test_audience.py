@@ -4,9 +4,9 @@ import pytest
 
 from edge.demo.cities import CITIES
 from edge.model import ConfigError
-from loadtest.match.fleet import ZONES, create_fleet
+from loadtest.match.fleet import create_fleet
 from loadtest.player.last_mile import LastMile
-from loadtest.scenario.audience import city_shares, limit_bitrates
+from loadtest.scenario.audience import cities_of, city_shares, limit_bitrates
 from loadtest.scenario.load import FOLDER, load, parse
 from loadtest.scenario.schema import Network
 
@@ -23,8 +23,8 @@ def test_cities_without_a_share_divide_the_rest_as_usual():
 
 
 def test_cities_have_nodes_for_their_viewers():
-    fleet = create_fleet(300, 100_000, city_shares(FINAL.audience))
-    assert len(fleet.nodes_in(ZONES.index("mumbai"))) == 36
+    fleet = create_fleet(300, 100_000, cities_of(FINAL.audience))
+    assert len(fleet.nodes_in(fleet.zones.index("mumbai"))) == 36
     assert fleet.capacity.sum() == pytest.approx(30_000_000, rel=0.001)
 
 

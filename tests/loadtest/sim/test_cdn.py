@@ -5,7 +5,7 @@ import pytest
 from msgspec.structs import replace
 
 from loadtest.match.cdn import OverflowCdn
-from loadtest.match.fleet import ZONES, create_fleet
+from loadtest.match.fleet import create_fleet
 from loadtest.match.gossip_delays import measured_delays
 from loadtest.match.run import Run, Setting
 from loadtest.scenario.load import load
@@ -37,7 +37,7 @@ def test_the_cdn_stays_within_its_bound():
 def test_viewers_count_until_their_session_is_over():
     fleet, audience = create_fleet(25, 1000), load("world-cup-final").audience
     cdn = OverflowCdn(1, fleet, audience)
-    room = [cdn.take(zone, np.inf, 0) for zone in range(len(ZONES))]
+    room = [cdn.take(zone, np.inf, 0) for zone in range(len(fleet.zones))]
     assert sum(room) == pytest.approx(1e6 / cdn.cdn.viewer_kbps)
     cdn.start_second(cdn.cdn.session_s - 1)
     assert cdn.take(0, 1, 1) == 0

@@ -11,13 +11,13 @@ from click.testing import CliRunner
 from msgspec import structs
 
 from edge.decide.routing import RouteQuery, route
-from edge.model import ConfigError, Load, Status
+from edge.demo.cities import CITIES
+from edge.model import Load, Status
 from edge.state.reports import Report
 from edge.state.view import ClusterView, NodeView
 from loadtest.bench import match as rows
-from loadtest.match import gossip_delays
 from loadtest.match.command import sim_command
-from loadtest.match.fleet import ZONES, create_fleet
+from loadtest.match.fleet import create_fleet
 from loadtest.match.gossip_delays import measured_delays
 from loadtest.match.recorder import thin
 from loadtest.match.report import create_report, round_value
@@ -27,6 +27,7 @@ from loadtest.match.views import RouterView
 from loadtest.report.files import holds
 from loadtest.scenario.load import FOLDER, load, names
 
+ZONES = [one.name for one in CITIES]
 DAY = date(2026, 1, 1)
 
 
@@ -60,7 +61,7 @@ def test_scenario_is_as_expected(name):
     assert not missed(run)
 
 
-def ignore_load(view, query, _pending):
+def ignore_load(view, query, _pending, _viewers):
     """Faulty routing: all nodes seem to have no viewers."""
     nodes = [
         replace(one, load=Report(one.load.version, structs.replace(one.load.value, streams=0, kbps=0), 0.0))
@@ -71,7 +72,7 @@ def ignore_load(view, query, _pending):
     return answer.node if answer else None
 
 
-def ignore_status(view, query, _pending):
+def ignore_status(view, query, _pending, _viewers):
     """Faulty routing: dead and draining nodes get viewers, too."""
     return min(view.in_zone(query.zone).nodes, key=lambda one: (one.ratio, one.name)).name
 
@@ -148,7 +149,7 @@ def test_simulated_routing_equals_that_of_production(seed):
             pending = {one.name: rng.randrange(100) for one in view.nodes if rng.random() < 0.3}
             query = RouteQuery("/live/hi/main.m3u8", zone, new)
             answer = route(view, query, pending)
-            assert router(RouterView.of(view), query, pending) == (answer.node if answer else None)
+            assert router(RouterView.of(view), query, pending, 1) == (answer.node if answer else None)
 
 
 def test_capacities_fit_the_viewers_of_each_city():
@@ -183,12 +184,6 @@ def test_command_writes_a_report_and_fails_if_an_expectation_is_missed(tmp_path)
     result = CliRunner().invoke(sim_command, [str(tmp_path / "strict.toml"), *options])
     assert result.exit_code == 1
     assert "MISSED" in result.output
-
-
-def test_missing_benchmarks_are_an_error(tmp_path, monkeypatch):
-    monkeypatch.setattr(gossip_delays, "BENCHMARKS", tmp_path / "benchmarks.json")
-    with pytest.raises(ConfigError, match=r"benchmarks\.json: lacks .*; `make bench ROWS=gossip` writes it"):
-        measured_delays()
 
 
 def test_benchmark_rows_of_a_match(monkeypatch):
