@@ -75,11 +75,61 @@ def test_viewers_who_arrive_between_two_reports_are_spread():
 
 
 def test_a_node_near_the_limit_gets_only_some_viewers_of_a_path():
-    cluster = view(*(node(f"n{number}", streams) for number, streams in enumerate((550, 500, 500, 450))))
+    cluster = view(*(node(f"n{number}", streams) for number, streams in enumerate((440, 400, 400, 360))))
     path = next(path for path in PATHS if answer(cluster, path).node == "n0")
     names = [answer(cluster, path, viewer=f"viewer {number}").node for number in range(1000)]
     assert 400 <= names.count("n0") <= 600  # it is half way between the mean load and the limit
     assert names == [answer(cluster, path, viewer=f"viewer {number}").node for number in range(1000)]
+
+
+def busy_zone(*streams, **first):
+    """Nodes n00, n01 …; `first` are further properties of n00."""
+    return view(*(node(f"n{at:02}", count, **({} if at else first)) for at, count in enumerate(streams)))
+
+
+def crowd(cluster, path="/x.m3u8", **query):
+    table = RoutingTable(cluster, RoutingPolicy(), {})
+    return Counter(table.route(RouteQuery(path, viewer=str(number), **query)).node for number in range(1000))
+
+
+def test_a_crowd_fills_a_busy_zone_evenly():
+    streams = Counter({f"n{number:02}": 600 for number in range(20)})
+    for report in range(200):
+        table = RoutingTable(busy_zone(*streams.values()), RoutingPolicy(), {})
+        streams.update(table.route(RouteQuery("/x.m3u8", viewer=f"{report}-{one}")).node for one in range(20))
+    assert streams.total() == 20 * 800
+    assert max(streams.values()) <= 825
+
+
+def test_a_path_stays_at_its_node_in_a_busy_zone_with_even_loads():
+    assert crowd(busy_zone(*[800] * 20)) == {answer(busy_zone(*[0] * 20)).node: 1000}
+
+
+def spread_path(cluster):
+    """A path whose viewers go to many nodes."""
+    return next(path for path in PATHS if len(crowd(cluster, path)) > 10)
+
+
+def test_a_node_that_stays_empty_does_not_attract_all_viewers_of_a_busy_zone():
+    cluster = busy_zone(0, *[800] * 19)
+    assert 50 < crowd(cluster, spread_path(cluster))["n00"] < 250
+
+
+def test_spreading_in_a_busy_zone_avoids_unreliable_and_restricted_nodes():
+    reliable = busy_zone(0, *[800] * 19)
+    unreliable = busy_zone(0, *[800] * 19, link=Link(0.01, 0.0, doubt=1.0))
+    paths = [path for path in PATHS[:10] if crowd(reliable, path)["n00"]]
+    assert len(paths) == 10
+    assert sum(bool(crowd(unreliable, path)["n00"]) for path in paths) <= 3
+    assert not crowd(busy_zone(905, 500, *[950] * 18, level=3), spread_path(reliable))["n00"]
+
+
+def test_explanation_in_a_busy_zone():
+    cluster = busy_zone(0, *[800] * 19)
+    query = RouteQuery(spread_path(cluster), viewer="a")
+    explanation = explain(RoutingTable(cluster, RoutingPolicy(), {}), query)
+    assert explanation.reason.endswith("; the zone is busy, so viewers are spread")
+    assert explanation.candidates[-1].verdict == "above the mean load of a busy zone"
 
 
 def test_viewers_are_pending_until_a_report_can_include_them():

@@ -10,6 +10,11 @@ node until its load is reported. Therefore a node that is near the bound gets on
 nearer it is; a hash of the viewer decides, with the same result on all nodes. In a large zone each viewer uses only a
 slice of the nodes, so that a path begins at several of them.
 
+With these rules alone, a popular path holds its first nodes at the bound while the last ones stay emptier. That is
+harmless only while there is room. So in a busy zone the first few nodes of a path keep its viewers only up to the mean
+load, and each further viewer gets the least loaded of a few nodes that a hash of the viewer picks. Choosing the least
+loaded of all would send every viewer to one node that wrongly seems empty.
+
 A node with an unreliable link, or one that may have failed, gets only some of its paths, always the same ones. So the
 order of nodes stays the same while doubt about a node changes many times per second.
 """
@@ -21,7 +26,14 @@ from zlib import crc32
 
 from edge.decide.degradation import RESTRICTED_LEVEL, RESTRICTED_LOAD_MAX
 from edge.decide.rendezvous import MASK, hash64, multiplier
-from edge.decide.routing.policy import IDLE_LOAD, RoutingPolicy
+from edge.decide.routing.policy import (
+    BUSY_MARGIN,
+    BUSY_PICKS,
+    BUSY_RANKS,
+    BUSY_SHARE,
+    IDLE_LOAD,
+    RoutingPolicy,
+)
 from edge.decide.routing.query import RouteQuery
 from edge.decide.routing.tiers import Group, Layout, Tier
 from edge.state.view import NodeView
@@ -42,6 +54,10 @@ class Choice(NamedTuple):
     load_limit: float
     note: str = ""
     is_current: bool = False  # whether the viewer stays at this node
+    busy_limit: float = (
+        math.inf
+    )  # in a busy zone: load from which on a node does not keep the viewers of its paths
+    is_spread: bool = False  # whether a hash of the viewer, not of the path, led to this node
 
 
 class Candidates:
@@ -124,14 +140,21 @@ class Candidates:
 
     def load_limit(self, tier: Tier) -> float:
         """The load from which on the nodes of a tier get no more viewers."""
+        return self._limit_for(self._tier_load(tier))
+
+    def _tier_load(self, tier: Tier) -> float:
+        """The mean load of a tier with one more viewer; 0 if it has no candidates."""
         viewers, capacity = 1.0, 0.0
         for zone in tier.zones:
             viewers += self._viewers[zone]
             capacity += self._capacity[zone]
-        if not capacity:
+        return viewers / capacity if capacity else 0.0
+
+    def _limit_for(self, mean_load: float) -> float:
+        if not mean_load:
             return 0.0
         policy = self.policy
-        limit = self._bound * viewers / capacity
+        limit = self._bound * mean_load
         if limit < IDLE_LOAD:
             return min(IDLE_LOAD, policy.full_load)
         return limit if limit < policy.full_load else policy.full_load
@@ -139,8 +162,12 @@ class Candidates:
     def choose_nearest(self, query: RouteQuery, new: bool) -> Choice | None:
         """Choose a node of the nearest tier that has one below its load limit; `new`: for a new viewer."""
         for tier in self.layout.tiers(query):
-            limit = self.load_limit(tier)
+            mean_load = self._tier_load(tier)
+            limit = self._limit_for(mean_load)
+            is_busy = query.viewer and mean_load >= BUSY_SHARE * self.policy.full_load
             for group in tier.groups:
+                if is_busy and (choice := self._choose_evenly(tier, group, (query, new), limit, mean_load)):
+                    return choice
                 if choice := self._choose(tier, group, (query, new), limit):
                     return choice
         return None
@@ -157,20 +184,56 @@ class Candidates:
 
     def offload_reason(self, node: int, query: RouteQuery, limit: float) -> str:
         """Why a node leaves this viewer to others, if any other can take them; empty if it does not."""
-        factor = multiplier(self.layout.names[node])
-        trust = self.trust[node]
-        if trust < 1.0 and (hash64(query.path) ^ factor) * _REHASH & MASK >= trust * _HASH_RANGE:
-            return f"unreliable link or node: gets only {trust:.0%} of its paths"
+        if self.is_distrusted(node, query.path):
+            return f"unreliable link or node: gets only {self.trust[node]:.0%} of its paths"
         mean_load = self._mean_load(limit)
         if self.loads[node] > mean_load and query.viewer:
+            factor = multiplier(self.layout.names[node])
             viewer_hash = (crc32(query.viewer.encode()) + 1) * factor * _REHASH & MASK
             if viewer_hash < (self.loads[node] - mean_load) / (limit - mean_load) * _HASH_RANGE:
                 return "near the load limit: gets only some of the viewers"
         return ""
 
+    def is_distrusted(self, node: int, path: str) -> bool:
+        """Whether a node is unreliable, and this is not one of the paths that it still gets."""
+        trust = self.trust[node]
+        if trust == 1.0:
+            return False
+        return (hash64(path) ^ multiplier(self.layout.names[node])) * _REHASH & MASK >= trust * _HASH_RANGE
+
     def _mean_load(self, limit: float) -> float:
         """The mean load that a load limit was calculated from. Above it, a node gets only some of the viewers."""
         return limit / self._bound
+
+    def _choose_evenly(
+        self, tier: Tier, group: Group, request: tuple[RouteQuery, bool], limit: float, mean_load: float
+    ) -> Choice | None:
+        """In a busy tier: a first node of the path up to the mean load, or else the best of the viewer's few."""
+        query, new = request
+        loads, path, busy_limit = self.loads, query.path, min(limit, mean_load + BUSY_MARGIN)
+        viewer_hash = crc32(query.viewer.encode())
+        part = group.slices[viewer_hash * len(group.slices) >> 32] if group.slices else group
+        order = part.orders.get(path) or self.layout.order(part, path)
+        for rank, node in enumerate(order[:BUSY_RANKS], 1):
+            if loads[node] < busy_limit and self._accepts(node, path, new):
+                return Choice(self, tier, part, node, rank, limit, busy_limit=busy_limit)
+        node, lowest = -1, limit
+        for pick in range(BUSY_PICKS):
+            viewer_hash = (viewer_hash + 1) * _REHASH & MASK
+            other = group.node_at(viewer_hash / _HASH_RANGE)
+            if loads[other] < lowest and self._accepts(other, path, new):
+                node, lowest = other, loads[other]
+            if pick and lowest < mean_load:
+                break
+        if node < 0:
+            return None
+        rank = self.layout.order(group, path).index(node) + 1
+        note = "; the zone is busy, so viewers are spread"
+        return Choice(self, tier, group, node, rank, limit, note, busy_limit=busy_limit, is_spread=True)
+
+    def _accepts(self, node: int, path: str, new: bool) -> bool:
+        is_restricted = new and self.loads[node] >= self.new_viewer_limits[node]
+        return not is_restricted and not self.is_distrusted(node, path)
 
     def _choose(
         self, tier: Tier, group: Group, request: tuple[RouteQuery, bool], limit: float

@@ -1,5 +1,7 @@
 """Explains a routing decision: why the chosen node was chosen, and why each other node was not."""
 
+import math
+
 from edge.decide.degradation import RESTRICTED_LOAD_MAX, is_last_resort, last_resort_reason
 from edge.decide.routing.candidates import Candidates, Choice
 from edge.decide.routing.query import Candidate, Explanation, RouteQuery
@@ -65,6 +67,10 @@ def _why_not_in_group(
 ) -> str:
     """Why another node of the same group was chosen; `node` is index and rank."""
     index, rank = node
+    if choice.busy_limit < math.inf and not candidates.is_distrusted(index, query.path):
+        if candidates.loads[index] >= choice.busy_limit:
+            return "above the mean load of a busy zone"
+        return "for other viewers: they are spread over a busy zone" if choice.is_spread else "later by hash"
     if why := candidates.offload_reason(index, query, choice.load_limit):
         return why
     if choice.is_current:

@@ -6,8 +6,10 @@ a tier, nodes in the network of the viewer's provider come first.
 """
 
 import math
+from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from itertools import accumulate
 from typing import NamedTuple
 
 from edge.decide.rendezvous import MASK, MIDDLE_SHIFT, hash64, multiplier
@@ -34,10 +36,15 @@ class Group:
     nodes: tuple[int, ...]
     hash_params: tuple[tuple[int, float], ...]  # for each node: multiplier, and the inverse of its weight
     equal_weights: bool
+    weight_sums: tuple[float, ...] = ()  # for each node: its weight and those before it; empty in a slice
     orders: dict[str, tuple[int, ...]] = field(default_factory=dict)  # cached orders by path
     # Parts of a large group. Each viewer uses one: otherwise all who arrive for a path before any load is reported
     # would go to one node, however many there are.
     slices: tuple["Group", ...] = ()
+
+    def node_at(self, share: float) -> int:
+        """The node for a number from 0 to 1; each node has a range in proportion to its weight."""
+        return self.nodes[bisect_left(self.weight_sums, share * self.weight_sums[-1])]
 
     def order(self, path: str) -> tuple[int, ...]:
         """The nodes by score for a path, highest first."""
@@ -184,7 +191,7 @@ class Layout:
                 (multiplier(self._placements[index].name), 1 / weight)
                 for index, weight in zip(nodes, weights, strict=True)
             )
-            group = Group(label, key[0], hash_params, len(set(weights)) <= 1)
+            group = Group(label, key[0], hash_params, len(set(weights)) <= 1, tuple(accumulate(weights)))
             group.slices = _divide(group)
             self._groups[key] = group
         return self._groups[key]
