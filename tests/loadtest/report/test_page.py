@@ -46,7 +46,7 @@ def test_page_of_a_simulated_match():
     text = create_page(simulated())
     page = Parser(text)
     title = "1.1 million more viewers a minute, for nine minutes"
-    assert page.headings[:4] == [title, "Verdicts", "Key figures", "Plots"]
+    assert page.headings[:5] == [title, "Verdicts", "Key figures", "Figures that are not simulated", "Plots"]
     assert {"Sources", "Assumptions", "Settings", "Published figures"} <= {*page.headings}
     assert "No packet simulation was part of this run" in text
     assert page.plots >= 8

@@ -155,7 +155,8 @@ def test_simulated_routing_equals_that_of_production(seed):
 def test_capacities_fit_the_viewers_of_each_city():
     assert {*create_fleet(300, 250_000).capacity.tolist()} == {250_000}
     small = create_fleet(8, 1000)
-    assert small.capacity[small.zone == 0].sum() == pytest.approx(0.28 * 8000, rel=0.01)
+    # Pune and Ahmedabad, with a tenth of the viewers, have no node.
+    assert small.capacity[small.zone == 0].sum() == pytest.approx(0.28 / 0.9 * 8000, rel=0.01)
 
 
 def test_long_series_keep_their_worst_values():
