@@ -30,7 +30,9 @@ from loadtest.bench import (
 )
 from loadtest.bench.readme import with_figures
 from loadtest.bench.rows import Row, format_number, format_row
+from loadtest.bench.summary import SUMMARY, summary_ids, summary_table
 from loadtest.bench.viewers import count, kinds, most, overload
+from loadtest.match.measured import MEASURED_FILE, measured
 
 _ROOT = Path(__file__).resolve().parents[2]
 ROWS: dict[str, Callable[[], Iterator[Row]]] = {
@@ -58,13 +60,15 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
     "scrape": metrics.scrape,
     "serve.balance": routing.balance,
     "serve.churn": cache_size.churn,
-    "serve.dead": routing.dead_nodes,
+    "serve.dead.real": routing.dead_nodes,
+    "serve.dead.sim": routing.simulated_dead_nodes,
     "serve.decision": routing.decisions,
     "serve.dvr": dvr.dvr,
     "serve.embedded": serving.embedded,
     "serve.hits": match.hits,
     "serve.nginx": serving.nginx,
     "serve.origin": flash_crowd.origin_requests,
+    "serve.peak": match.peaks,
     "serve.redirect": routing.redirects,
     "serve.steering": serving.steering,
     "serve.tls": serving.tls,
@@ -84,21 +88,31 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
 @click.argument("rows", nargs=-1)
 @click.option("--out", type=click.Path(path_type=Path), default=Path("docs"), show_default=True)
 def bench_command(rows: tuple[str, ...], out: Path) -> None:
-    """Print measured figures beside their targets. ROWS are ids or the beginnings of ids; default: all."""
+    """Print measured figures beside their targets.
+
+    ROWS are ids or the beginnings of ids, or `summary` for the figures at the top of BENCHMARKS.md; default: all.
+    """
+    if SUMMARY in rows:
+        rows = (*(one for one in rows if one != SUMMARY), *map(_measurement_of, summary_ids()))
     for prefix in rows:
         if not any(name.startswith(prefix) for name in ROWS):
             raise ConfigError("ROWS", f"no row begins with {prefix}", f"rows are {', '.join(ROWS)}")
     for name, measure in ROWS.items():
         if not rows or name.startswith(rows):
-            measured = []
+            results = []
             for row in measure():
                 print(format_row(row), flush=True)
-                measured.append(row)
-            _save(measured, out)  # after each, because some take minutes
+                results.append(row)
+            _save(results, out)  # after each, because some take minutes
+
+
+def _measurement_of(id_: str) -> str:
+    """The name in `ROWS` that gives a row."""
+    return next(name for name in ROWS if id_.startswith(name))
 
 
 def _save(rows: list[Row], out: Path) -> None:
-    """Merge the rows into `benchmarks.json`, and write `BENCHMARKS.md` and the README's figures from it."""
+    """Merge the rows into `benchmarks.json`, and write `BENCHMARKS.md` and all copies of its figures."""
     out.mkdir(exist_ok=True)
     store = out / "benchmarks.json"
     entries = {entry["id"]: entry for entry in json.loads(store.read_text())} if store.exists() else {}
@@ -108,7 +122,7 @@ def _save(rows: list[Row], out: Path) -> None:
             "holds": row.holds,
             "seed": 1,
             "date": datetime.now(UTC).date().isoformat(),
-            "command": f"make bench ROWS={next(name for name in ROWS if row.id.startswith(name))}",
+            "command": f"make bench ROWS={_measurement_of(row.id)}",
         }
     in_order = [entries[name] for name in sorted(entries)]
     store.write_text(json.dumps(in_order, indent=2, ensure_ascii=False) + "\n")
@@ -116,12 +130,25 @@ def _save(rows: list[Row], out: Path) -> None:
     if out.resolve() == _ROOT / "docs":
         readme = _ROOT / "README.md"
         readme.write_text(with_figures(readme.read_text("utf-8"), entries), "utf-8")
+        MEASURED_FILE.write_text(
+            json.dumps({id_: entries[id_]["value"] for id_ in measured()}, indent=2) + "\n"
+        )
 
 
 def _table(entries: list[dict[str, Any]]) -> str:
     machine = f"{platform.machine()}, Python {platform.python_version()}, {platform.system()}"
     lines = [
         "# Benchmarks",
+        "",
+        *summary_table({entry["id"]: entry for entry in entries}),
+        "",
+        f"`make bench ROWS={SUMMARY}` measures these again in less than 15 minutes on two idle cores. It needs nginx,",
+        "and `apt-get install varnish wrk nghttp2-client`. Nodes and players share the machine and use loopback,",
+        "unless nodes are simulated. Rates and processor times of two runs on one virtual machine can differ by half.",
+        "",
+        "[comparison.md](comparison.md) compares `edge` with nginx caches behind HAProxy during faults.",
+        "",
+        "## All figures",
         "",
         f"`make bench` measures these figures and writes this page and benchmarks.json; last run on {machine}.",
         "",

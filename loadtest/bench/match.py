@@ -1,4 +1,4 @@
-"""One whole simulated match, for `serve.hits` and `scale.final`."""
+"""Simulated matches, for `serve.hits`, `serve.peak` and `scale.final`."""
 
 import time
 from collections.abc import Iterator
@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from rich.console import Console
 
 from loadtest.bench.rows import Row, rows_about
-from loadtest.match.command import create_setting, simulate
+from loadtest.match.command import create_setting, simulate, simulate_round_robin
 from loadtest.match.report import create_report
 from loadtest.scenario.load import load
 
@@ -27,8 +27,25 @@ class MeasuredMatch(NamedTuple):
 def hits() -> Iterator[Row]:
     """`serve.hits`: share of the viewers' requests that the requested node answered from its cache."""
     report = measure_match().report
-    text = f"hit ratio, {_SCENARIO}, N={report['nodes']}, sim"
+    text = f"hit ratio, {_SCENARIO}, N={report['nodes']}, sim, by formula"
     yield Row("serve.hits", text, 100 * report["figures"]["hit-ratio"]["value"], "%", 99.9, False)
+
+
+def peaks() -> Iterator[Row]:
+    """`serve.peak`: the highest load of any node, beside that with round robin within each zone."""
+    console = Console(stderr=True)
+    for id_, name, ratio_max in (("crowd", "flash-crowd", 1.05), ("update", "rolling-update", 1.0)):
+        run = simulate(create_setting(load(name), packets=False), console)
+        own, other = (
+            max(one.recorder.series["load_max"]) for one in (run, simulate_round_robin(run, console))
+        )
+        yield from rows_about(
+            f"{name}, N={run.fleet.size}, sim",
+            f"serve.peak.{id_}",
+            ("edge", "highest load of a node", 100 * own, "%"),
+            ("round-robin", "highest load of a node with round robin", 100 * other, "%"),
+            ("ratio", "highest load of a node over that with round robin", own / other, "times", ratio_max),
+        )
 
 
 def final() -> Iterator[Row]:

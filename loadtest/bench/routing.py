@@ -119,8 +119,8 @@ def balance() -> Iterator[Row]:
         yield Row(f"serve.balance.{name}.ramp", f"{text} {where}: while it grows", ramp, "times")
 
 
-def dead_nodes() -> Iterator[Row]:
-    """`serve.dead`: new viewers sent to a node after it died, or while it drains."""
+def simulated_dead_nodes() -> Iterator[Row]:
+    """`serve.dead.sim`: new viewers sent to a node after it died, or while it drains."""
     routing = simulated.measure_dead_nodes(NODES, 20, 100.0)
     crashed_s, drained_s = max(routing.crashed_s), max(routing.drained_s)
     yield from rows_about(
@@ -130,6 +130,10 @@ def dead_nodes() -> Iterator[Row]:
         ("drain", "longest time until a draining one gets no viewers", drained_s, "s", _DRAIN_MAX_S),
         ("late", f"viewers sent to one later than that, of {routing.viewers:,}", routing.late, "viewers", 0),
     )
+
+
+def dead_nodes() -> Iterator[Row]:
+    """`serve.dead.real`: the same with real processes."""
     for name, how, signal_number, after_s in (
         ("crash", "kill -9", signal.SIGKILL, _CRASH_MAX_S),
         ("drain", "SIGTERM", signal.SIGTERM, _DRAIN_MAX_S),

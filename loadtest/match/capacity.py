@@ -1,6 +1,7 @@
 """Capacity and number of the nodes, from measured costs where a scenario does not give them."""
 
 import math
+from collections.abc import Mapping
 
 from loadtest.match.measured import measured
 from loadtest.scenario.curve import kbps_per_viewer
@@ -12,13 +13,17 @@ _PEAK_LOAD = 0.7  # of a fleet whose size the scenario does not give
 _NODES_MIN = 3
 
 
-def measured_capacity(scenario: Scenario) -> int:
+def extrapolate_viewers(costs: Mapping[str, float], cores: int, kbps: float) -> int:
     """Viewers of a node with nginx, extrapolated from the processor time for a viewer's requests and for its bytes."""
-    costs = measured()
     requests_s = costs["serve.viewers.live.cmcd.time"] / 1e6
-    bytes_s = kbps_per_viewer(scenario.audience) / (costs["serve.nginx.rate"] * _HIT_KBIT)
-    viewers = _USABLE_SHARE * scenario.fleet.cores / (requests_s + bytes_s)
+    bytes_s = kbps / (costs["serve.nginx.rate"] * _HIT_KBIT)
+    viewers = _USABLE_SHARE * cores / (requests_s + bytes_s)
     return max(1, round(float(f"{viewers:.2g}")))
+
+
+def measured_capacity(scenario: Scenario) -> int:
+    """Viewers of a node of the scenario by the last measured costs."""
+    return extrapolate_viewers(measured(), scenario.fleet.cores, kbps_per_viewer(scenario.audience))
 
 
 def node_capacity(scenario: Scenario) -> int:

@@ -14,7 +14,9 @@ from loadtest.bench.records import compression_ratio, record_size
 from loadtest.bench.rows import Row, format_row
 from loadtest.bench.servers import run_server
 from loadtest.bench.servers.paced_origin import SEGMENT_S
+from loadtest.bench.summary import summary_ids
 from loadtest.bench.viewers.players import Players
+from loadtest.match.measured import measured
 from wait import until
 
 
@@ -37,6 +39,26 @@ def test_measuring_some_rows_keeps_the_others(tmp_path, monkeypatch):
     ]
     table = (tmp_path / "BENCHMARKS.md").read_text()
     assert "| `serve.b` | another | 3 ms | ≤ 2 ms | **missed** |" in table
+
+
+def test_summary_measures_only_its_rows_and_opens_the_page(tmp_path, monkeypatch):
+    def measure(name):
+        return lambda: [Row(id_, "x", 100.0, "") for id_ in [name, *summary_ids()] if id_.startswith(name)]
+
+    monkeypatch.setattr(command, "ROWS", {name: measure(name) for name in command.ROWS})
+    result = CliRunner().invoke(command.bench_command, ["summary", "--out", str(tmp_path)])
+    assert result.exit_code == 0, result.output
+    summary, _, rest = (tmp_path / "BENCHMARKS.md").read_text().partition("## All figures")
+    assert "| 100 µs; plain nginx 100, Varnish 100 |" in summary
+    assert "| about 510 |" in summary  # 12.8 cores; a viewer needs 2.5 of the 100 hits that a core serves
+    assert "not measured" not in summary
+    assert "serve.viewers.most" not in rest
+
+
+def test_simulation_uses_the_stored_figures():
+    entries = json.loads((Path(__file__).parents[2] / "docs/benchmarks.json").read_text("utf-8"))
+    stored = {one["id"]: one["value"] for one in entries}
+    assert measured() == {id_: stored[id_] for id_ in measured()}
 
 
 def test_unknown_row_is_an_error():

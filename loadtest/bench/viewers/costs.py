@@ -49,6 +49,7 @@ class Cost(NamedTuple):
     units: float  # viewers, or sessions in each second
     forwarded_share: float  # of the requests
     results: Results
+    memory_bytes: int  # of a node and its nginx at the end, else 0; shared pages count once
 
     @property
     def all_us(self) -> float:
@@ -108,11 +109,16 @@ async def _measure(server: Server, audience: Audience) -> Cost:
         await asyncio.sleep(_SETTLE_S)
         many.results.part_delays_s.clear()
         during = await _rates(server, many, audience.seconds)
+        processes = (
+            [*processes_of(server.node_pid), *processes_of(server.cache_pid)] if server.node_pid else []
+        )
+        memory_bytes = sum(one.memory_full_info().pss for one in processes)
     units = during.sessions if audience.joins else during.played_s
     main, workers, cache = (
         max(0.0, more - less) / units for more, less in zip(during.us, before.us, strict=True)
     )
-    return Cost(main, workers, cache, before.us[0], units, during.forwarded / during.requests, many.results)
+    forwarded_share = during.forwarded / during.requests
+    return Cost(main, workers, cache, before.us[0], units, forwarded_share, many.results, memory_bytes)
 
 
 class _Rates(NamedTuple):

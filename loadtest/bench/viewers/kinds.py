@@ -60,6 +60,7 @@ def live() -> Iterator[Row]:
                     1.25 if keys.keys() <= settings.keys() else 1.0,
                 ),
                 *_times(cost, "µs/s"),
+                ("memory", "memory of the node and its nginx", cost.memory_bytes / 1e6, "MB"),
             )
 
 
