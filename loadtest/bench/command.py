@@ -142,7 +142,7 @@ def _table(entries: list[dict[str, Any]]) -> str:
         "",
         *summary_table({entry["id"]: entry for entry in entries}),
         "",
-        f"`make bench ROWS={SUMMARY}` measures these again in less than 15 minutes on two idle cores. It needs nginx,",
+        f"`make bench ROWS={SUMMARY}` measures these again in less than 15 minutes on two idle cores. It needs nginx",
         "and `apt-get install varnish wrk nghttp2-client`. Nodes and players share the machine and use loopback,",
         "unless nodes are simulated. Rates and processor times of two runs on one virtual machine can differ by half.",
         "",

@@ -30,7 +30,7 @@ _FIGURES = (
     ("Memory of a node and its nginx", "<serve.viewers.live.cmcd.memory> MB", "2,000 players at 64 kb/s"),
     (
         "Cache hits a second with nginx",
-        "<serve.nginx.rate>, <serve.nginx.ratio> times those of nginx alone",
+        "<serve.nginx.rate>; <serve.nginx.ratio> times those of nginx alone",
         "100 KB each, one nginx process",
     ),
     ("Cache hits a second without nginx", "<serve.embedded.100.rate>", "100 KB each, one process"),

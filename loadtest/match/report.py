@@ -80,7 +80,7 @@ def _notes(run: Run) -> list[str]:
     """What the reader must know about the inputs."""
     scenario, notes = run.setting.scenario, [capacity_note(run.setting.scenario)]
     if not scenario.fleet.nodes and not run.setting.short and run.setting.nodes == node_count(scenario):
-        notes.append(f"The scenario gives no number of nodes; {run.setting.nodes} are enough for its peak.")
+        notes.append(f"The scenario gives no number of nodes; {run.setting.nodes} were chosen for its peak.")
     if scenario.points and not scenario.audience.cities:
         notes.append("The viewers are in the eight built-in cities; a scenario file can name others.")
     names = [one.zone for one in scenario.fault if isinstance(one, NodeKill)]
