@@ -8,7 +8,7 @@ from edge.demo.cities import CITIES
 from edge.model import ConfigError
 from loadtest.scenario.audience import cities_of, has_own_cities
 from loadtest.scenario.faults import Fault, IspLoss, Partition
-from loadtest.scenario.figures import FIGURES
+from loadtest.scenario.figures import FIGURES, VIEWER_FIGURES
 from loadtest.scenario.schema import CITIES_MAX, Audience, Scenario
 
 _ROUNDING = 0.001
@@ -37,11 +37,11 @@ def check(scenario: Scenario, where: str) -> None:
             )
         _check_places(fault, scenario.audience, f"{where}: fault[{index}]")
     for index, expected in enumerate(scenario.expect):
-        if expected.figure not in FIGURES:
+        if expected.figure not in FIGURES | VIEWER_FIGURES:
             raise ConfigError(
                 f"{where}: expect[{index}].figure",
                 f"no {expected.figure!r}",
-                closest(expected.figure, FIGURES),
+                closest(expected.figure, FIGURES | VIEWER_FIGURES),
             )
     _check_sources(scenario, where)
 

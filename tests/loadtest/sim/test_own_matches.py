@@ -90,6 +90,12 @@ def test_capacity_above_the_measured_one_is_named():
     assert "about 4,000 viewers at 2,000 kb/s. It takes 2.0 times" in note
 
 
+def test_expectation_about_real_viewers_is_named_as_not_checked():
+    report = report_of(DERBY + '[[expect]]\nfigure = "stall-share"\nop = "<="\nvalue = 0.01')
+    assert report["verdicts"] == []
+    assert report["notes"] == ["Not checked, because only real viewers have these figures: stall-share."]
+
+
 def test_load_is_marked_as_clipped_only_if_nodes_reach_their_limit():
     enough, full = (report_of(DERBY.replace("2000", peak))["figures"] for peak in ("2000", "6000"))
     assert (enough["load-max"]["method"], full["load-max"]["method"]) == ("simulated", "clipped")
