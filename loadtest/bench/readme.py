@@ -7,7 +7,7 @@ from loadtest.bench.rows import format_number
 
 _FIGURES = {
     "serve.origin.healthy.mean": ("requests to the origin", "{} per segment and zone"),
-    "serve.dead.sim.crash": ("a killed node, one of 300, gets no new viewers after", "{} s"),
+    "serve.dead.real.crash.last": ("a killed node, one of eight, gets no new viewers after", "{} s"),
     "gossip.purge.300.all": ("a purge reaches 300 nodes with 10% packet loss in", "{} ms"),
     "serve.viewers.most.viewers": (
         "live viewers at 64 kb/s for ten minutes without a stall, with nginx and their players on two cores",

@@ -43,9 +43,8 @@ def decisions() -> Iterator[Row]:
     """`serve.decision`: processor time of a routing decision while load reports arrive."""
     feed = GossipFeed(NODES, _LOADS_PER_S, 0.0)
     router = Router(feed.node.view)
-    queries = [
-        RouteQuery(f"/live/{number}/main.m3u8") for number in range(_PATHS)
-    ]  # no zone: all nodes compete
+    # No zone: all nodes compete.
+    queries = [RouteQuery(f"/live/{number}/main.m3u8") for number in range(_PATHS)]
     steps = round(_SECONDS / _STEP_S)
     new_paths_s = known_paths_s = views_s = 0.0
     for step in range(steps):

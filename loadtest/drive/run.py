@@ -24,12 +24,13 @@ from loadtest.nodes.client import wait_until_joined, wait_until_served
 from loadtest.nodes.cluster import DRAIN_MAX_S, DRAIN_S, SPARE_CAPACITY, Cluster, run_cluster, run_origin
 from loadtest.player.access import Access, without_secrets
 from loadtest.player.counters import SecondCounts
-from loadtest.scenario.audience import city_shares
+from loadtest.scenario.audience import cities_of
 from loadtest.scenario.faults import RollingUpdate
 from loadtest.scenario.schema import Scenario
 
 DEFAULT_PATH = "/live/main.m3u8"
 _START_IN_S = 0.5
+_CDN_SESSION_MAX_S = 86_400  # the sessions of a curve have no end
 OnSecond = Callable[[int, Second], bool | None]  # gets the seconds so far and the last; True ends the run
 
 
@@ -85,12 +86,12 @@ async def drive(
         origin = stack.enter_context(run_origin())
         cdn = None
         if setting.cdn_mbps:
-            session_s = setting.scenario.audience.session_s / setting.speed
+            session_s = min(setting.scenario.audience.session_s / setting.speed, _CDN_SESSION_MAX_S)
             cdn = stack.enter_context(run_mock_cdn(origin.url, setting.backend, setting.cdn_mbps, session_s))
             settings["cache.services_file"] = str(cdn.services_file)
         capacity = setting.capacity * setting.viewers
-        shares = city_shares(setting.scenario.audience)
-        cluster = stack.enter_context(run_cluster(setting.nodes, capacity, settings, origin, shares))
+        cities = cities_of(setting.scenario.audience)
+        cluster = stack.enter_context(run_cluster(setting.nodes, capacity, settings, origin, cities))
         if cdn is None:
             return await _drive(setting, cluster, on_second, coordinated)
         measured = [0.0]

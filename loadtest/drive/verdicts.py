@@ -44,9 +44,8 @@ def verdicts(report: Mapping[str, Any]) -> list[dict[str, Any]]:
         defaults.append(_expectation(Expect("cdn-mbps", "<=", cdn["max_mbps"])))
     given, figures = report.get("expect", []), _figures(report)
     named = [one["figure"] for one in given]
-    if (
-        "failed-starts" in named
-    ):  # the better measure: at the top of a sharp peak, some viewers are still starting
+    # The better measure: at the top of a sharp peak, some viewers are still starting.
+    if "failed-starts" in named:
         named.append("viewers-peak")
     every = []
     for one in (*given, *(one for one in defaults if one["figure"] not in named)):

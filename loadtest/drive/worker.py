@@ -23,11 +23,12 @@ from loadtest.scenario.schema import Network
 READY, FINISH = "ready", "finish"
 _LANGUAGES = 64  # more than any stream has
 _TIMER_S = 0.02  # whose lateness is measured
+# With the defaults, collections stop thousands of viewers several times a minute.
 _GC_THRESHOLDS = (
     20_000,
     20,
     100,
-)  # with the defaults, collections stop thousands of viewers several times a minute
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -27,8 +27,7 @@ class RoundRobin:
             return None
         sent, turn = self._sent.setdefault(query.zone, {}), self._turn.get(query.zone, 0.0)
         name = min(names, key=lambda one: sent.get(one, 0.0))
-        self._turn[query.zone] = turn = max(
-            turn, sent.get(name, 0.0)
-        )  # a node does not catch up on missed turns
+        # A node does not catch up on missed turns.
+        self._turn[query.zone] = turn = max(turn, sent.get(name, 0.0))
         sent[name] = turn + viewers
         return name

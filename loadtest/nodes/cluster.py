@@ -14,14 +14,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from edge.config import Source, load
-from edge.demo.cities import CITIES
+from edge.demo.cities import CITIES, City
 from edge.demo.reserved_ports import reserve_port, reserve_ports
 from edge.model import ConfigError
 from edge.nginx.config import render
 from loadtest.nodes.program import Program
 
 BACKENDS = ("embedded", "nginx")
-SHARES = {one.name: one.share for one in CITIES}  # of the viewers
 NODES_MAX = 200
 DRAIN_S = 4.0
 DRAIN_MAX_S = 15.0
@@ -93,22 +92,23 @@ def run_cluster(
     capacity: float,
     settings: Mapping[str, str] | None = None,
     origin: Origin | None = None,
-    shares: Mapping[str, float] = SHARES,
+    cities: Sequence[City] = CITIES,
 ) -> Iterator[Cluster]:
     """Run `count` nodes that have capacity for so many viewers together; `settings` are those of all nodes.
 
-    Cities have capacity in proportion to their `shares` of the viewers. Without `origin`, one is started.
+    Cities have capacity in proportion to their shares of the viewers. Without `origin`, one is started.
     """
     with ExitStack() as stack:
         origin = origin or stack.enter_context(run_origin())
         each = [
             {
-                **_city_settings(number, count, capacity, shares),
+                **_city_settings(number, count, capacity, cities),
                 "node.drain_s": f"{DRAIN_S:g}",
                 **(settings or {}),
             }
             for number in range(count)
         ]
+        shares = {one.name: one.share for one in cities}
         yield Cluster(origin.program, stack.enter_context(run_nodes(origin.url, each)), shares)
 
 
@@ -196,11 +196,10 @@ def _run_node(values: Mapping[str, str], folder: Path, stack: ExitStack) -> Node
     return Node(values["node.name"], zone, public_url, admin_url, folder, tuple(programs))
 
 
-def _city_settings(number: int, count: int, capacity: float, shares: Mapping[str, float]) -> dict[str, str]:
+def _city_settings(number: int, count: int, capacity: float, cities: Sequence[City]) -> dict[str, str]:
     """Name, place and capacity of a node: one for each city, then a second one for each, and so on."""
-    city = CITIES[number % len(CITIES)]
-    share = shares[city.name] / sum(shares[CITIES[each % len(CITIES)].name] for each in range(count))
-    round_number = number // len(CITIES)
+    round_number, city = number // len(cities), cities[number % len(cities)]
+    share = city.share / (sum(cities[each % len(cities)].share for each in range(count)) or 1.0)
     return {
         "node.name": f"{city.name}-{round_number + 1}" if round_number else city.name,
         "node.zone": city.name,

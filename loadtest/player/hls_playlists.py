@@ -28,9 +28,8 @@ _ATTRIBUTE = re.compile(r'([A-Z]+)="([^"]*)"')
 _VARIABLE = re.compile(r"\{\$([\w-]+)\}")
 _SEGMENT = b"#EXTINF:"
 _TAIL_SEGMENTS = 150
-_NEEDS_ALL = re.compile(
-    rb"#EXT-X-(?:ENDLIST|PLAYLIST-TYPE:VOD|BYTERANGE:\d+\s)"
-)  # the last: a range without offset
+# The last: a range without offset.
+_NEEDS_ALL = re.compile(rb"#EXT-X-(?:ENDLIST|PLAYLIST-TYPE:VOD|BYTERANGE:\d+\s)")
 _URI_LINE = re.compile(rb"^[^#\s].*\n", re.MULTILINE)
 _HEADER_LINE = re.compile(
     rb"#EXT(?:M3U|-X-(?:TARGETDURATION|MEDIA-SEQUENCE|SERVER-CONTROL|PART-INF|SKIP)).*\n"

@@ -110,9 +110,8 @@ class Viewer:
             self._was_refused |= problem in REFUSALS and not self._segments
             self._counters.counts["rerouted"] += 1
             self._has_failed, has_played = True, self._segments > before
-            attempt += not (
-                has_played and problem.startswith("status")
-            )  # one such error is no reason to leave
+            # One error status is no reason to leave a URL that has played.
+            attempt += not (has_played and problem.startswith("status"))
             pause_s = _RETRY_MIN_S if has_played else pause_s
             await asyncio.sleep(pause_s * self._rng.uniform(0.5, 1.5))
             due, pause_s = time.monotonic(), min(_RETRY_MAX_S, 2 * pause_s)

@@ -59,13 +59,16 @@ def verdicts(run: ReportedRun) -> Markup:
         summary = tag("p", "The scenario has no expectations.", class_="sum")
     elif missed:
         summary = tag("p", f"✗ {missed} of {len(every)} expectations missed", class_="sum missed")
+    elif reported := sum(not one["holds"] for one in every):
+        text = f"✓ {len(every) - reported} expectations hold; {reported} more are only reported"
+        summary = tag("p", text, class_="sum holds")
     else:
         summary = tag("p", f"✓ all {len(every)} expectations hold", class_="sum holds")
     rows = [
         (
             _verdict(one),
             tag("code", one["figure"]),
-            sim_results.marked(run.report, one["figure"], figure(one.get("found"))),
+            sim_results.marked(run.report, one["figure"], _found(run, one.get("found"))),
             expected(one),
             meaning(run, one["figure"]),
         )
@@ -75,6 +78,10 @@ def verdicts(run: ReportedRun) -> Markup:
     if rows:
         parts.append(table(("", "figure", "found", "expected", "meaning"), rows, (2, 3)))
     return join_lines([*parts, *sim_results.round_robin(run.report)])
+
+
+def _found(run: ReportedRun, value: float | None) -> str:
+    return "not measured" if value is None and run.kind == "drive" else figure(value)
 
 
 def _verdict(one: Mapping[str, Any]) -> Markup:
@@ -95,7 +102,9 @@ def key_figures(run: ReportedRun) -> Markup:
     known = [one["figure"] for one in run.report["verdicts"]]
     parts = [tag("h2", "Key figures")]
     if latencies := run.report.get("latency_ms"):
-        kinds = latencies | {"first picture": run.report["startup_ms"]}
+        kinds = {kind: one for kind, one in latencies.items() if one["count"]} | {
+            "first picture": run.report["startup_ms"]
+        }
         rows = [(kind, *(figure(one.get(name, "–")) for name in _LATENCY)) for kind, one in kinds.items()]
         parts.append(table(["latency, ms", *_LATENCY.values()], rows, range(1, 1 + len(_LATENCY))))
     others = [

@@ -31,9 +31,8 @@ class Network(Struct, frozen=True, forbid_unknown_fields=True):
     name: Annotated[str, Meta(min_length=1, max_length=20)]
     share: Share
     kbps: Annotated[float, Meta(gt=0, le=10_000_000)]  # throughput of one viewer
-    outage_s: Annotated[float, Meta(ge=0, lt=60)] = (
-        0  # without connection in each minute; only `drive` simulates it
-    )
+    # Without connection in each minute; only `drive` simulates it.
+    outage_s: Annotated[float, Meta(ge=0, lt=60)] = 0
 
 
 class CityDetails(Struct, frozen=True, forbid_unknown_fields=True):

@@ -58,9 +58,8 @@ async def test_a_viewer_fetches_all_media_of_a_recorded_stream(recorded, files, 
     for file in (one for one in folder.iterdir() if one.suffix in {".m4s", ".mp4", ".ts"} or "?" in one.name):
         ranges = sorted(fetched[file.name], key=lambda one: one.start)
         assert ranges[-1].stop == file.stat().st_size
-        assert all(
-            one.stop == after.start for one, after in pairwise(ranges[1:])
-        )  # the first: initialization
+        # The first: initialization.
+        assert all(one.stop == after.start for one, after in pairwise(ranges[1:]))
 
 
 @pytest.fixture(scope="module")

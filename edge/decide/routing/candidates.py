@@ -54,9 +54,8 @@ class Choice(NamedTuple):
     load_limit: float
     note: str = ""
     is_current: bool = False  # whether the viewer stays at this node
-    busy_limit: float = (
-        math.inf
-    )  # in a busy zone: load from which on a node does not keep the viewers of its paths
+    # In a busy zone: load from which on a node does not keep the viewers of its paths.
+    busy_limit: float = math.inf
     is_spread: bool = False  # whether a hash of the viewer, not of the path, led to this node
 
 

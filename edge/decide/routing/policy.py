@@ -6,9 +6,8 @@ from edge.config import RoutingConfig
 
 IDLE_LOAD = 0.1  # loads below this are never above the bound: a nearly empty cluster needs no balancing
 HEADROOM = 0.2  # share of the range between mean load and bound that is left for viewers from other nodes
-BUSY_SHARE = (
-    0.5  # of the full load: from this mean load on, even loads matter more than few caches for a path
-)
+# Of the full load: from this mean load on, even loads matter more than few caches for a path.
+BUSY_SHARE = 0.5
 BUSY_MARGIN = 0.005  # load above the mean of a busy zone up to which a node keeps the viewers of its paths
 BUSY_PICKS = 4  # most nodes that are compared for each further viewer; two, if one of them is below the mean
 BUSY_RANKS = 4  # nodes of a path that may keep its viewers in a busy zone

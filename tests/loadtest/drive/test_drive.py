@@ -22,14 +22,14 @@ for_s = 40
 fleet = { nodes = 3, capacity = 100 }
 event = [{ kind = "crowd", at_s = 0, share = 1.0, over_s = 10 }]
 fault = [
-  { kind = "purge-storm", at_s = 5, for_s = 1, zone = "mumbai" },
-  { kind = "cut", at_s = 10, for_s = 10, zones = ["delhi"] },
+  { kind = "purge-storm", at_s = 5, for_s = 1, zone = "london" },
+  { kind = "cut", at_s = 10, for_s = 10, zones = ["paris"] },
 ]
-source = [{ what = "nothing", where = "nowhere" }]
 expect = [{ figure = "hit-ratio", op = ">=", value = 0.3 }]
 
 [audience]
 peak = 1000
+cities = { london = 0.4, paris = 0.3, rome = 0.3 }
 session_s = 86_400  # nobody leaves, so no viewer is between two sessions when they are counted
 rung = [{ name = "240p", kbps = 300, share = 0.5 }, { name = "540p", kbps = 900, share = 0.5 }]
 """
@@ -52,6 +52,7 @@ def test_viewers_watch_real_nodes(tmp_path):
         "hit-ratio",
         report["hit_ratio"],
     )
+    assert list(report["target"]["nodes"]) == ["london", "paris", "rome"]
     assert report["origin"]["source"] == "nodes"
     assert 0 < report["origin"]["requests"] < report["counts"]["requests"]
     assert [(one["kind"], one["failed"]) for one in report["faults"]] == [("purge-storm", 0)]
