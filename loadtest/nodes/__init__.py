@@ -1,1 +1,1 @@
-"""Real nodes as processes on loopback."""
+"""Real nodes as processes on loopback, and hosts of their own in network namespaces."""

@@ -6,16 +6,20 @@ import os
 import signal
 import subprocess
 import threading
+from pathlib import Path
 from typing import Self
 
 _STOP_S = 30.0  # for a node that drains
 
 
 class Program:
-    """A child process in a process group of its own; leaving its context kills the whole group."""
+    """A child process in a process group of its own; leaving its context kills the whole group.
 
-    def __init__(self, *command: str, stdout: int = subprocess.DEVNULL) -> None:
-        self._command, self._stdout = command, stdout
+    With `log`, its output and its errors are appended to that file.
+    """
+
+    def __init__(self, *command: str, stdout: int = subprocess.DEVNULL, log: Path | None = None) -> None:
+        self._command, self._stdout, self._log = command, stdout, log
         self._process = self._start()
         self._stopped = False
 
@@ -73,13 +77,14 @@ class Program:
         self._process, self._stopped = self._start(), False
 
     def _start(self) -> "subprocess.Popen[bytes]":
-        return subprocess.Popen(
-            self._command,
-            stdin=subprocess.PIPE,  # never written; `edge … --exit-with-parent` ends when it is closed
-            stdout=self._stdout,
-            stderr=subprocess.DEVNULL,
-            start_new_session=True,  # Ctrl-C reaches only this process, and signals reach grandchildren
-        )
+        with self._log.open("ab") if self._log else contextlib.nullcontext() as log:
+            return subprocess.Popen(
+                self._command,
+                stdin=subprocess.PIPE,  # never written; `edge … --exit-with-parent` ends when it is closed
+                stdout=log or self._stdout,
+                stderr=log or subprocess.DEVNULL,
+                start_new_session=True,  # Ctrl-C reaches only this process, and signals reach grandchildren
+            )
 
 
 def exit_with_parent() -> None:

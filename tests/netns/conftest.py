@@ -1,11 +1,10 @@
-import asyncio
 import time
 
 import pytest
 
+from loadtest.nodes.network import run_network
 from netns.cluster import ADMIN_PORT, PUBLIC_PORT, HostCluster
 from netns.hosts import HOSTS, ORIGIN, VIEWER_HOSTS
-from netns.network import Network
 
 
 def pytest_runtest_teardown(item, nextitem):
@@ -19,15 +18,13 @@ def pytest_runtest_teardown(item, nextitem):
 @pytest.fixture(scope="session")
 def shared_cluster(tmp_path_factory):
     """Connected hosts, and the nodes on them."""
-    network = Network((*HOSTS, ORIGIN, *VIEWER_HOSTS), (ADMIN_PORT, PUBLIC_PORT))
-    cluster = HostCluster(tmp_path_factory.mktemp("cluster"), network)
-    try:
-        asyncio.run(network.start())
-        cluster.start(*HOSTS)
-        yield cluster
-    finally:
-        cluster.kill_all()
-        network.close()
+    with run_network((*HOSTS, ORIGIN, *VIEWER_HOSTS), (ADMIN_PORT, PUBLIC_PORT)) as network:
+        cluster = HostCluster(tmp_path_factory.mktemp("cluster"), network)
+        try:
+            cluster.start(*HOSTS)
+            yield cluster
+        finally:
+            cluster.kill_all()
 
 
 @pytest.fixture

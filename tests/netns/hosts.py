@@ -1,17 +1,6 @@
 """Nine hosts with nodes in three cities, one host per city for viewers, and one for the origin."""
 
-from typing import NamedTuple
-
-
-class Host(NamedTuple):
-    """A host with one address."""
-
-    name: str
-    zone: str
-    region: str
-    isp: str
-    address: str
-
+from loadtest.nodes.network import Host
 
 _REGIONS = {"mumbai": "west", "pune": "west", "delhi": "north"}
 _ISPS = ("jio", "jio", "airtel")

@@ -4,11 +4,13 @@ import logging
 
 import pytest
 
+from loadtest.nodes.network import ALL, PROGRAMS
 from needs import needs
 from netns.hosts import HOSTS, MUMBAI, OUTSIDE_MUMBAI
-from netns.network import ALL, ALL_BUT_BACKUP, PROGRAMS
 
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
+ALL_BUT_BACKUP = "th dport != 7702"  # without the nodes' backup path
+
 pytestmark = needs(*PROGRAMS)
 
 

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from loadtest.nodes.network import PROGRAMS
 from needs import needs
 from netns.cluster import PUBLIC_PORT
 from netns.hosts import HOSTS, ORIGIN
-from netns.network import PROGRAMS
 from netns.test_viewers import FAULT_S, viewers  # noqa: F401  (a fixture)
 from programs import Process
 

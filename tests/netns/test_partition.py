@@ -5,9 +5,9 @@ import logging
 import time
 from functools import partial
 
+from loadtest.nodes.network import PROGRAMS
 from needs import needs
 from netns.hosts import DELHI, HOSTS, MUMBAI, OUTSIDE_MUMBAI, PUNE, other_hosts
-from netns.network import PROGRAMS
 from netns.partitions import DETECTED, ENDED, wait_for_event, wait_until_over, wait_until_reported
 
 PARTITION_S = 6.0  # longer than a suspicion

@@ -3,9 +3,9 @@
 import asyncio
 import time
 
+from loadtest.nodes.network import PROGRAMS
 from needs import needs
 from netns.hosts import HOSTS, MUMBAI, OUTSIDE_MUMBAI
-from netns.network import PROGRAMS
 
 CACHED_S = 5.0  # so that the age tells old copies from new ones
 OBJECTS = {MUMBAI: "/live/v240/init.mp4", OUTSIDE_MUMBAI: "/live/v360/init.mp4"}  # by the side that purges it

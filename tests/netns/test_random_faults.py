@@ -13,13 +13,14 @@ from typing import NamedTuple
 
 import pytest
 
+from loadtest.nodes.network import PROGRAMS, Host
 from needs import needs
-from netns.hosts import DELHI, HOSTS, MUMBAI, ORIGIN, PUNE, Host
-from netns.network import ICMP_ERRORS, PROGRAMS
+from netns.hosts import DELHI, HOSTS, MUMBAI, ORIGIN, PUNE
 from netns.test_viewers import FAULT_S, viewers  # noqa: F401  (a fixture)
 
 QUIET_S = FAULT_S / 4
 AFFECTED_MAX = len(HOSTS) // 3  # nodes at the same time
+ICMP_ERRORS = ("host-unreachable", "net-unreachable", "admin-prohibited")  # of routers
 PAUSE, HANG = "pause", "hang"  # kinds of faults, besides the ICMP errors
 LINKS = {PAUSE: ((),), HANG: ((ORIGIN,),)}  # that a fault may affect, by kind
 LINKS |= dict.fromkeys(ICMP_ERRORS, ((ORIGIN,), MUMBAI, PUNE, DELHI, HOSTS))
@@ -30,6 +31,7 @@ NEW_SEGMENT_MAX_S = 1.5  # p99, on a quiet machine
 BUSY_MACHINE_FACTOR = 5.0  # or that many times the p99 before the faults
 
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
+
 pytestmark = [needs(*PROGRAMS), pytest.mark.timeout(420 + QUIET_S + FAULT_S)]
 
 

@@ -2,13 +2,15 @@
 
 import logging
 
+from loadtest.nodes.network import PROGRAMS
 from needs import needs
 from netns.hosts import HOSTS, PUNE, other_hosts
-from netns.network import PROGRAMS, TCP
 
 EVENTS = 200  # more than a node sends in datagrams when it can use a connection
 
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
+TCP = "meta l4proto tcp"
+
 pytestmark = needs(*PROGRAMS)
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 CONNECT_TIMEOUT_S = 2.0
 
 
-async def copy(source, target):
+async def copy(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> None:
     """Copy data until the source ends, then close the target."""
     with suppress(ConnectionError):
         while data := await source.read(65_536):
@@ -22,11 +22,11 @@ async def copy(source, target):
     target.close()
 
 
-async def listen(folder, address):
+async def listen(folder: Path, address: str) -> None:
     """Relay connections from the Unix socket to this address."""
     host, _, port = address.partition(":")
 
-    async def relay(client_reader, client_writer):
+    async def relay(client_reader: asyncio.StreamReader, client_writer: asyncio.StreamWriter) -> None:
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT_S):
                 reader, writer = await asyncio.open_connection(host, int(port))
@@ -38,7 +38,8 @@ async def listen(folder, address):
     await asyncio.start_unix_server(relay, folder / address)
 
 
-async def main(folder, addresses):
+async def main(folder: Path, addresses: list[str]) -> None:
+    """Listen for all addresses, and then create the file `ready`."""
     for address in addresses:
         await listen(folder, address)
     (folder / "ready").touch()
