@@ -24,7 +24,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
-.PHONY: help install install-loadtest run monitoring test integration sim check tools ci bench speed swarm fuzz soak chart metrics settings
+.PHONY: help install install-loadtest run monitoring test integration sim check tools ci bench comparison speed swarm fuzz soak chart metrics settings
 .PHONY: dist release image loadtest-image image-test e2e e2e-kind clean lock
 
 help:  ## list the targets
@@ -66,6 +66,9 @@ check: $(VENV)/.installed-dev  ## format, lint, types, layers, lock files
 
 bench: $(VENV)/.installed-dev  ## print the measured numbers beside their targets
 	@$(BIN)/python -m loadtest bench $(ROWS)
+
+comparison: $(VENV)/.installed-dev  ## edge against nginx behind HAProxy, with real faults (ARGS=--help); as root, needs `make tools`
+	@$(BIN)/python -m loadtest comparison $(ARGS)
 
 speed: $(VENV)/.installed-dev  ## the tests' limits for speed, on an idle machine; needs `make tools`
 	@$(PYTEST) --suite=speed $(ARGS)

@@ -10,6 +10,7 @@ from loadtest.extra import import_command
 COMMANDS = {  # module of each
     "bench": "loadtest.bench.command",
     "compare": "loadtest.report.command",
+    "comparison": "loadtest.comparison.command",
     "drive": "loadtest.drive.command",
     "epidemic": "loadtest.epidemic.command",
     "liars": "loadtest.liars.command",

@@ -1,0 +1,132 @@
+"""`python -m loadtest comparison`: what viewers see with `edge`, and with plain nginx caches."""
+
+import os
+import shutil
+import signal
+import time
+from collections.abc import Sequence
+from dataclasses import asdict
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import click
+import msgspec
+
+from edge.model import ConfigError
+from loadtest.comparison.deployment import PROGRAMS
+from loadtest.comparison.figures import Result
+from loadtest.comparison.run import Run, plan_rounds, run_together
+from loadtest.comparison.scenarios import SCENARIOS, Parameters
+from loadtest.comparison.systems import SYSTEMS
+from loadtest.comparison.table import format_table, with_results
+from loadtest.comparison.verdicts import judge_all
+from loadtest.report.files import write_report
+
+PAGE = Path(__file__).resolve().parents[2] / "docs/comparison.md"
+_DEFAULT = Parameters()
+_PACKAGES = "haproxy nginx-light iproute2 nftables mount util-linux"
+
+
+@click.command("comparison", context_settings={"show_default": True})
+@click.argument("scenarios", metavar="[SCENARIO]...", nargs=-1, type=click.Choice(list(SCENARIOS)))
+@click.option(
+    "--system",
+    "systems",
+    multiple=True,
+    type=click.Choice(list(SYSTEMS)),
+    help="Only this one; may be repeated.",
+)
+@click.option("--seconds", type=click.IntRange(4, 3600), default=_DEFAULT.seconds, help="Length of each run.")
+@click.option("--seed", type=click.IntRange(0), default=_DEFAULT.seed, help="Of the viewers' sessions.")
+@click.option(
+    "--demand",
+    type=click.FloatRange(0.1, 10),
+    default=_DEFAULT.demand,
+    help="In zone-overload: demand over the zone's bandwidth.",
+)
+@click.option(
+    "--origin-link",
+    type=click.FloatRange(0.01, 100),
+    default=_DEFAULT.origin_link,
+    help="In thin-link: bandwidth over the sum of all renditions.",
+)
+@click.option(
+    "--cores", type=click.IntRange(1), help="Run as much side by side as fits so many.  [default: all]"
+)
+@click.option("--out", type=click.Path(path_type=Path, file_okay=False), default=Path("build/comparison"))
+@click.option("--write", is_flag=True, help="Put the table into docs/comparison.md.")
+def comparison_command(
+    scenarios: tuple[str, ...],
+    systems: tuple[str, ...],
+    cores: int | None,
+    out: Path,
+    *,
+    write: bool,
+    **options: Any,
+) -> None:
+    """Compare edge with nginx caches behind HAProxy, with the same viewers and faults. Needs root.
+
+    SCENARIO is flash-crowd, node-lost, zone-overload, origin-cut or thin-link; without one, all are run.
+    """
+    parameters, cores = Parameters(**options), cores or len(os.sched_getaffinity(0))
+    runs = [
+        Run(scenario, system)
+        for scenario in SCENARIOS.values()
+        for system in SYSTEMS.values()
+        if scenario.name in (scenarios or SCENARIOS) and system.name in (systems or SYSTEMS)
+    ]
+    if write:
+        _check_page(is_standard=parameters == _DEFAULT and len(runs) == len(SCENARIOS) * len(SYSTEMS))
+    _check_machine()
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) is signal.SIG_DFL:
+            signal.signal(number, signal.default_int_handler)  # clean up as after Ctrl-C
+    began, results = time.monotonic(), list[Result]()
+    for together in plan_rounds(runs, cores):
+        names = ", ".join(f"{run.scenario.name} with {run.system.name}" for run in together)
+        click.echo(
+            f"{len(results)} of {len(runs)} runs done after {time.monotonic() - began:.0f} s; now {names}",
+            err=True,
+        )
+        results += run_together(together, parameters, out)
+        _write_report(results, parameters, out)  # what is done outlasts an interruption
+    table = format_table(results)
+    click.echo(table, nl=False)
+    click.echo(f"Figures and logs are in {out}.", err=True)
+    if write:
+        minutes = (time.monotonic() - began) / 60
+        note = f"Measured on {datetime.now(UTC).date()}, on {cores} cores, in {minutes:.0f} minutes.\n"
+        PAGE.write_text(with_results(PAGE.read_text("utf-8"), f"{table}\n{note}"), "utf-8")
+
+
+def _check_page(*, is_standard: bool) -> None:
+    if not is_standard:
+        hint = "leave out scenarios, --system, --seconds, --seed, --demand and --origin-link"
+        raise ConfigError("--write", "the page shows all runs with the default parameters", hint)
+    if not PAGE.is_file():
+        raise ConfigError("--write", f"there is no {PAGE}", "run it in a checkout")
+    with_results(PAGE.read_text("utf-8"), "")
+
+
+def _check_machine() -> None:
+    if os.geteuid():
+        raise ConfigError("comparison", "needs root for its network namespaces", "run it with sudo")
+    if missing := [program for program in PROGRAMS if shutil.which(program) is None]:
+        raise ConfigError(
+            "comparison", f"needs {', '.join(missing)}", f"on Debian: apt-get install {_PACKAGES}"
+        )
+
+
+def _write_report(results: Sequence[Result], parameters: Parameters, out: Path) -> None:
+    runs = [
+        msgspec.to_builtins(one) | {"stalled_share": one.everyone.stalled_share, "too_slow": one.is_too_slow}
+        for one in results
+    ]
+    report = {
+        "kind": "comparison",
+        "parameters": asdict(parameters),
+        "runs": runs,
+        "aims": judge_all(results),
+    }
+    write_report(report, out)

@@ -1,0 +1,179 @@
+"""One system on a network of its own: origin, caches and load balancers."""
+
+import csv
+import http.client
+import shutil
+import socket
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+import orjson
+
+from edge.config import Source, load
+from edge.model import ConfigError
+from edge.nginx.config import render
+from loadtest.comparison.balancer import balancer_config
+from loadtest.comparison.edge_settings import node_settings, write_cluster_files
+from loadtest.comparison.plain_cache import plain_cache_config
+from loadtest.comparison.scenarios import Trouble
+from loadtest.comparison.systems import System
+from loadtest.comparison.topology import (
+    ADMIN_PORT,
+    BALANCERS,
+    CACHES,
+    HOSTS,
+    ORIGIN,
+    PUBLIC_PORT,
+    STREAM_PATH,
+    TROUBLED,
+    VIEWERS,
+    ZONES,
+    Zone,
+    read_ladder,
+    zone_kbps,
+)
+from loadtest.nodes import network
+from loadtest.nodes.network import Host, Network, run_network
+from loadtest.nodes.program import Program
+
+PROGRAMS = (*network.PROGRAMS, "haproxy", "nginx")
+_WAIT_S, _REQUEST_S = 120.0, 20.0
+
+
+@contextmanager
+def deploy(system: System, out: Path) -> Iterator["Deployment"]:
+    """Start a system without waiting for it. The folder `out` is emptied, and gets configurations and logs."""
+    shutil.rmtree(out, ignore_errors=True)
+    out.mkdir(parents=True)
+    with (
+        tempfile.TemporaryDirectory(prefix="comparison-") as folder,
+        run_network(HOSTS, (PUBLIC_PORT, ADMIN_PORT)) as hosts,
+        ExitStack() as stack,
+    ):
+        yield Deployment(system, hosts, Path(folder), out.resolve(), stack)
+
+
+class Deployment:
+    """The programs of a system; `deploy` creates it."""
+
+    def __init__(self, system: System, hosts: Network, folder: Path, out: Path, stack: ExitStack) -> None:
+        self.network, self.out = hosts, out
+        self._system, self._folder, self._stack = system, folder, stack
+        self._programs: list[tuple[Host, Program, Path]] = []  # with their logs
+        self._ladder = read_ladder()
+        self._token = write_cluster_files(folder)
+        self._start_edge(ORIGIN, "origin", f"--bind={ORIGIN.address}:{PUBLIC_PORT}")
+        for zone in ZONES:
+            hosts.limit((zone.balancer, *zone.caches), VIEWERS, zone_kbps(self._ladder))
+            for host in zone.caches:
+                self._start_cache(host, zone)
+            config = self._write(f"{zone.balancer.name}.haproxy.cfg", balancer_config(zone))
+            self.start(zone.balancer, "haproxy", "haproxy", "-db", "-f", config)
+
+    @property
+    def path(self) -> str:
+        """What players request at a load balancer."""
+        return STREAM_PATH if self._system.edge_settings is None else f"/v1/route{STREAM_PATH}"
+
+    def start(self, host: Host, name: str, *command: str) -> None:
+        """Start a program on a host, with the log `HOST.NAME.log`."""
+        log = self.out / f"{host.name}.{name}.log"
+        prefix = self.network.command_prefix(host, "TERM")  # after KILL, the workers of nginx would go on
+        self._programs.append((host, self._stack.enter_context(Program(*prefix, *command, log=log)), log))
+
+    def wait_until(self, condition: Callable[[], bool], what: str) -> None:
+        """Raises ConfigError if a program has ended, or after two minutes."""
+        deadline = time.monotonic() + _WAIT_S
+        while True:
+            self.check_programs()
+            if condition():
+                return
+            if time.monotonic() > deadline:
+                problem = f"waited {_WAIT_S:.0f} s for {what}"
+                raise ConfigError(self._system.name, problem, f"see the logs in {self.out}")
+            time.sleep(0.2)
+
+    def check_programs(self) -> None:
+        """Raises ConfigError if a program has ended that no fault has killed."""
+        for host, program, log in self._programs:
+            if not program.running:
+                raise ConfigError(self._system.name, f"a program on {host.name} has ended", f"see {log}")
+
+    def wait_until_ready(self) -> None:
+        """Wait until the origin answers, nodes know each other, and load balancers use all caches."""
+        self.wait_until(lambda: self._get(ORIGIN, PUBLIC_PORT, "/_origin/requests") != b"", "the origin")
+        if self._system.edge_settings is not None:
+            self.wait_until(lambda: all(map(self._knows_all_nodes, CACHES)), "the nodes to join")
+        self.wait_until(lambda: all(map(self._uses_all_caches, BALANCERS)), "the health checks")
+
+    def cause(self, trouble: Trouble) -> None:
+        """Begin the faults of a scenario."""
+        if trouble.cut:
+            self.network.disconnect(*trouble.cut)
+        for host, program, _ in self._programs:
+            if host in trouble.killed:
+                program.kill()
+        self._programs = [one for one in self._programs if one[0] not in trouble.killed]
+        if trouble.origin_link is not None:
+            self.network.limit((ORIGIN,), TROUBLED.caches, trouble.origin_link * self._ladder.sum_kbps)
+
+    def origin_requests(self) -> int:
+        """The requests for the stream that have reached the origin."""
+        return int(orjson.loads(self._get(ORIGIN, PUBLIC_PORT, "/_origin/requests"))["total"])
+
+    def save_statistics(self) -> None:
+        """Write the statistics of load balancers and the metrics of nodes beside the logs."""
+        for host in BALANCERS:
+            (self.out / f"{host.name}.csv").write_bytes(self._get(host, ADMIN_PORT, "/stats;csv"))
+        for host in CACHES if self._system.edge_settings is not None else ():
+            (self.out / f"{host.name}.metrics").write_bytes(self._get(host, ADMIN_PORT, "/metrics"))
+
+    def _start_cache(self, host: Host, zone: Zone) -> None:
+        folder = self._folder / host.name
+        folder.mkdir()
+        if self._system.edge_settings is None:
+            config = plain_cache_config(host, zone, folder)
+        else:
+            settings = {**node_settings(host, zone, self._ladder, self._folder), **self._system.edge_settings}
+            config = render(load(Source.flags(settings)))
+            self._start_edge(host, "run", *_flags(settings))
+        file = self._write(f"{host.name}.nginx.conf", config)
+        self.start(host, "nginx", "nginx", "-e", "stderr", "-p", str(folder), "-c", file)
+
+    def _start_edge(self, host: Host, *arguments: str) -> None:
+        self.start(host, "edge", sys.executable, "-m", "edge", *arguments, "--exit-with-parent")
+
+    def _write(self, name: str, text: str) -> str:
+        (self.out / name).write_text(text)
+        return str(self.out / name)
+
+    def _knows_all_nodes(self, host: Host) -> bool:
+        members = orjson.loads(self._get(host, ADMIN_PORT, "/v1/members") or b"{}").get("members", ())
+        usable = [one for one in members if one["status"] == "alive" and one["load"]]
+        return len(usable) == len(CACHES)
+
+    def _uses_all_caches(self, balancer: Host) -> bool:
+        rows = csv.DictReader(self._get(balancer, ADMIN_PORT, "/stats;csv").decode().splitlines())
+        healthy = [row for row in rows if row["status"] == "UP" and row["check_status"] == "L7OK"]
+        return len(healthy) == len(CACHES)
+
+    def _get(self, host: Host, port: int, path: str) -> bytes:
+        """The body of a response, past all faults; empty if the request fails."""
+        connection = http.client.HTTPConnection(host.address, port)
+        with socket.socket(socket.AF_UNIX) as connection.sock:
+            try:
+                connection.sock.settimeout(_REQUEST_S)
+                connection.sock.connect(self.network.unix_socket(host, port))
+                connection.request("GET", path, headers={"Authorization": f"Bearer {self._token}"})
+                with connection.getresponse() as response:
+                    return response.read() if response.status == 200 else b""
+            except (OSError, http.client.HTTPException):
+                return b""
+
+
+def _flags(settings: Mapping[str, str]) -> list[str]:
+    return [f"--{name.replace('.', '-').replace('_', '-')}={value}" for name, value in settings.items()]

@@ -1,0 +1,87 @@
+"""The five scenarios: how many viewers each zone has, and what fails."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from loadtest.comparison.topology import HOSTS, ORIGIN, TROUBLED, ZONE_CAPACITY, Zone
+from loadtest.nodes.network import Hosts
+
+_USUAL = 0.5  # of a zone's bandwidth
+_CROWD_BEFORE, _CROWD = 0.1, 0.8
+_TROUBLE_AT = 0.25  # of the length of a run
+TENTH, NO_WORSE = 0.1, 1.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Parameters:
+    """What a user can change; it applies to all systems."""
+
+    seconds: int = 60  # of each run
+    seed: int = 1
+    demand: float = 1.3  # in zone-overload, as a share of the zone's bandwidth
+    origin_link: float = 0.4  # in thin-link, as a share of the sum of all renditions
+
+    @property
+    def trouble_at_s(self) -> int:
+        """When the fault or the crowd begins."""
+        return round(_TROUBLE_AT * self.seconds)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Trouble:
+    """What changes during a run, and stays so until its end. Demands are shares of a zone's bandwidth."""
+
+    demand_before: float = _USUAL  # in each zone
+    demand_troubled: float = _USUAL  # afterwards, in the troubled zone
+    demand_elsewhere: float = _USUAL
+    killed: Hosts = ()
+    cut: tuple[Hosts, Hosts] | None = None
+    origin_link: float | None = None  # to the troubled zone, as a share of the sum of all renditions
+
+    def viewers(self, zone: Zone) -> tuple[int, int]:
+        """The viewers of a zone before and after."""
+        after = self.demand_troubled if zone == TROUBLED else self.demand_elsewhere
+        return round(self.demand_before * ZONE_CAPACITY), round(after * ZONE_CAPACITY)
+
+
+@dataclass(frozen=True, slots=True)
+class Scenario:
+    """A kind of trouble; `aim` is the most stalled time of `edge`, as a multiple of the baseline's."""
+
+    name: str
+    aim: float
+    trouble: Callable[[Parameters], Trouble]
+
+
+def _flash_crowd(_: Parameters) -> Trouble:
+    return Trouble(demand_before=_CROWD_BEFORE, demand_troubled=_CROWD, demand_elsewhere=_CROWD)
+
+
+def _node_lost(_: Parameters) -> Trouble:
+    """As after a power failure, the host does not even refuse connections."""
+    lost = TROUBLED.caches[:1]
+    return Trouble(killed=lost, cut=(lost, tuple(host for host in HOSTS if host not in lost)))
+
+
+def _zone_overload(parameters: Parameters) -> Trouble:
+    return Trouble(demand_troubled=parameters.demand)
+
+
+def _origin_cut(_: Parameters) -> Trouble:
+    return Trouble(cut=(TROUBLED.caches, (ORIGIN,)))
+
+
+def _thin_link(parameters: Parameters) -> Trouble:
+    return Trouble(origin_link=parameters.origin_link)
+
+
+SCENARIOS = {
+    one.name: one
+    for one in (
+        Scenario("flash-crowd", NO_WORSE, _flash_crowd),
+        Scenario("node-lost", NO_WORSE, _node_lost),
+        Scenario("zone-overload", TENTH, _zone_overload),
+        Scenario("origin-cut", TENTH, _origin_cut),
+        Scenario("thin-link", TENTH, _thin_link),
+    )
+}

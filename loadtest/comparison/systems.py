@@ -1,0 +1,29 @@
+"""The systems that are compared."""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+
+class System(NamedTuple):
+    """What runs on the cache hosts."""
+
+    name: str
+    edge_settings: Mapping[str, str] | None  # that differ from an operator's; None: plain nginx
+
+    @property
+    def cores(self) -> float:
+        """What a run needs with its viewers: twice the mean that it uses, since all get a segment at once."""
+        return 0.5 if self.edge_settings is None else 1.5
+
+
+BASELINE = System("baseline", None)
+EDGE = System("edge", {})
+SYSTEMS = {
+    one.name: one
+    for one in (
+        BASELINE,
+        EDGE,
+        System("edge-no-prewarm", {"prewarm.enabled": "false"}),
+        System("edge-no-monsoon", {"monsoon.enabled": "false"}),
+    )
+}

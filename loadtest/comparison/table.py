@@ -1,0 +1,68 @@
+"""The results as a Markdown table, for the terminal and for docs/comparison.md."""
+
+import re
+from collections.abc import Sequence
+
+from edge.model import ConfigError
+from loadtest.comparison.figures import Result
+from loadtest.comparison.scenarios import NO_WORSE, SCENARIOS
+from loadtest.comparison.systems import EDGE
+from loadtest.comparison.verdicts import Verdict, judge_all
+
+_COLUMNS = (  # title, and whether it has numbers
+    ("scenario", False),
+    ("system", False),
+    ("stalled", True),
+    ("failed starts", True),
+    ("start p50 / p99, s", True),
+    ("kbit/s", True),
+    ("elsewhere", True),
+    ("origin requests", True),
+    ("origin MB", True),
+    ("aim", False),
+)
+_BEGIN, _END = "<!-- results: `make comparison ARGS=--write` -->\n", "<!-- end of results -->\n"
+
+
+def format_table(results: Sequence[Result]) -> str:
+    """A row for each run, with aligned columns."""
+    verdicts = judge_all(results)
+    rows = [[title for title, _ in _COLUMNS], *(_row(one, verdicts.get(one.scenario)) for one in results)]
+    widths = [max(len(row[index]) for row in rows) for index in range(len(_COLUMNS))]
+    layout = [(width, is_number) for width, (_, is_number) in zip(widths, _COLUMNS, strict=True)]
+    rows.insert(1, [":".rjust(width, "-") if is_number else "-" * width for width, is_number in layout])
+    lines = (
+        (
+            cell.rjust(width) if is_number else cell.ljust(width)
+            for cell, (width, is_number) in zip(row, layout, strict=True)
+        )
+        for row in rows
+    )
+    return "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
+
+
+def with_results(page: str, results: str) -> str:
+    """The page with other results between its two marks; raises ConfigError if it has none."""
+    between = re.compile(f"{re.escape(_BEGIN)}.*?{re.escape(_END)}", re.DOTALL)
+    text, count = between.subn(lambda _: f"{_BEGIN}\n{results}\n{_END}", page)
+    if not count:
+        raise ConfigError("--write", "the page has no place for results", f"add the lines {_BEGIN + _END!r}")
+    return text
+
+
+def _row(result: Result, verdict: Verdict | None) -> list[str]:
+    seen, aim = result.everyone, ""
+    if verdict and result.system == EDGE.name:
+        aim = f"{'no worse' if SCENARIOS[result.scenario].aim == NO_WORSE else 'a tenth'}: {verdict}"
+    return [
+        result.scenario,
+        result.system + (" (machine too slow)" if result.is_too_slow else ""),
+        f"{seen.stalled_share:.2%}",
+        f"{seen.failed_starts} of {seen.sessions}",
+        f"{seen.start_p50_ms / 1000:.2f} / {seen.start_p99_ms / 1000:.2f}",
+        f"{seen.bitrate_kbps:,.0f}",
+        f"{result.elsewhere.bitrate_kbps:,.0f}",
+        f"{result.origin_requests:,}",
+        f"{result.origin_bytes / 1e6:.0f}",
+        aim,
+    ]

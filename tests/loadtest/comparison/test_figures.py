@@ -1,0 +1,159 @@
+"""From the viewers' reports to figures, verdicts and the table."""
+
+import pytest
+from msgspec.structs import replace
+
+from edge.model import ConfigError
+from loadtest.comparison.command import PAGE
+from loadtest.comparison.figures import Playback, Result, add_playback
+from loadtest.comparison.processors import Ticks, busiest_share
+from loadtest.comparison.run import Run, plan_rounds
+from loadtest.comparison.scenarios import NO_WORSE, SCENARIOS, TENTH, Parameters
+from loadtest.comparison.systems import SYSTEMS
+from loadtest.comparison.table import format_table, with_results
+from loadtest.comparison.topology import TROUBLED, ZONES, read_ladder, zone_kbps
+from loadtest.comparison.verdicts import Verdict, judge, judge_all
+from loadtest.player.histograms import Histogram
+
+
+def result(system, stalled_s, *, waited_s=0.0, scenario="thin-link", **fields):
+    """A run in which viewers spent 1,000 s."""
+    seen = Playback(
+        sessions=90,
+        failed_starts=2,
+        watched_s=1000 - waited_s,
+        stalled_s=stalled_s,
+        waited_s=waited_s,
+        bitrate_kbps=1234.4,
+        start_p50_ms=50,
+        start_p99_ms=1500,
+    )
+    usual = Result(
+        scenario=scenario,
+        system=system,
+        everyone=seen,
+        troubled=seen,
+        elsewhere=replace(seen, bitrate_kbps=1500),
+        origin_requests=1100,
+        origin_bytes=60_000_000,
+        lateness_p99_ms=5,
+        busy_share=0.5,
+    )
+    return replace(usual, **fields)
+
+
+def report(watched_s, stalled_s, waited_s, kbps, starts_s):
+    startup = Histogram()
+    for seconds in starts_s:
+        startup.record(seconds)
+    counts = {"sessions": len(starts_s) + 1, "failed_starts": 1, "watched_s": watched_s, "waited_s": waited_s}
+    counts |= {"media_s": watched_s - stalled_s, "media_bytes": 125 * kbps * (watched_s - stalled_s)}
+    return {"counts": counts, "stalls": {"seconds": stalled_s}, "histograms": {"startup": startup.encode()}}
+
+
+def cells(table):
+    return [[cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines()]
+
+
+def test_zones_count_by_the_time_of_their_viewers():
+    both = add_playback([report(300, 0, 10, 1600, [0.1, 0.1, 0.1]), report(150, 50, 40, 400, [3.0])])
+    assert (both.sessions, both.failed_starts) == (6, 2)
+    assert both.stalled_share == pytest.approx(100 / 500)
+    assert both.bitrate_kbps == pytest.approx(1300)
+    assert (both.start_p50_ms, both.start_p99_ms) == pytest.approx((100, 3000), rel=0.02)
+
+
+def test_viewers_who_never_start_are_stalled_all_the_time():
+    assert add_playback([report(0, 0, 600, 0, [])]).stalled_share == 1
+
+
+@pytest.mark.parametrize(
+    ("aim", "edge_s", "baseline_s", "verdict"),
+    [
+        (TENTH, 9, 100, Verdict.MET),
+        (TENTH, 11, 100, Verdict.MISSED),
+        (TENTH, 1.5, 5, Verdict.MISSED),
+        (TENTH, 5, 0, Verdict.MISSED),
+        (TENTH, 1.5, 0.5, Verdict.TIE),
+        (TENTH, 0, 0, Verdict.TIE),
+        (NO_WORSE, 50, 100, Verdict.MET),
+        (NO_WORSE, 1.5, 0, Verdict.MET),
+        (NO_WORSE, 103, 100, Verdict.MISSED),
+    ],
+)
+def test_aim_is_judged_by_stalled_time(aim, edge_s, baseline_s, verdict):
+    assert judge(aim, result("edge", edge_s), result("baseline", baseline_s)) is verdict
+
+
+def test_refusing_viewers_does_not_meet_the_aim():
+    assert judge(TENTH, result("edge", 0, waited_s=200), result("baseline", 100)) is Verdict.MISSED
+
+
+@pytest.mark.parametrize("slow", [{"lateness_p99_ms": 101}, {"busy_share": 0.96}])
+def test_run_on_a_slow_machine_is_marked_and_not_judged(slow):
+    assert judge(TENTH, result("edge", 0, **slow), result("baseline", 100)) is Verdict.TOO_SLOW
+    results = [result("baseline", 100, **slow), result("edge", 0)]
+    baseline, edge = cells(format_table(results))[2:]
+    assert (baseline[1], edge[1]) == ("baseline (machine too slow)", "edge")
+    assert edge[-1] == f"a tenth: {Verdict.TOO_SLOW}"
+
+
+def test_only_edge_itself_is_judged_and_only_beside_the_baseline():
+    results = [result("baseline", 100), result("edge", 50), result("edge-no-monsoon", 0)]
+    assert judge_all([*results, result("edge", 0, scenario="node-lost")]) == {"thin-link": Verdict.MISSED}
+
+
+def test_table_has_a_row_for_each_run():
+    results = [
+        result("baseline", 100, scenario="node-lost"),
+        result("edge", 20, waited_s=5, scenario="node-lost"),
+    ]
+    titles, _, baseline, edge = cells(format_table(results))
+    assert dict(zip(titles, edge, strict=True)) == {
+        "scenario": "node-lost",
+        "system": "edge",
+        "stalled": "2.50%",
+        "failed starts": "2 of 90",
+        "start p50 / p99, s": "0.05 / 1.50",
+        "kbit/s": "1,234",
+        "elsewhere": "1,500",
+        "origin requests": "1,100",
+        "origin MB": "60",
+        "aim": "no worse: met",
+    }
+    assert (baseline[2], baseline[-1]) == ("10.00%", "")
+
+
+def test_only_the_results_of_the_page_are_replaced():
+    page = PAGE.read_text("utf-8")
+    changed = with_results(with_results(page, "| first |\n"), "| second |\n")
+    before, after = changed.split("\n| second |\n\n")
+    assert "| first |" not in changed
+    assert page.startswith(before)
+    assert page.endswith(after)
+    with pytest.raises(ConfigError, match="no place for results"):
+        with_results("# Another page\n", "")
+
+
+def test_five_busy_seconds_count_as_saturated_but_not_one():
+    def samples(*idle):
+        return [Ticks(sum(idle[:second]), 100 * second) for second in range(len(idle) + 1)]
+
+    assert busiest_share(samples(50, 50, 0, 50, 50, 50, 50)) == pytest.approx(0.6)
+    assert busiest_share(samples(90, 0, 0, 0, 0, 0, 90)) == 1
+
+
+@pytest.mark.parametrize(("cores", "sizes"), [(1, [1, 1, 1, 1]), (2, [2, 1, 1]), (8, [4])])
+def test_runs_share_the_machine_as_far_as_they_fit(cores, sizes):
+    runs = [Run(SCENARIOS["node-lost"], system) for system in SYSTEMS.values()]
+    rounds = plan_rounds(runs, cores)
+    assert [len(together) for together in rounds] == sizes
+    assert [run for together in rounds for run in together] == runs
+
+
+def test_demand_is_a_share_of_the_bandwidth_of_one_zone():
+    ladder, trouble = read_ladder(), SCENARIOS["zone-overload"].trouble(Parameters(demand=1.5))
+    demands = {
+        zone: trouble.viewers(zone)[1] * ladder.variants_kbps[-1] / zone_kbps(ladder) for zone in ZONES
+    }
+    assert demands == pytest.approx(dict.fromkeys(ZONES, 0.5) | {TROUBLED: 1.5})
