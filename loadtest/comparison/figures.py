@@ -10,6 +10,7 @@ from loadtest.player.histograms import merge_histograms
 
 LATENESS_MAX_MS = 100.0
 BUSY_MAX = 0.95
+_USUAL_START_S = 1.0  # a longer wait for the first picture counts as stalled
 
 Report = Mapping[str, Any]  # of `loadtest.drive`
 
@@ -22,15 +23,16 @@ class Playback(Struct, frozen=True, kw_only=True):
     watched_s: float  # since the first picture, with stalls
     stalled_s: float
     waited_s: float  # for a first picture, also by viewers who never got one
+    overdue_s: float  # of these: all of a viewer who got none, and what exceeds the usual time of the others
     bitrate_kbps: float  # mean
     start_p50_ms: float  # of the sessions that started
     start_p99_ms: float
 
     @property
     def stalled_share(self) -> float:
-        """The share of the viewers' time without a moving picture, so that refusing a viewer gains nothing."""
+        """The share of the viewers' time with a stall or an overdue start, so that refusing them gains nothing."""
         total_s = self.watched_s + self.waited_s
-        return (self.stalled_s + self.waited_s) / total_s if total_s else 1.0
+        return (self.stalled_s + self.overdue_s) / total_s if total_s else 1.0
 
 
 class Result(Struct, frozen=True, kw_only=True):
@@ -58,12 +60,15 @@ def add_playback(reports: Sequence[Report]) -> Playback:
     for one in reports:
         counts.update(one["counts"])
     startup = merge_histograms(one["histograms"]["startup"] for one in reports)
+    starts_ms = (startup.percentile_ms(100 * rank / startup.count) for rank in range(1, startup.count + 1))
+    usual_s = sum(min(_USUAL_START_S, one / 1000) for one in starts_ms)
     return Playback(
         sessions=counts["sessions"],
         failed_starts=counts["failed_starts"],
         watched_s=counts["watched_s"],
         stalled_s=sum(one["stalls"]["seconds"] for one in reports),
         waited_s=counts["waited_s"],
+        overdue_s=max(0.0, counts["waited_s"] - usual_s),
         bitrate_kbps=8 * counts["media_bytes"] / 1000 / counts["media_s"] if counts["media_s"] else 0.0,
         start_p50_ms=startup.percentile_ms(50),
         start_p99_ms=startup.percentile_ms(99),

@@ -33,12 +33,12 @@ http {{
     proxy_http_version 1.1;
     proxy_set_header Connection "";
     proxy_connect_timeout 500ms;
-    proxy_send_timeout 1s;
-    proxy_read_timeout 1s;  # half a segment
+    proxy_send_timeout 500ms;
+    proxy_read_timeout 500ms;  # short, so that a congested link counts as failed
     proxy_next_upstream error timeout invalid_header http_500 http_502 http_503 http_504;
 
     upstream origin_or_other_zones {{
-        server {origin} max_fails=1 fail_timeout=10s;
+        server {origin} max_fails=1 fail_timeout=30s;
 {backups}
         keepalive 32;
     }}

@@ -18,7 +18,8 @@ from loadtest.comparison.systems import System
 from loadtest.comparison.topology import CACHES, ORIGIN, TROUBLED, ZONES, Zone, other_zones, url_of
 from loadtest.comparison.viewers import Audience, Files, files_of, write_whole
 
-_START_IN_S = 1.0  # at least
+# Time for the viewers' worker processes to start. It grows with the time that all other programs took.
+_LEAD_MIN_S, _LEAD_SHARE = 2.0, 0.4
 _SEGMENT_S = 2  # runs begin with a segment, so that faults always hit the stream at the same point
 
 
@@ -42,13 +43,14 @@ def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
 def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list[Result]:
     """Run all at the same time, with logs in `out`/SCENARIO/SYSTEM; raises ConfigError if a program fails."""
     with ExitStack() as stack:
-        started = []
+        started, since = [], time.monotonic()
         for run in runs:
             deployment = stack.enter_context(deploy(run.system, out / run.scenario.name / run.system.name))
             started.append(_StartedRun(run, parameters, deployment))
         for one in started:
             one.wait_until_ready()
-        begin_s = _SEGMENT_S * math.ceil((time.time() + _START_IN_S) / _SEGMENT_S)
+        lead_s = max(_LEAD_MIN_S, _LEAD_SHARE * (time.monotonic() - since))
+        begin_s = _SEGMENT_S * math.ceil((time.time() + lead_s) / _SEGMENT_S)
         for one in started:
             one.begin(begin_s)
         samples = []

@@ -7,7 +7,7 @@ from loadtest.comparison.figures import Result
 from loadtest.comparison.scenarios import NO_WORSE, SCENARIOS
 from loadtest.comparison.systems import BASELINE, EDGE
 
-RESOLUTION = 0.002  # of the viewers' time; usual starts and chance account for so much
+RESOLUTION = 0.001  # of the viewers' time, about 3 s in a run; smaller differences are chance
 
 
 class Verdict(StrEnum):

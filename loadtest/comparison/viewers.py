@@ -59,17 +59,19 @@ def write_whole(file: Path, content: bytes) -> None:
     draft.replace(file)
 
 
-class _CommonStart:
-    def __init__(self, files: Files) -> None:
-        self._files = files
+class _CommonStart(NamedTuple):
+    began_s: float
 
     async def begin(self) -> Start:
-        self._files.ready.touch()
-        async with asyncio.timeout(_WAIT_S):
-            while not self._files.start.exists():  # noqa: ASYNC110  (another process writes it)
-                await asyncio.sleep(0.1)
-        began_s = float(self._files.start.read_text())
-        return Start(began_s - time.time(), began_s)
+        return Start(self.began_s - time.time(), self.began_s)
+
+
+def _wait_for_start(files: Files) -> _CommonStart:
+    files.ready.touch()
+    deadline = time.monotonic() + _WAIT_S
+    while not files.start.exists() and time.monotonic() < deadline:
+        time.sleep(0.1)
+    return _CommonStart(float(files.start.read_text()))
 
 
 def _setting(audience: Audience) -> Setting:
@@ -97,7 +99,7 @@ def _setting(audience: Audience) -> Setting:
 
 def _main(files: Files) -> None:
     setting = _setting(msgspec.json.decode(files.audience.read_bytes(), type=Audience))
-    report = asyncio.run(drive(setting, lambda *_: None, _CommonStart(files)))
+    report = asyncio.run(drive(setting, lambda *_: None, _wait_for_start(files)))
     write_whole(files.report, msgspec.json.encode(report))
     time.sleep(_WAIT_S)  # the comparison takes a program that ends for a failure
 

@@ -24,6 +24,7 @@ def result(system, stalled_s, *, waited_s=0.0, scenario="thin-link", **fields):
         watched_s=1000 - waited_s,
         stalled_s=stalled_s,
         waited_s=waited_s,
+        overdue_s=waited_s,
         bitrate_kbps=1234.4,
         start_p50_ms=50,
         start_p99_ms=1500,
@@ -58,9 +59,14 @@ def cells(table):
 def test_zones_count_by_the_time_of_their_viewers():
     both = add_playback([report(300, 0, 10, 1600, [0.1, 0.1, 0.1]), report(150, 50, 40, 400, [3.0])])
     assert (both.sessions, both.failed_starts) == (6, 2)
-    assert both.stalled_share == pytest.approx(100 / 500)
+    assert both.stalled_share == pytest.approx((50 + 50 - 3 * 0.1 - 1) / 500, rel=0.001)
     assert both.bitrate_kbps == pytest.approx(1300)
     assert (both.start_p50_ms, both.start_p99_ms) == pytest.approx((100, 3000), rel=0.02)
+
+
+def test_only_the_wait_beyond_a_usual_start_counts_as_stalled():
+    assert add_playback([report(99, 0, 1, 400, [0.2, 0.8])]).stalled_share == pytest.approx(0, abs=1e-4)
+    assert add_playback([report(90, 0, 10, 400, [0.5, 9.5])]).stalled_share == pytest.approx(0.085, abs=1e-4)
 
 
 def test_viewers_who_never_start_are_stalled_all_the_time():
@@ -74,11 +80,11 @@ def test_viewers_who_never_start_are_stalled_all_the_time():
         (TENTH, 11, 100, Verdict.MISSED),
         (TENTH, 1.5, 5, Verdict.MISSED),
         (TENTH, 5, 0, Verdict.MISSED),
-        (TENTH, 1.5, 0.5, Verdict.TIE),
+        (TENTH, 0.9, 0.5, Verdict.TIE),
         (TENTH, 0, 0, Verdict.TIE),
         (NO_WORSE, 50, 100, Verdict.MET),
-        (NO_WORSE, 1.5, 0, Verdict.MET),
-        (NO_WORSE, 103, 100, Verdict.MISSED),
+        (NO_WORSE, 0.9, 0, Verdict.MET),
+        (NO_WORSE, 101.5, 100, Verdict.MISSED),
     ],
 )
 def test_aim_is_judged_by_stalled_time(aim, edge_s, baseline_s, verdict):

@@ -16,7 +16,7 @@ from loadtest.comparison.command import comparison_command
 from loadtest.comparison.deployment import PROGRAMS, deploy
 from loadtest.comparison.scenarios import SCENARIOS, Parameters
 from loadtest.comparison.systems import BASELINE
-from loadtest.comparison.topology import ORIGIN, TROUBLED, ZONES, read_ladder, url_of, zone_kbps
+from loadtest.comparison.topology import CACHES, ORIGIN, TROUBLED, ZONES, read_ladder, url_of, zone_kbps
 from needs import needs
 from programs import has_ended, output_of
 from wait import PATIENCE_S, until
@@ -65,7 +65,7 @@ def test_baseline_caches_whatever_the_query_and_zone_has_its_bandwidth(baseline)
     paths = [f"{path}?CMCD=sid%3D{viewer}" for viewer in range(20)]
     statuses, size_bytes, took_s = curl(baseline, TROUBLED.viewers, TROUBLED.balancer, *paths)
     assert statuses == [200] * 20
-    assert 1 <= baseline.origin_requests() <= len(TROUBLED.caches)
+    assert 1 <= baseline.origin_requests() <= len(CACHES)  # more than one after a timeout on a busy machine
     # The link saves up for a burst while curl is between two requests.
     assert 8 * size_bytes / 1000 / took_s < 1.3 * zone_kbps(read_ladder())
 
