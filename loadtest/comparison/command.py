@@ -69,7 +69,7 @@ def comparison_command(
 
     SCENARIO is flash-crowd, node-lost, zone-overload, origin-cut or thin-link; without one, all are run.
     """
-    parameters, cores = Parameters(**options), cores or len(os.sched_getaffinity(0))
+    parameters, own_cores = Parameters(**options), len(os.sched_getaffinity(0))
     runs = [
         Run(scenario, system)
         for scenario in SCENARIOS.values()
@@ -83,7 +83,7 @@ def comparison_command(
         if signal.getsignal(number) is signal.SIG_DFL:
             signal.signal(number, signal.default_int_handler)  # clean up as after Ctrl-C
     began, results = time.monotonic(), list[Result]()
-    for together in plan_rounds(runs, cores):
+    for together in plan_rounds(runs, cores or own_cores):
         names = ", ".join(f"{run.scenario.name} with {run.system.name}" for run in together)
         click.echo(
             f"{len(results)} of {len(runs)} runs done after {time.monotonic() - began:.0f} s; now {names}",
@@ -96,7 +96,7 @@ def comparison_command(
     click.echo(f"Figures and logs are in {out}.", err=True)
     if write:
         minutes = (time.monotonic() - began) / 60
-        note = f"Measured on {datetime.now(UTC).date()}, on {cores} cores, in {minutes:.0f} minutes.\n"
+        note = f"Measured on {datetime.now(UTC).date()}, on {own_cores} cores, in {minutes:.0f} minutes.\n"
         PAGE.write_text(with_results(PAGE.read_text("utf-8"), f"{table}\n{note}"), "utf-8")
 
 

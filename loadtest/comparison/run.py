@@ -31,10 +31,11 @@ class Run(NamedTuple):
 
 
 def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
-    """The runs in their order, in groups that fit the cores side by side; a run that does not fit is alone."""
+    """The runs in their order, in groups of one scenario that fit the cores; a run that does not fit is alone."""
     rounds: list[list[Run]] = []
     for run in runs:
-        if not rounds or sum(one.system.cores for one in (*rounds[-1], run)) > cores:
+        is_same = bool(rounds) and rounds[-1][0].scenario == run.scenario
+        if not is_same or sum(one.system.cores for one in (*rounds[-1], run)) > cores:
             rounds.append([])
         rounds[-1].append(run)
     return rounds
@@ -61,13 +62,9 @@ def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list
                 one.deployment.check_programs()
                 if second == parameters.trouble_at_s:
                     one.deployment.cause(one.trouble)
-        origins = [
-            (one.deployment.origin_requests(), *one.deployment.network.counted_bytes()) for one in started
-        ]
-        return [
-            one.result(*origin, busy_share=busiest_share(samples))
-            for one, origin in zip(started, origins, strict=True)
-        ]
+        for one in started:
+            one.count_origin()  # before anything waits, since caches go on fetching
+        return [one.result(busiest_share(samples)) for one in started]
 
 
 class _StartedRun:
@@ -75,6 +72,7 @@ class _StartedRun:
         self.deployment, self.trouble = deployment, run.scenario.trouble(parameters)
         self._run, self._parameters = run, parameters
         self._files = {zone: self._start_viewers(zone) for zone in ZONES}
+        self._origin_requests = self._origin_bytes = 0
 
     def wait_until_ready(self) -> None:
         self.deployment.wait_until_ready()
@@ -87,7 +85,11 @@ class _StartedRun:
         for one in self._files.values():
             write_whole(one.start, str(begin_s).encode())
 
-    def result(self, origin_requests: int, origin_bytes: int, *, busy_share: float) -> Result:
+    def count_origin(self) -> None:
+        self._origin_requests = self.deployment.origin_requests()
+        [self._origin_bytes] = self.deployment.network.counted_bytes()
+
+    def result(self, busy_share: float) -> Result:
         files = self._files
         self.deployment.wait_until(lambda: all(one.report.exists() for one in files.values()), "the reports")
         self.deployment.save_statistics()
@@ -98,8 +100,8 @@ class _StartedRun:
             everyone=add_playback(list(reports.values())),
             troubled=add_playback([reports[TROUBLED]]),
             elsewhere=add_playback([reports[zone] for zone in other_zones(TROUBLED)]),
-            origin_requests=origin_requests,
-            origin_bytes=origin_bytes,
+            origin_requests=self._origin_requests,
+            origin_bytes=self._origin_bytes,
             lateness_p99_ms=max(one["lateness_ms"]["p99"] for one in reports.values()),
             busy_share=busy_share,
         )

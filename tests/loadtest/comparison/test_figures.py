@@ -151,9 +151,9 @@ def test_five_busy_seconds_count_as_saturated_but_not_one():
 
 @pytest.mark.parametrize(("cores", "sizes"), [(1, [1, 1, 1, 1]), (2, [2, 1, 1]), (8, [4])])
 def test_runs_share_the_machine_as_far_as_they_fit(cores, sizes):
-    runs = [Run(SCENARIOS["node-lost"], system) for system in SYSTEMS.values()]
+    runs = [Run(SCENARIOS[name], one) for name in ("node-lost", "thin-link") for one in SYSTEMS.values()]
     rounds = plan_rounds(runs, cores)
-    assert [len(together) for together in rounds] == sizes
+    assert [len(together) for together in rounds] == 2 * sizes
     assert [run for together in rounds for run in together] == runs
 
 
