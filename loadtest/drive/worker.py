@@ -60,7 +60,7 @@ def run_worker(settings: WorkerSettings, pipe: Connection) -> None:
     gc.set_threshold(*_GC_THRESHOLDS)
     try:
         pipe.send(READY)
-        start = time.monotonic() + float(pipe.recv()) - time.time()
+        start = float(pipe.recv()) - time.time() + time.monotonic()  # reads the clocks after the wait
         with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
             runner.run(_Worker(settings, sessions, start).run(pipe))
     except (BrokenPipeError, EOFError, ConnectionError):
