@@ -37,6 +37,8 @@ class _StreamPayload(Payload):
         """Send the body. If reading it fails, the connection is closed."""
         # aiohttp keeps a response until the next request on its connection.
         body, self._value = self._value, None
+        if body is None:  # after `send` has failed, aiohttp tries the response again
+            raise ConnectionResetError("the body was not sent to its end")
         writer.send_headers()  # otherwise aiohttp sends them with the first piece
         async with aclosing(body.pieces()) as pieces:  # ends requests for the rest if the viewer has left
             async for piece in pieces:

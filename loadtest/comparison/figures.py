@@ -6,9 +6,9 @@ from typing import Any
 
 from msgspec import Struct
 
+from loadtest.drive.verdicts import LATENESS_MAX_MS
 from loadtest.player.histograms import merge_histograms
 
-LATENESS_MAX_MS = 100.0
 BUSY_MAX = 0.95
 _USUAL_START_S = 1.0  # a longer wait for the first picture counts as stalled
 

@@ -1,9 +1,11 @@
 """Real viewers and real nodes for a few seconds."""
 
+import asyncio
 import json
 import re
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -11,8 +13,10 @@ from click.testing import CliRunner
 
 from edge.model import ConfigError
 from loadtest.drive.command import drive_command
+from loadtest.drive.coordination import Start
 from loadtest.drive.faults import skipped_faults
-from loadtest.scenario.load import load
+from loadtest.drive.run import Setting, drive
+from loadtest.scenario.load import load, steady
 from wait import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -88,6 +92,21 @@ def test_wrong_options_are_explained(options, message):
     error = CliRunner().invoke(drive_command, ["toss-to-toss", *options.split()]).exception
     assert isinstance(error, ConfigError)
     assert message in str(error)
+
+
+@pytest.mark.integration
+async def test_a_run_has_its_whole_length_after_a_wait_for_other_machines():
+    class SlowMachines:
+        async def begin(self):
+            await asyncio.sleep(1.5)
+            self.began = time.monotonic()
+            return Start(0.0, time.time())
+
+    others = SlowMachines()
+    setting = Setting(scenario=steady(1, 2, 0), urls=("http://127.0.0.1:9",), viewers=1, workers=1)
+    report = await drive(setting, lambda *_: None, others)
+    assert time.monotonic() - others.began > 1.9
+    assert report["seconds"] == 2
 
 
 def test_no_fault_is_caused_in_a_running_cluster():
