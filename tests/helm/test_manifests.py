@@ -85,7 +85,7 @@ def test_drive_machines_have_consistent_settings():
         re.sub(r"\$\((\w+)\)", lambda match: env[match[1]], one) for one in spec["containers"][0]["args"]
     ]
     given = play_command.make_context("loadtest", arguments).params
-    assert given["urls"] == ("http://edge/v1/route/live/main.m3u8",)
+    assert given["urls"] == ("http://edge/v1/route?path=/live/main.m3u8",)
     assert (given["curve"], given["viewers"], given["of"]) == ("toss-to-toss", 2000, 4)
     host = f"{job['metadata']['name']}-0.{service['metadata']['name']}"
     assert given["meet"] == f"{host}:{service['spec']['ports'][0]['port']}"

@@ -55,8 +55,7 @@ def test_machines_simulate_viewers_together(live, job, note):
     assert result["indices"] == list(range(MACHINES))
     assert peak == VIEWERS
     # Viewers of one stream gather on its owners, so not every node needs to have some.
-    through_service = result["nodes"].pop("edge")
     assert set(result["nodes"]) <= {f"{pod.ip}:7780" for pod in live.release.pods()}
-    assert sum(result["nodes"].values()) > 10 * through_service
+    assert sum(result["nodes"].values()) > 10 * VIEWERS
     assert len(machines) > 1
     assert holds(result), result["verdicts"]
