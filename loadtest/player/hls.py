@@ -14,7 +14,7 @@ from loadtest.player.hls_playlists import (
     read_variables,
     resolve_uri,
 )
-from loadtest.player.requester import Request, Requester, Response, sleep_until, with_query
+from loadtest.player.requester import CappedError, Request, Requester, Response, sleep_until, with_query
 from loadtest.player.stream import (
     DEFAULT_PATHWAY,
     Choice,
@@ -75,6 +75,15 @@ class HlsStream:
 
     async def next_segment(self, track: Track, choose: Choice, other: Track | None) -> Segment:
         """See `Stream`."""
+        try:
+            return await self._next_segment(track, choose, other)
+        except CappedError:
+            self._loaded.pop(
+                track.kind, None
+            )  # so that the track leaves this rendition even within a segment
+            raise
+
+    async def _next_segment(self, track: Track, choose: Choice, other: Track | None) -> Segment:
         loaded = self._loaded.get(track.kind) or await self._load(track, choose())
         while True:
             playlist = loaded.playlist

@@ -120,6 +120,29 @@ async def test_a_capped_bitrate_is_no_failure_and_is_tried_again(origin):
     assert origin.segments[-1].startswith("/high/")
 
 
+async def test_a_low_latency_viewer_leaves_a_capped_bitrate_within_a_segment(origin):
+    async def respond(request):
+        if origin.refuse(request):
+            return web.Response(status=404)
+        parts = range(int(2 * (time.monotonic() - origin.began)) - 196)
+        lines = [
+            f'#EXT-X-PART:DURATION=0.5,URI="{one}.ts"\n' + "#EXTINF:2,\nall.ts\n" * (one % 4 == 3)
+            for one in parts
+        ]
+        return web.Response(
+            text="#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-PART-INF:PART-TARGET=0.5\n" + "".join(lines)
+        )
+
+    for folder in ("low", "high"):
+        origin.on(f"/{folder}/a.m3u8", respond)
+    async with watching(f"{origin.url}/main.m3u8") as (_, counters):
+        await until(lambda: "/high/13.ts" in origin.segments, every_s=0.1)
+        origin.refuse = lambda request: request.path == "/high/a.m3u8"
+        await asyncio.sleep(5)
+    assert (counters.counts["capped"], counters.counts["stalls"], counters.failures) == (1, 0, {})
+    assert origin.segments[-1].startswith("/low/")
+
+
 @pytest.mark.parametrize(("refused_s", "failed"), [(3, 0), (12, 1), (60, 1)])
 async def test_a_start_fails_after_ten_seconds(origin, refused_s, failed):
     until = time.monotonic() + refused_s
