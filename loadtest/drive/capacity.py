@@ -41,6 +41,7 @@ class CapacitySearch:
     setting: Setting
     hold_s: float
     run: Run
+    recover: Callable[[], Awaitable[None]]  # waits until the server has ended its bitrate caps
     say: Callable[[str], None]
     _runs: list[dict[str, Any]] = field(default_factory=list)
     _limit: Limit | None = None  # the last that was met
@@ -58,6 +59,7 @@ class CapacitySearch:
         share = _FIRST_SHARE
         while limit and len(self._runs) < _RUNS_MAX and (fewer := math.floor(share * viewers)):
             await asyncio.sleep(_PAUSE_S / speed)
+            await self.recover()
             ramp_s = max(WINDOW_S, _RAMP_SHARE * len(rising_viewers(fewer)) / speed)
             scenario = steady(fewer, ramp_s + self.hold_s, ramp_s)
             report, limit, _ = await self._try(replace(rising, scenario=scenario, viewers=fewer))

@@ -68,7 +68,8 @@ def drive_command(**options: Any) -> None:
         **{name: options[name] for name in same},
         **machine_settings(options),
     )
-    asyncio.run(try_streams(setting, console.print))
+    if setting.urls:
+        asyncio.run(try_streams(setting, console.print))
     run_and_report(setting, options, console)
 
 

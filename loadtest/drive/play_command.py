@@ -23,7 +23,7 @@ from loadtest.drive.machines import (
 from loadtest.drive.node_metrics import check_nodes
 from loadtest.drive.run import Setting
 from loadtest.drive.terminal import create_console, drive_with_progress, finish
-from loadtest.drive.trial import try_streams
+from loadtest.drive.trial import Trial, try_streams, wait_for_recovery
 from loadtest.drive.verdicts import scenario_expectations
 from loadtest.scenario.audience import city_shares
 from loadtest.scenario.load import load, names, steady
@@ -106,9 +106,9 @@ def play_command(**options: Any) -> None:
     """
     console, setting = create_console(), _setting(options)
     asyncio.run(check_nodes(setting.admin_urls))
-    asyncio.run(try_streams(setting, console.print))
+    trial = asyncio.run(try_streams(setting, console.print))
     if options["find_capacity"]:
-        _find_capacity(setting, options, console)
+        _find_capacity(setting, trial, options, console)
     else:
         run_and_report(setting, options, console)
 
@@ -169,7 +169,8 @@ def _curve(options: dict[str, Any]) -> tuple[Scenario, int, float]:
     return scenario, viewers or peak, scenario.for_s / duration_s if duration_s else speed or 1.0
 
 
-def _find_capacity(setting: Setting, options: dict[str, Any], console: Console) -> None:
+def _find_capacity(setting: Setting, trial: Trial, options: dict[str, Any], console: Console) -> None:
     folder, run = create_folder(options, "capacity"), partial(drive_with_progress, console)
-    search = CapacitySearch(setting, setting.scenario.for_s, run, console.print)
+    recover = partial(wait_for_recovery, setting, trial)
+    search = CapacitySearch(setting, setting.scenario.for_s, run, recover, console.print)
     finish(asyncio.run(search.search()), folder, console, page=options["page"])

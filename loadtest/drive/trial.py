@@ -4,6 +4,8 @@ import asyncio
 import random
 import time
 from collections.abc import Callable
+from contextlib import suppress
+from typing import NamedTuple
 
 from edge.demo.player import START_BEHIND, PlaybackError
 from edge.model import ConfigError
@@ -16,6 +18,7 @@ from loadtest.player.viewer import Viewer, ViewerProfile
 
 _URLS_MAX = 32
 _RATE = 1000
+_RECOVERY_S, _RETRY_S = 180.0, 5.0
 _POLL_S = 0.05
 _START_S = 3 * SILENCE_S  # for a playlist, another one and a segment
 _ACCESS_HINT = "give a signed URL, or use --key-file, --tokens, --cookie or --header"
@@ -31,26 +34,43 @@ _HINTS = {
 }
 
 
-async def try_streams(setting: Setting, say: Callable[[str], None]) -> None:
+class Trial(NamedTuple):
+    """What the viewer has found."""
+
+    description: str
+    highest_kbps: float  # that they were offered
+
+
+async def try_streams(setting: Setting, say: Callable[[str], None]) -> Trial:
     """Let one viewer play at each URL, and say what happened; raises ConfigError if none plays."""
     ticket = Ticket(setting.access, setting.index, setting.cities[0][0] if setting.cities else "")
-    urls = [url + setting.path for url in setting.urls[:_URLS_MAX]]
-    trials = (_try_stream(url, ticket, route=setting.route) for url in urls)
+    trials = (
+        _try_stream(url + setting.path, ticket, route=setting.route) for url in setting.urls[:_URLS_MAX]
+    )
     results = await asyncio.gather(*trials, return_exceptions=True)
-    described = [one for one in results if isinstance(one, str)]
+    played = [one for one in results if isinstance(one, Trial)]
     for error in (one for one in results if isinstance(one, BaseException)):
-        if not described or not isinstance(error, ConfigError):
+        if not played or not isinstance(error, ConfigError):
             raise error
         say(f"warning: {error}")
-    if described:
-        say(f"One viewer played: {described[0]}.")
+    say(f"One viewer played: {played[0].description}.")
+    return played[0]
 
 
-async def _try_stream(url: str, ticket: Ticket, *, route: bool) -> str:
-    """Play until a new segment of a live stream has come; a description of the stream.
+async def wait_for_recovery(setting: Setting, before: Trial) -> None:
+    """Wait until a viewer plays, and is offered all bitrates as before; raises ConfigError after three minutes."""
+    deadline = time.monotonic() + _RECOVERY_S
+    while time.monotonic() < deadline:
+        with suppress(ConfigError):
+            if (await try_streams(setting, lambda _: None)).highest_kbps >= before.highest_kbps:
+                return
+        await asyncio.sleep(_RETRY_S)
+    problem = f"the server does not offer all bitrates again {_RECOVERY_S:.0f} s after the last run"
+    raise ConfigError("--find-capacity", problem, "see its log, and try the number above with --viewers")
 
-    Raises ConfigError with the reason if that fails.
-    """
+
+async def _try_stream(url: str, ticket: Ticket, *, route: bool) -> Trial:
+    """Play until a new segment of a live stream has come; raises ConfigError with the reason if that fails."""
     now = time.monotonic()
     counters = Counters(now)
     viewer = Viewer(
@@ -104,7 +124,7 @@ def _explain(error: BaseException, url: str, *, has_opened: bool) -> ConfigError
     )
 
 
-def _describe(viewer: Viewer, counters: Counters) -> str:
+def _describe(viewer: Viewer, counters: Counters) -> Trial:
     assert viewer.stream
     stream, track = viewer.stream, viewer.tracks[0]
     rates = [one.kbps for one in stream.presentation.pathways[stream.presentation.first].variants]
@@ -120,4 +140,5 @@ def _describe(viewer: Viewer, counters: Counters) -> str:
         )
     if stream.presentation.steering_url:
         parts.append("content steering")
-    return f"{', '.join(parts)}; first picture after {counters.startup.percentile_ms(50) / 1000:.2f} s"
+    startup_s = counters.startup.percentile_ms(50) / 1000
+    return Trial(f"{', '.join(parts)}; first picture after {startup_s:.2f} s", rates[-1])

@@ -1,7 +1,9 @@
 """The search for the capacity: which limit the seconds of a run show, and what is tried next."""
 
+import asyncio
 import json
 from collections import Counter
+from functools import partial
 
 import pytest
 from click.testing import CliRunner
@@ -61,7 +63,9 @@ async def search(most, rising_max, steady_max):
         return {}
 
     setting = Setting(scenario=steady(most, 30, 0), viewers=most)
-    return (await CapacitySearch(setting, 30, run, lambda _: None).search())["capacity"]
+    return (await CapacitySearch(setting, 30, run, partial(asyncio.sleep, 0), lambda _: None).search())[
+        "capacity"
+    ]
 
 
 @pytest.mark.parametrize(("steady_max", "runs"), [(3000, 2), (2300, 4)])

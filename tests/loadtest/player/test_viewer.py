@@ -12,7 +12,7 @@ from cache.fake_origin import PretendOrigin
 from certificates import Authority
 from edge.model import ConfigError
 from loadtest.drive.run import Setting
-from loadtest.drive.trial import try_streams
+from loadtest.drive.trial import Trial, try_streams, wait_for_recovery
 from loadtest.player.access import Access
 from loadtest.scenario.load import steady
 from viewers import watching
@@ -205,6 +205,20 @@ async def test_the_first_viewer_notices_a_stopped_encoder(origin):
     origin.frozen_at = time.monotonic()
     with pytest.raises(ConfigError, match="no new segment came"):
         await try_out(f"{origin.url}/main.m3u8")
+
+
+async def test_a_search_waits_until_all_bitrates_are_offered_again(origin):
+    ends = time.monotonic() + 30
+
+    async def capped(_request):
+        return web.Response(body=MAIN if time.monotonic() > ends else MAIN[: MAIN.rindex(b"#EXT-X-STREAM")])
+
+    origin.on("/main.m3u8", capped)
+    setting = Setting(scenario=steady(1, 1, 0), urls=(origin.url,), path="/main.m3u8", route=False)
+    await wait_for_recovery(setting, Trial("", 32))
+    assert ends < time.monotonic() < ends + 15
+    with pytest.raises(ConfigError, match="does not offer all bitrates"):
+        await wait_for_recovery(setting, Trial("", 64))
 
 
 async def test_one_url_that_plays_is_enough(origin):
