@@ -129,7 +129,8 @@ async def test_the_wheel_plays_ffmpeg(installed, encoder, origin, running, http,
             rehearse(installed, tmp_path / "b", f"{paid.url}/live/{name}", key, "--no-page"),
         )
     assert f"One viewer played: {description}, segments of 2 s" in output
-    assert report["latency_ms"]["steering"]["count"] >= 6
+    if name == "main.mpd":  # ffmpeg's playlist is a media playlist, which cannot be steered
+        assert report["latency_ms"]["steering"]["count"] >= 6
     assert report["origin"]["source"] == "nodes"
 
 
