@@ -96,8 +96,11 @@ async def wait_for_space(subject, speed_limit):
 
 async def test_more_objects_than_fit_on_the_volume(subject, origin, speed_limit):
     paths = films(0, 3 * VOLUME_MIB * (1 << 20) // BODY_BYTES)
-    await request_all(subject, paths)
-    await until(lambda: subject.disk_full)
+    was_full = False  # nginx may have made space again by the end of the requests
+    for first in range(0, len(paths), VIEWERS):
+        await request_all(subject, paths[first : first + VIEWERS])
+        was_full = was_full or subject.disk_full
+    await until(lambda: was_full or subject.disk_full)
     assert subject.not_stored > 0
     assert subject.stored > VOLUME_MIB * (1 << 20) // BODY_BYTES // 2
     assert not subject.node._not_ready()  # it still accepts viewers
