@@ -322,6 +322,8 @@ class Node:
         }
         if front:
             jobs["steering"] = self.serving.watch_routes
+        if self.serving.routes.locator.has_files:
+            jobs["sites"] = self.serving.watch_sites
         if signing:
             jobs["signing-keys"] = signing.verifiers.files.run
         if self._expects_others:

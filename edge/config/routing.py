@@ -87,12 +87,21 @@ class RoutingConfig:
     places_file: Annotated[
         str,
         setting(
-            "File that maps networks to places: lines of `prefix zone isp region`, or CSV. Reloaded when it "
-            "changes.",
+            "File that maps networks to places: lines of `prefix zone isp region country`, or CSV. Reloaded "
+            "when it changes.",
             max_length=1024,
             examples=["/etc/edge/places.txt"],
         ),
     ] = ""
+    geoip_files: Annotated[
+        tuple[str, ...],
+        setting(
+            "MaxMind DB files, comma-separated, with countries, cities or providers of the addresses that "
+            "places_file lacks. Reloaded when they change.",
+            max_length=4,
+            examples=["/var/lib/GeoIP/GeoLite2-City.mmdb"],
+        ),
+    ] = ()
     answer_ttl_s: Annotated[
         int, setting("How long a program may reuse a routing answer in JSON, seconds.", ge=1, le=3600)
     ] = 10

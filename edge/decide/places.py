@@ -2,6 +2,7 @@
 
 import csv
 import re
+from ipaddress import IPv4Network, IPv6Network
 
 from edge.decide.networks import PrefixTable, parse_network
 from edge.decide.routing.query import Place
@@ -9,17 +10,40 @@ from edge.model import NAME_MAX_BYTES, ConfigError
 
 NETWORKS_MAX = 250_000
 FILE_MAX_BYTES = 32 * 1024 * 1024
-_COLUMNS: tuple[str, ...] = ("prefix", "zone", "isp", "region")
+_COLUMNS: tuple[str, ...] = ("prefix", "zone", "isp", "region", "country")
 _PREFIX_NAMES = ("prefix", "network", "cidr")
 _UNKNOWN = "-"
 _HINT = "use prefix zone isp region, e.g. 103.21.0.0/16 mumbai jio west, and - for unknown values"
 _SINGLE_TABS = re.compile(r"\S+(\t\S+)+")  # columns that are aligned by hand have several
 
 
-def parse_places(text: str, where: str) -> PrefixTable[Place]:
+class PlacesTable:
+    """Places and countries by network. They are separate, so that a line with only one does not hide the other."""
+
+    def __init__(self) -> None:
+        self.places = PrefixTable[Place]()
+        self.countries = PrefixTable[str]()
+        self._count = 0
+
+    def add(self, network: IPv4Network | IPv6Network, place: Place, country: str) -> bool:
+        """Add a line; return False if the network already has a place or a country that it gives."""
+        self._count += 1
+        if country and not self.countries.add(network, country):
+            return False
+        return bool(country and not any(place)) or self.places.add(network, place)
+
+    def lookup(self, address: str) -> Place | None:
+        """The place of the smallest network that contains `address` and has one."""
+        return self.places.lookup(address)
+
+    def __len__(self) -> int:
+        return self._count
+
+
+def parse_places(text: str, where: str) -> PlacesTable:
     """Parse a table of places.
 
-    Each line is `prefix zone isp region`, separated by blanks, or by commas or semicolons as in CSV. Unknown values are
+    Each line is `prefix zone isp region country`, separated by blanks, commas or semicolons. Unknown values are
     `-`, or left out at the end of the line; in CSV they may be empty. `#` starts a comment. If the first line names the
     columns, they may have another order, and other columns are ignored.
 
@@ -30,7 +54,7 @@ def parse_places(text: str, where: str) -> PrefixTable[Place]:
     Raises:
         ConfigError: a line is invalid, or there are too many.
     """
-    table, known = PrefixTable[Place](), dict[tuple[str, ...], Place]()
+    table, known = PlacesTable(), dict[tuple[str, ...], Place]()
     names, has_tabs, is_first = _COLUMNS, False, True
     for number, line in enumerate(text.splitlines(), 1):
         position, content = f"{where}:{number}", line.partition("#")[0].strip()
@@ -45,10 +69,10 @@ def parse_places(text: str, where: str) -> PrefixTable[Place]:
             raise ConfigError(position, f"has {len(columns)} columns", _HINT)
         values = dict(zip(names, columns, strict=False))
         network = parse_network(values.get("prefix", ""), position)
-        key = tuple(values.get(name, "") for name in _COLUMNS[1:])
+        key = tuple(values.get(name, "") for name in _COLUMNS[1:4])
         if not (place := known.get(key)):  # share equal places to save memory
             place = known[key] = _place(key, position)
-        if not table.add(network, place):
+        if not table.add(network, place, _country(values.get("country", ""), position)):
             raise ConfigError(position, f"{network} is listed twice", "remove one of them")
         if len(table) > NETWORKS_MAX:
             raise ConfigError(
@@ -83,3 +107,11 @@ def _place(names: tuple[str, ...], position: str) -> Place:
         raise ConfigError(position, "has a name that is too long", f"use at most {NAME_MAX_BYTES} bytes")
     zone, isp, region = ("" if name == _UNKNOWN else name for name in names)
     return Place(zone, region, isp)
+
+
+def _country(code: str, position: str) -> str:
+    if code in ("", _UNKNOWN):
+        return ""
+    if not re.fullmatch("[A-Za-z]{2}", code):
+        raise ConfigError(position, f"{code!r} is not a country", "use two letters of ISO 3166-1, e.g. IN")
+    return code.upper()

@@ -41,6 +41,11 @@ def routing_metrics(traffic: Traffic, routes: Routes) -> Iterator[Metric]:
     yield counter(
         "edge_places_failures", "Changed geolocation tables that were rejected.", networks.files.failures
     )
+    yield counter(
+        "edge_geoip_errors",
+        "Lookups that failed because a MaxMind DB file is damaged.",
+        routes.locator.databases.lookup_errors,
+    )
 
 
 def connection_metrics(viewers: ViewerConnections) -> Iterator[Metric]:

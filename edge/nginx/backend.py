@@ -46,6 +46,7 @@ from edge.nginx.workers.totals import Totals
 from edge.nginx.write_limit import WriteLimiter
 from edge.public.audience import Audience
 from edge.public.front import Forwarding, Send
+from edge.public.geo import Locator
 from edge.public.node_urls import NodeUrls
 from edge.state.traffic import Traffic
 
@@ -72,11 +73,12 @@ class NginxBackend:
         audience: Audience,
         gossip: GossipNode,
         node_urls: NodeUrls,
+        locator: Locator,
         guard: "TokenGuard | None",  # None: no path needs a token
     ) -> None:
         config, clock, public = node_config.nginx, time.monotonic, node_config.public
         self._cache = cache
-        self._audience = audience
+        self._audience, self._locator = audience, locator
         self._gossip, self._node_urls, self._guard = gossip, node_urls, guard
         self._clock = clock
         self._config = config
@@ -302,7 +304,9 @@ class NginxBackend:
 
     def _state(self) -> State:
         keys, node_urls = (self._guard.verifiers.contents, self._node_urls()) if self._guard else ({}, {})
-        return State(0, 0, self.services.protection, keys, self._gossip.keys.ring, node_urls)
+        return State(
+            0, 0, self.services.protection, keys, self._gossip.keys.ring, node_urls, self._locator.sites
+        )
 
     def _on_restart(self, purge: Purge) -> None:
         self._purger.start(replace(purge, soft=False))

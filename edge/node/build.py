@@ -17,6 +17,7 @@ from edge.config import Config
 from edge.config.protection import Protection
 from edge.decide import cdn_changes, origin_changes
 from edge.decide.popularity import Popularity
+from edge.decide.sites import Sites
 from edge.gossip import GossipNode
 from edge.http.observer import Observer
 from edge.http.services import ServiceIndex
@@ -53,6 +54,7 @@ if TYPE_CHECKING:
     from edge.public.signing.verifier import Verifiers
 
 ROUTES_EVERY_S = 0.1
+SITES_EVERY_S = 0.5
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,6 +171,17 @@ class Serving:
             await asyncio.sleep(ROUTES_EVERY_S)
             self._update_routes()
 
+    async def watch_sites(self) -> None:
+        """Tell the locator where the nodes are, until cancelled."""
+        locator = self.routes.locator
+        while True:
+            nodes = self._node.gossip.view().nodes
+            sites = Sites.of(one.member for one in nodes if one.load is None or one.load.value.capacity)
+            if sites != locator.sites:
+                locator.set_sites(sites)
+                self.on_event()
+            await asyncio.sleep(SITES_EVERY_S)
+
     def on_event(self) -> None:
         """Something has changed that decisions about viewers may depend on."""
         if self.front:
@@ -226,6 +239,7 @@ class Serving:
             audience=self.audience,
             gossip=self._node.gossip,
             node_urls=node_urls,
+            locator=self.routes.locator,
             guard=self.signing,
         )
 

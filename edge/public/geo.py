@@ -1,17 +1,22 @@
-"""Where a viewer is: from the request itself, from headers of a trusted proxy, or from a table of networks."""
+"""Where a viewer is: from the request, headers of a trusted proxy, a table of networks, or MaxMind DB files."""
 
+import hashlib
 import pathlib
 import re
+import zlib
+from functools import lru_cache, partial
 
 from edge.config import RoutingConfig
-from edge.decide.networks import PrefixTable
-from edge.decide.places import FILE_MAX_BYTES, parse_places
+from edge.decide.places import FILE_MAX_BYTES, PlacesTable, parse_places
 from edge.decide.routing import UNKNOWN_PLACE, Place
+from edge.decide.sites import Location, Sites
 from edge.http.request import Request
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
 from edge.net.text_files import decode_text
+from edge.public.geoip import Databases
 
+_CACHED_PLACES = 16_384
 _FIELD = "routing.places_file"
 _NAME = re.compile(r"[^\x00-\x1f\x7f\ud800-\udfff]{1,63}")  # surrogates stand for bytes that are not UTF-8
 
@@ -28,7 +33,8 @@ class PlacesFile:
     """
 
     def __init__(self, name: str, *, must_exist: bool = True) -> None:
-        self.table = PrefixTable[Place]()
+        self.table = PlacesTable()
+        self.digest = b""
         self.files = FileWatcher()
         self._path = pathlib.Path(name)
         self.files.add((name,), self._read, must_exist=must_exist)
@@ -50,27 +56,51 @@ class PlacesFile:
                 _FIELD, f"{path} has more than {FILE_MAX_BYTES} bytes", "combine networks of the same place"
             )
         self.table = parse_places(text, str(path))
+        self.digest = hashlib.sha256(raw).digest()
 
 
 class Locator:
-    """Finds the place of a viewer.
+    """Finds the place and the country of a viewer.
 
     Args:
-        config: the headers of trusted proxies, and the table of networks.
+        config: the headers of trusted proxies, the table of networks, and the databases.
         must_exist: see `PlacesFile`.
 
     Raises:
-        ConfigError: the table cannot be used.
+        ConfigError: a file cannot be used.
     """
 
     def __init__(self, config: RoutingConfig, *, must_exist: bool = True) -> None:
         self.places = PlacesFile(config.places_file, must_exist=must_exist)
         self._place_headers = (config.zone_header, config.region_header, config.isp_header)
+        self.databases = Databases(config.geoip_files, self.places.files, must_exist=must_exist)
+        self.has_files = bool(config.places_file or config.geoip_files)
+        self.set_sites(Sites())
+
+    def set_sites(self, sites: Sites) -> None:
+        """Set where the nodes are. Databases give only zones and providers that have nodes."""
+        self.sites = sites
+        self._respell = lru_cache(maxsize=_CACHED_PLACES)(sites.respell)
+        self._places_at = lru_cache(maxsize=_CACHED_PLACES)(partial(_places_at, sites))
+
+    @property
+    def version(self) -> str:
+        """A digest of the files in use: the same in all processes that have read the same contents."""
+        return _version(self.places.digest, self.databases.digest)
+
+    @property
+    def knows_countries(self) -> bool:
+        """Whether a file in use has countries."""
+        return self.databases.has_countries or bool(self.places.table.countries)
+
+    def country_of(self, address: str) -> str:
+        """The country in which an address is used, as in ISO 3166-1 alpha-2, e.g. IN; empty if it is unknown."""
+        return self.places.table.countries.lookup(address) or self.databases.lookup(address).country
 
     @property
     def knows_places(self) -> bool:
         """Whether viewers can have different places, although their requests do not say so themselves."""
-        return any(self._place_headers) or bool(self.places.table)
+        return any(self._place_headers) or bool(self.places.table.places) or self.databases.has_places
 
     def place(self, request: Request, given: Place = UNKNOWN_PLACE) -> Place:
         """The place of the viewer who sent a request.
@@ -86,11 +116,28 @@ class Locator:
             return place
         if request.is_proxied and any(self._place_headers):
             place = _merge(place, Place(*(_name(request, header) for header in self._place_headers)))
-        return self.place_of_address(request.address, place) if self.places.table else place
+        return self.place_of_address(request.address, place) if self.has_files else place
 
     def place_of_address(self, address: str, given: Place = UNKNOWN_PLACE) -> Place:
-        """`given`, completed with the place of an address in the table."""
-        return _merge(given, self.places.table.lookup(address) or UNKNOWN_PLACE)
+        """`given`, completed with the place of an address in the table, and then in the databases."""
+        listed = self.places.table.places.lookup(address)
+        place = _merge(given, self._respell(listed)) if listed else given
+        if not self.databases.has_places or (place.isp and (place.zone or place.region)):
+            return place
+        places = self._places_at(self.databases.lookup(address))
+        return _merge(place, places[zlib.crc32(address.encode(errors="replace")) % len(places)])
+
+
+@lru_cache(maxsize=8)
+def _version(table: bytes, databases: bytes) -> str:
+    return hashlib.sha256(table + b"/" + databases).hexdigest()[:16]
+
+
+def _places_at(sites: Sites, location: Location) -> tuple[Place, ...]:
+    """The place of a location; several if zones are equally near, which then share its viewers."""
+    zones = sites.nearest_zones(location.position) if location.position else ()
+    provider = sites.provider(location.asn, location.provider)
+    return tuple(Place(zone, "", provider) for zone in zones or ("",))
 
 
 def _merge(first: Place, second: Place) -> Place:

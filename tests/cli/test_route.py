@@ -3,6 +3,7 @@
 import orjson
 import pytest
 
+from geoip import city, write_database
 from programs import run_edge
 from wait import until
 
@@ -63,3 +64,18 @@ async def test_exit_status_is_1_if_no_node_accepts_viewers(running):
     assert result.exit_code == 1
     assert result.output.startswith("nowhere: ")
     assert result.output.rstrip().endswith("has capacity 0")
+
+
+async def test_viewer_gets_the_nearest_zone_that_has_nodes(running, tmp_path):
+    database = write_database(tmp_path / "city.mmdb", {"203.0.113.0/24": city("IN", 27.18, 78.01)})
+    pune = await running.start("pune", node__tags="lat=18.52,lon=73.86", routing__geoip_files=database)
+
+    async def zone():
+        result = await edge_route(pune, "/live/main.m3u8", "--address", "203.0.113.9", "--output", "json")
+        return orjson.loads(result.output)["query"]["zone"]
+
+    await until(lambda: len(pune.serving.routes.locator.sites.positions) == 1)
+    assert await zone() == "pune"
+    await running.start("delhi", node__tags="lat=28.61,lon=77.21")
+    await until(lambda: len(pune.serving.routes.locator.sites.positions) == 2)
+    assert await zone() == "delhi"

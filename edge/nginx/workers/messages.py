@@ -17,6 +17,7 @@ import msgspec
 from edge.config import Config
 from edge.config.protection import Protection
 from edge.decide.routing import Place
+from edge.decide.sites import Sites
 from edge.http.response import Vary
 from edge.state.quality import Sample
 from edge.state.traffic import Batch
@@ -66,6 +67,7 @@ class State:
     keys: Mapping[str, bytes]  # `Verifiers.contents`
     ring: KeyRing
     node_urls: Mapping[str, set[str]]
+    sites: Sites
 
 
 @dataclass(slots=True)

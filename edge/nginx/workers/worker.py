@@ -86,6 +86,8 @@ class _Worker:
             self._update(state)
 
     def _update(self, state: State) -> None:
+        if state.sites != self._locator.sites:
+            self._locator.set_sites(state.sites)
         if self._counter.sampler:
             self._counter.sampler.per_s = max(1, SAMPLES_PER_S // state.workers)
 

@@ -1,0 +1,97 @@
+"""The zones, regions and providers that have nodes, and which of them fit what is known about a viewer."""
+
+import math
+import re
+from collections import Counter
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from edge.decide.routing.query import Place
+from edge.model import Member, Status
+
+Position = tuple[float, float]  # latitude and longitude, degrees
+_WORD = re.compile(r"[^\W_]+")
+
+
+class Location(NamedTuple):
+    """What databases say about an address; unknown parts are empty."""
+
+    country: str = ""
+    position: Position | None = None
+    asn: int = 0  # number of the autonomous system
+    provider: str = ""  # e.g. Reliance Jio Infocomm Limited
+
+
+class Sites(NamedTuple):
+    """Where the nodes of a cluster are. All parts are sorted, so that nodes with equal views agree."""
+
+    zones: tuple[str, ...] = ()
+    regions: tuple[str, ...] = ()
+    providers: tuple[str, ...] = ()
+    positions: tuple[tuple[str, Position], ...] = ()  # of the zones whose nodes have the tags lat and lon
+
+    @classmethod
+    def of(cls, members: Iterable[Member]) -> "Sites":
+        """The sites of the members that may serve viewers. A zone is where most of its nodes are."""
+        serving = [one for one in members if one.public and one.status in (Status.ALIVE, Status.SUSPECT)]
+        counts = Counter(
+            (one.zone, position)
+            for one in serving
+            if one.zone and (position := parse_position(one.tags.get("lat"), one.tags.get("lon")))
+        )
+        positions = dict(sorted(counts, key=lambda pair: (counts[pair], pair)))
+        return cls(
+            _names(one.zone for one in serving),
+            _names(one.region for one in serving),
+            _names(one.isp for one in serving),
+            tuple(sorted(positions.items())),
+        )
+
+    def nearest_zones(self, position: Position) -> tuple[str, ...]:
+        """The zone that is nearest on the globe; several if they have the same position."""
+        nearest = min((at for _, at in self.positions), key=lambda at: _haversine(at, position), default=None)
+        return tuple(zone for zone, at in self.positions if at == nearest)
+
+    def provider(self, asn: int, name: str) -> str:
+        """The `node.isp` that is this network's number, as in AS55836, or whole words of its name; else nothing."""
+        words = f" {_words(name)} "
+        by_name = [one for one in self.providers if _words(one) and f" {_words(one)} " in words]
+        by_number = (one for one in self.providers if asn and one.lower() == f"as{asn}")
+        return next(by_number, max(by_name, key=len, default=""))
+
+    def respell(self, place: Place) -> Place:
+        """`place` with its names as the nodes have them, where they differ only in case, blanks and punctuation."""
+        return Place(*map(_respell, place, (self.zones, self.regions, self.providers)))
+
+
+def parse_position(latitude: object, longitude: object) -> Position | None:
+    """A position from numbers or their text; None if they are missing or not on the globe."""
+    if not (isinstance(latitude, str | float | int) and isinstance(longitude, str | float | int)):
+        return None
+    try:
+        lat, lon = float(latitude), float(longitude)
+    except ValueError:
+        return None
+    return (lat, lon) if abs(lat) <= 90 and abs(lon) <= 180 else None
+
+
+def _haversine(one: Position, other: Position) -> float:
+    """A number that grows with the distance on the globe."""
+    lat1, lon1, lat2, lon2 = map(math.radians, (*one, *other))
+    across = math.cos(lat1) * math.cos(lat2) * math.sin((lon2 - lon1) / 2) ** 2
+    return math.sin((lat2 - lat1) / 2) ** 2 + across
+
+
+def _names(names: Iterable[str]) -> tuple[str, ...]:
+    return tuple(sorted(set(names) - {""}))
+
+
+def _words(name: str) -> str:
+    return " ".join(_WORD.findall(name.casefold()))
+
+
+def _respell(name: str, known: tuple[str, ...]) -> str:
+    letters = _words(name).replace(" ", "")
+    if not letters or name in known:
+        return name
+    return next((one for one in known if _words(one).replace(" ", "") == letters), name)
