@@ -18,6 +18,7 @@ from edge.admin.event_stream import EventHistory
 from edge.admin.events import PurgeMethod
 from edge.admin.play import PlayRelay
 from edge.admin.port import AdminPort
+from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
 from edge.admin.services import service_totals, services_json
 from edge.admin.view_json import served_json, view_json
@@ -49,6 +50,7 @@ from edge.node.identity import create_identity
 from edge.node.keyring import KeyringManager
 from edge.node.listeners import bind_sockets, create_member, public_address
 from edge.node.load_visits import LoadVisitor
+from edge.node.member_queries import MemberQueries
 from edge.node.monsoon import MonsoonRunner
 from edge.node.operator_changes import OperatorChanges
 from edge.node.order_store import OrderStore
@@ -57,7 +59,9 @@ from edge.node.origins import OriginMonitor
 from edge.node.prewarm import Prewarmer
 from edge.node.publishing import LoadPublisher
 from edge.node.purges import PurgeRunner
+from edge.node.revocations import Revoker
 from edge.node.schedule import Schedule
+from edge.node.shared_tokens import SharedTokens
 from edge.public.connections import ViewerConnections
 
 if TYPE_CHECKING:
@@ -129,6 +133,8 @@ class Node:
             self._viewer_connections = self._create_viewer_connections()
             self._origins = OriginMonitor(self.cache.origins, config.origin, self._on_event)
             self.events = self._create_events()
+            self._queries = MemberQueries(self.gossip.view, serving.peer_auth, self._admin.peers)
+            self.revoker = Revoker(serving.revocations, self.events, self._queries)
             self._event_handlers = EventHandlers(config.node.event_handlers, self.events)
             self._origin_registry = OriginRegistry(
                 self.gossip, self.events, self.services, self.cache.origins.configured, self._origins.status
@@ -155,7 +161,7 @@ class Node:
 
     def _create_events(self) -> DurableEvents:
         gossip, send, kubernetes = self.gossip, self._transport.pump, self._kubernetes
-        self.store = OrderStore(self.config, gossip, self._on_event)
+        self.store = OrderStore(self.config, gossip, self.serving.revocations, self._on_event)
         self.cdn_purges = CdnPurges(gossip, self.cdns, send)
         cache = self._tracing.wrap_purges(self.backend) if self._tracing else self.backend
         self._purges = PurgeRunner(gossip, cache, self.store, send)
@@ -233,6 +239,7 @@ class Node:
             admin=self._admin,
             events=self.events,
             store=self.store,
+            queries=self._queries,
             event_handlers=self._event_handlers,
             keys=self._keys,
             tasks=self._tasks,
@@ -264,6 +271,9 @@ class Node:
 
     async def _start(self, stack: AsyncExitStack) -> None:
         """Start everything but the ports; `stack` ends it in reverse order."""
+        if request_log := self.serving.request_log:
+            request_log.file.start()
+            stack.callback(request_log.file.close)
         await self.backend.start()
         stack.push_async_callback(self.backend.close)
         stack.push_async_callback(self.store.close)
@@ -286,9 +296,11 @@ class Node:
             self._kubernetes.attach(AttachedNode(self.gossip, self._on_pods, self._transport.pump))
 
     async def _catch_up(self) -> None:
-        """Apply the purges that this node has missed. A node without seeds asks the members that it knew."""
+        """Apply the purges and revocations that this node has missed. Without seeds it asks its former peers."""
         if self._former_peers:
             self._on_seeds(self._former_peers)
+        if self.serving.signing and (self._expects_others or self._former_peers):
+            await self.revoker.catch_up()
         await self._purges.catch_up()
         if self._former_peers:
             self._on_seeds([])
@@ -312,6 +324,7 @@ class Node:
             "gossip-keys": self._keys.run,
             "prewarm": self.prewarm.run,
             "schedule": self.schedule.run,
+            "revocations": self.revoker.run,
             "services": self.services.run,
             "cdns": self.cdns.run,
             "cdn-purges": self.cdn_purges.run,
@@ -347,7 +360,8 @@ class Node:
         )
 
     async def _open_admin_port(self, stack: AsyncExitStack) -> None:
-        name = self.config.node.name
+        name, serving = self.config.node.name, self.serving
+        shared = SharedTokens(self.gossip.view, self._queries, serving.token_addresses, serving.revocations)
         sources = AdminSources(
             view=self._view,
             metrics=lambda: exposition(self._collector),
@@ -361,6 +375,7 @@ class Node:
             keys=self._keys,
             origins=self._origin_registry,
             cdns=self._cdn_registry,
+            revocations=RevocationsApi(self.revoker, shared, serving.peer_auth),
             play=PlayRelay(local_url(self.config, public_address(self.config, self._sockets)), name),
             sessions=self.serving.sessions,
             services=lambda: services_json(name, self.cache.services, self.cache.origins.pools),

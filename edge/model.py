@@ -17,7 +17,7 @@ BODY_MAX_BYTES = 512
 PURGE_MAX_BYTES = 8192  # of the key of a purge: more than the longest URL that can be served
 PURGE_BATCH_MAX = 1000  # purges in one request
 SOFT, HARD = "soft", "hard"  # bodies of purges
-CDN_OUTCOME = "cdn:"  # see `PurgeRecord`
+CDN_OUTCOME, REVOCATION = "cdn:", "revoke:"  # see `PurgeRecord`
 TOP_SEGMENTS = 5  # segments that a node reports
 TAGS_MAX = 16
 # The tag with `Member.peer_url`. As a tag, older nodes forward it, and the signature covers it.
@@ -307,8 +307,9 @@ class Durable(Struct, frozen=True, array_like=True, gc=False):
 class PurgeRecord(Struct, frozen=True, array_like=True, gc=False):
     """One record of a purge stream (`edge.state.purges`).
 
-    It is a purge, such as `url:/a.m3u8`; or `cdn:NAME`, the outcome of purges at another CDN; or, with an empty key, a
-    gap, which stands for records that this node has missed and is never sent.
+    It is a purge, such as `url:/a.m3u8`; or `cdn:NAME`, the outcome of purges at another CDN; or `revoke:IDS`
+    (`edge.state.revocations`); or, with an empty key, a gap, which stands for records that this node has missed
+    and is never sent.
     """
 
     stream: Count  # random id; 0: a gap in unknown streams
@@ -324,12 +325,17 @@ class PurgeRecord(Struct, frozen=True, array_like=True, gc=False):
     @staticmethod
     def names_purge(key: str) -> bool:
         """Whether a record with this key is a purge."""
-        return key != "" and not key.startswith(CDN_OUTCOME)
+        return key != "" and not key.startswith((CDN_OUTCOME, REVOCATION))
 
     @property
     def is_purge(self) -> bool:
         """Whether it names objects to purge."""
         return self.names_purge(self.key)
+
+    @property
+    def is_revocation(self) -> bool:
+        """Whether it names tokens or subscribers."""
+        return self.key.startswith(REVOCATION)
 
     @property
     def is_gap(self) -> bool:

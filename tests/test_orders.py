@@ -12,6 +12,7 @@ import pytest
 from cache.fake_origin import SEGMENT
 from edge.model import ConfigError
 from edge.node import order_store
+from edge.state.revocations import Revocations
 from http_client import fetch, metric_lines
 from programs import run_edge
 from running_node import joined
@@ -262,7 +263,7 @@ async def test_command_says_if_there_is_no_folder(running):
 async def test_two_nodes_cannot_share_a_folder(running, tmp_path):
     await running.start("pune", node__state_path=str(tmp_path))
     config = running.nodes["pune"].config
-    second = order_store.OrderStore(config, running.nodes["pune"].gossip, lambda _: None)
+    second = order_store.OrderStore(config, running.nodes["pune"].gossip, Revocations(), lambda _: None)
     with pytest.raises(ConfigError, match=r"node.state_path: .* is used by another process"):
         await second.open()
 

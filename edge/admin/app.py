@@ -22,6 +22,7 @@ from edge.admin.log_levels import LogLevels
 from edge.admin.openapi import document
 from edge.admin.play import PLAY_PATH, PlayRelay
 from edge.admin.requests import parse
+from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
 from edge.admin.view_stream import ViewFeed
 from edge.gossip.bulk import PATH as SYNC
@@ -34,6 +35,8 @@ from edge.node.keyring import KeyringManager
 from edge.node.monsoon import MonsoonRunner
 from edge.node.origin_registry import OriginRegistry
 from edge.node.prewarm import Prewarmer
+from edge.node.revocations import TABLE_PATH
+from edge.node.shared_tokens import USE_PATH
 from edge.public.parser import NOT_UTF8, is_utf8
 from edge.public.redirects import BadRouteRequestError, Routes
 from edge.public.sessions import Sessions
@@ -45,7 +48,7 @@ STREAM_EVERY_S = 0.5
 STREAMS_MAX = 64
 _KEEPALIVE_EVERY = 8  # polls without data after which a comment keeps the connection alive
 _BODY_MAX_BYTES = 16 * 1024
-_PURGES_MAX_BYTES = 1024 * 1024
+_BATCH_PATHS, _BATCH_MAX_BYTES = ("/v1/purge", "/v1/revocations"), 1024 * 1024
 BODY_S = 5.0
 _POLICY = (
     "default-src 'self'; connect-src *; media-src * blob:; img-src 'self' data:; worker-src blob:; "
@@ -78,6 +81,7 @@ class AdminSources:
     keys: KeyringManager
     origins: OriginRegistry
     cdns: CdnRegistry
+    revocations: RevocationsApi
     play: PlayRelay
     services: Callable[[], dict[str, Any]] = dict
     sessions: Sessions | None = None
@@ -128,6 +132,8 @@ class AdminApi:
             ("/v1/origins", _json_handler(sources.origins.status)),
             ("/v1/cdns", _json_handler(sources.cdns.status)),
             ("/v1/services", _json_handler(sources.services)),
+            ("/v1/revocations", sources.revocations.revocations),
+            ("/v1/shared-tokens", sources.revocations.shared_tokens),
         ):
             app.router.add_get(path, get)
         for path, get in (
@@ -135,6 +141,8 @@ class AdminApi:
             ("/v1/events/stream", self._stream_events),
             (PLAY_PATH + "/{path:.+}", self._play),
             (SYNC, sources.sync),
+            (TABLE_PATH, sources.revocations.table_for_node),
+            (USE_PATH, sources.revocations.use_for_node),
         ):
             app.router.add_get(path, get, allow_head=False)
         for path, accept in (
@@ -145,6 +153,7 @@ class AdminApi:
             ("/v1/schedule", sources.schedule.add),
             ("/v1/origins", sources.origins.change),
             ("/v1/cdns", sources.cdns.change),
+            ("/v1/revocations", sources.revocations.revoker.order),
         ):
             app.router.add_post(path, self._create_event(accept))
         app.router.add_post("/v1/log", _with_body(self._set_log_level))
@@ -305,7 +314,7 @@ def _with_body(answer: Callable[[web.Request, dict[str, Any]], Awaitable[web.Res
             raise web.HTTPUnsupportedMediaType(
                 text="the request needs the header Content-Type: application/json"
             )
-        reader = request.clone(client_max_size=_PURGES_MAX_BYTES) if request.path == "/v1/purge" else request
+        reader = request.clone(client_max_size=_BATCH_MAX_BYTES) if request.path in _BATCH_PATHS else request
         try:
             async with asyncio.timeout(BODY_S):
                 request[BODY] = body = orjson.loads(await reader.read())

@@ -19,9 +19,15 @@ from edge.decide.override import LEVEL_MAX
 from edge.decide.scheduled import DURATION_MAX_S
 from edge.model import PURGE_BATCH_MAX, PURGE_MAX_BYTES
 from edge.node.events import TTL_MAX_S
+from edge.state.revocations import REVOKED_FOR_MAX_S
 
 _NAME_MAX = 63
-_SECRET = ("install", "use", "remove")  # may contain a key, so an error does not repeat the value
+_SECRET = (
+    "install",
+    "use",
+    "remove",
+    "tokens",
+)  # may contain a secret, so an error does not repeat the value
 
 
 def _seconds(maximum: int) -> Meta:
@@ -65,6 +71,7 @@ CdnName = Annotated[
         description="a name of up to 63 lower-case letters, digits and hyphens",
     ),
 ]
+Claim = Annotated[str, Meta(min_length=1, max_length=8192)]
 Bound = Annotated[int, Meta(ge=0, le=1_000_000_000, description="a whole number")]
 UnixTime = Annotated[float, Meta(description="a Unix time in seconds")]
 Viewers = Annotated[float, Meta(ge=0, description="a number of viewers, e.g. 25000000")]
@@ -102,6 +109,17 @@ class PurgeRequest(EventRequest):
     tags: Annotated[list[TagText], _batch("tags without spaces and commas")] | UnsetType = UNSET
     soft: Flag | UnsetType = UNSET
     ttl_s: Lifetime | UnsetType = UNSET
+
+
+class RevocationRequest(EventRequest):
+    """Revokes tokens, or all tokens of subscribers; or undoes that."""
+
+    one_of = ("tokens", "subscribers")
+
+    tokens: Annotated[list[Claim], _batch("JWTs, signed URLs or ids")] | UnsetType = UNSET
+    subscribers: Annotated[list[Claim], _batch("values of the claim sub")] | UnsetType = UNSET
+    ttl_s: Annotated[int, _seconds(REVOKED_FOR_MAX_S)] | UnsetType = UNSET
+    undo: Flag | UnsetType = UNSET
 
 
 class CustomEventRequest(EventRequest):

@@ -29,14 +29,22 @@ Event = TypedDict(
         "missing": list[str],
         "unreachable": list[str],
         "acted_ms": dict[str, Count],
-        "purge_id": NotRequired[str],  # this and the next two: of purges
+        "purge_id": NotRequired[str],  # this and the next two: of purges and revocations
         "count": NotRequired[Count],
         "cdns": NotRequired[dict[str, CdnPurge]],
+        "ids": NotRequired[list[str]],  # this and the next one: in the response to a revocation
+        "until": NotRequired[Count],
         "stored": NotRequired[bool],  # this and the next one: in the response to the order
         "not_stored": NotRequired[str],
     },
 )
 Events = TypedDict("Events", {"events": list[Event], "seen": list[SeenEvent]})
+Revocation = TypedDict("Revocation", {"id": str, "until": Count})
+Revocations = TypedDict("Revocations", {"self": str, "count": Count, "revocations": list[Revocation]})
+SharedToken = TypedDict("SharedToken", {"id": str, "addresses": Count, "nodes": Count, "revoked": bool})
+SharedTokens = TypedDict(
+    "SharedTokens", {"self": str, "window_s": float, "tokens": list[SharedToken], "missing": list[str]}
+)
 Load = TypedDict("Load", {"streams": Count, "capacity": Count})
 Member = TypedDict(
     "Member",

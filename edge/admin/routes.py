@@ -11,6 +11,8 @@ from msgspec import Meta, Struct
 from edge.admin import requests, responses
 from edge.admin.tokens import Role
 from edge.gossip.bulk import PATH as SYNC
+from edge.node.revocations import TABLE_PATH
+from edge.node.shared_tokens import MANY_ADDRESSES, USE_PATH
 
 JSON, TEXT, STREAM, BINARY = "application/json", "text/plain", "text/event-stream", "application/octet-stream"
 PAGE, MEDIA = "text/html", "*/*"
@@ -75,6 +77,18 @@ RULES: dict[tuple[str, str], Rule] = {
         content_type=BINARY,
         errors=(401, 421, 503),
     ),
+    ("GET", TABLE_PATH): Rule(
+        summary="All revocations, for other nodes; the request must be signed with a gossip key.",
+        role=None,
+        response=responses.Object,
+        errors=(401,),
+    ),
+    ("GET", USE_PATH): Rule(
+        summary="From where tokens are used at this node, for other nodes; signed in the same way.",
+        role=None,
+        response=responses.Object,
+        errors=(401,),
+    ),
     ("GET", "/v1/openapi.json"): Rule(summary="This document.", role=None, response=responses.Object),
     ("GET", "/v1/members"): Rule(summary="Members of the cluster.", response=responses.Members),
     ("GET", "/v1/view"): Rule(
@@ -108,6 +122,32 @@ RULES: dict[tuple[str, str], Rule] = {
         response=responses.Event,
         errors=_EVENT_ERRORS,
         audited=("url", "prefix", "tag", "urls", "prefixes", "tags", "soft", "ttl_s"),
+    ),
+    ("GET", "/v1/revocations"): Rule(
+        summary="The latest revocations of tokens and subscribers.",
+        response=responses.Revocations,
+        params=(Param("id", "Only the revocation of this id."),),
+    ),
+    ("POST", "/v1/revocations"): Rule(
+        summary="Make every node refuse tokens, or all tokens of subscribers.",
+        role=Role.PURGE,
+        status=202,
+        request=requests.RevocationRequest,
+        response=responses.Event,
+        errors=_EVENT_ERRORS,
+        audited=("subscribers", "ttl_s", "undo"),
+    ),
+    ("GET", "/v1/shared-tokens"): Rule(
+        summary="Tokens that were used from many addresses within the last minute, on all nodes together.",
+        response=responses.SharedTokens,
+        params=(
+            Param(
+                "addresses",
+                f"The least number of addresses; {MANY_ADDRESSES} by default.",
+                Annotated[int, Meta(ge=2, le=1_000_000)],
+            ),
+        ),
+        errors=(400,),
     ),
     ("GET", "/v1/route"): Rule(
         summary="The node to which a viewer would be sent, and why.",

@@ -32,10 +32,13 @@ NAMES = (
     "prewarm",
     "purge",
     "quality",
+    "revocations",
+    "revoke",
     "route",
     "run",
     "schedule",
     "services",
+    "shared-tokens",
     "sign-url",
     "top",
     "view",
@@ -83,7 +86,7 @@ def _import_command(name: str) -> click.Command | None:
         from loadtest.extra import import_command
 
         return import_command("loadtest.drive.play_command", "play")
-    return _service_command(name) or _client_command(name)
+    return _service_command(name) or _client_command(name) or _token_command(name)
 
 
 def _service_command(name: str) -> click.Command | None:
@@ -110,8 +113,6 @@ def _service_command(name: str) -> click.Command | None:
             from edge.cli.nginx import nginx as command
         case "nginx-config":
             from edge.cli.nginx import nginx_config as command
-        case "sign-url":
-            from edge.cli.signing import sign_url as command
         case _:
             return None
     return command
@@ -154,6 +155,22 @@ def _client_command(name: str) -> click.Command | None:
             from edge.cli.schedule import schedule as command
         case "services":
             from edge.cli.services import services as command
+        case _:
+            return None
+    return command
+
+
+def _token_command(name: str) -> click.Command | None:
+    """Commands for the tokens of viewers."""
+    match name:
+        case "sign-url":
+            from edge.cli.signing import sign_url as command
+        case "revoke":
+            from edge.cli.revoke import revoke as command
+        case "revocations":
+            from edge.cli.revoke import revocations as command
+        case "shared-tokens":
+            from edge.cli.revoke import shared_tokens as command
         case _:
             return None
     return command

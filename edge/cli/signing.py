@@ -16,6 +16,7 @@ from edge.model import ConfigError
 from edge.public.signing.container import claim_for_prefix, claim_for_uri
 from edge.public.signing.keys import read_signing_key
 from edge.public.signing.token import RENEW_BY_COOKIE, create_token
+from edge.state.revocations import token_id
 
 _KEY_FILE = "--key-file"
 
@@ -55,6 +56,7 @@ _KEY_FILE = "--key-file"
     metavar="TIME",
     help="Viewers get new tokens, valid for TIME, while they watch. Nodes need the private key for it.",
 )
+@click.option("--subscriber", metavar="NAME", help="Subject claim (sub), by which `edge revoke` finds it.")
 @click.option("--issuer", metavar="NAME", help="Issuer claim (iss).")
 @click.option("--audience", metavar="NAME", help="Audience claim (aud).")
 @click.option("--output", "-o", type=click.Choice(["url", "json"]), default="url", show_default=True)
@@ -65,6 +67,7 @@ def sign_url(
     expires_s: int,
     scope: str,
     renew_s: int | None,
+    subscriber: str | None,
     issuer: str | None,
     audience: str | None,
     output: str,
@@ -85,13 +88,18 @@ def sign_url(
     }
     if renew_s:
         claims |= {"cdnistt": RENEW_BY_COOKIE, "cdniets": renew_s}
-    claims |= {name: value for name, value in (("iss", issuer), ("aud", audience)) if value}
+    claims |= {
+        name: value for name, value in (("sub", subscriber), ("iss", issuer), ("aud", audience)) if value
+    }
     token = create_token(claims, read_signing_key(key_file, key_id, _KEY_FILE))
     query = f"{parsed.raw_query_string}&" if parsed.raw_query_string else ""
     signed = f"{parsed.origin()}{parsed.raw_path}?{query}{TOKEN_FIELD}={token}"
     if output == "json":
         click.echo(
-            orjson.dumps({"url": signed, "token": token, "claims": claims}, option=orjson.OPT_INDENT_2)
+            orjson.dumps(
+                {"url": signed, "token": token, "id": token_id(token), "claims": claims},
+                option=orjson.OPT_INDENT_2,
+            )
         )
     else:
         click.echo(signed)

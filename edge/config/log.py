@@ -1,4 +1,4 @@
-"""Section `log`: what is logged to standard error, and in which format."""
+"""Section `log`: what is logged to standard error, and in which format; and the access log."""
 
 from dataclasses import dataclass
 from typing import Annotated, Literal
@@ -18,3 +18,27 @@ class LogConfig:
         Literal["console", "json"],
         setting("console: readable lines. json: one object per line, for log collectors."),
     ] = "console"
+    access_path: Annotated[
+        str,
+        setting(
+            "File for the access log, a line of JSON for each request of a viewer; - is standard output. "
+            "Default: none.",
+            max_length=1024,
+            examples=["/var/log/edge/access.log"],
+        ),
+    ] = ""
+    access_max_bytes: Annotated[
+        int,
+        setting(
+            "Size at which the access log is rotated, bytes; four older files are kept. 0: never.",
+            ge=0,
+            le=1 << 50,
+        ),
+    ] = 256 << 20
+    access_sample: Annotated[
+        float, setting("Share of the viewers whose requests are in the access log.", gt=0, le=1)
+    ] = 1.0
+    access_addresses: Annotated[
+        Literal["full", "short"],
+        setting("Addresses in the access log: full, or short for the first 24 bits of IPv4 and 48 of IPv6."),
+    ] = "full"

@@ -1,15 +1,17 @@
-"""Which paths need a token.
+"""Which paths need a token, and which are restricted to some countries and networks.
 
-An object can have several paths: services may share an origin, and origins accept several spellings. If it needs a
-token at one of them, it needs one at each, unless a service says `signing = false` for it.
+An object can have several paths: services may share an origin, and origins accept several spellings. If it is guarded
+at one of them, it is guarded at each, unless a service opens it explicitly, as with `signing = false`.
 """
 
 import re
+from abc import ABC, abstractmethod
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping
-from typing import NamedTuple
+from typing import ClassVar, NamedTuple, Self
 
 from edge.config.cdns import Cdn
+from edge.config.country_codes import COUNTRIES
 from edge.config.origins import OriginServer, parse_origins
 from edge.config.sections import Config
 from edge.config.services import Service, ServiceTable, answers_host, service_origins
@@ -22,7 +24,7 @@ _SLASHES = re.compile("//+")
 
 
 class Requirement(NamedTuple):
-    """A setting that requires tokens for a path prefix of a service."""
+    """A setting that guards a path prefix of a service."""
 
     service: Service
     prefix: str
@@ -33,7 +35,7 @@ class Requirement(NamedTuple):
         return self.service.signing_keys_file if self.service.signing else ""
 
 
-Rules = Mapping[str, Requirement | None]  # by path prefix without scope, the longest first; None: no token
+Rules = Mapping[str, Requirement | None]  # by path prefix without scope, the longest first; None: not guarded
 
 
 def plain_path(path: str) -> str:
@@ -41,14 +43,18 @@ def plain_path(path: str) -> str:
     return _SLASHES.sub("/", _ESCAPE.sub(lambda match: chr(int(match[1], 16)), _PARAMETERS.sub("", path)))
 
 
-class Protection:
-    """The requirements for all paths.
+class GuardedPaths(ABC):
+    """The requirements of one kind for all paths.
 
     Args:
         table: the services as configured.
-        required_prefixes: those of section signing, which apply to all services.
+        required_prefixes: are guarded in all services.
         origins: those of section cache.
     """
+
+    _OPENING: ClassVar[str]  # the setting that opens a service explicitly
+    _LOST: ClassVar[str]  # this and the next one: parts of messages
+    _INHERITED: ClassVar[str]
 
     def __init__(
         self,
@@ -67,15 +73,17 @@ class Protection:
         # The paths inside the cluster at which the requirement may change.
         self.prefixes = sorted({one.scope + path for one in self._services for path in self.rules[one.name]})
 
-    @classmethod
-    def of(cls, config: Config, table: ServiceTable) -> "Protection":
-        """That of a node with these settings and services."""
-        return cls(
-            table, config.signing.required_prefixes, parse_origins(config.cache.origin, config.cache.origins)
-        )
+    @abstractmethod
+    def _guards(self, service: Service) -> bool:
+        """Whether a service has the requirement for all its paths."""
+
+    @property
+    @abstractmethod
+    def _opened(self) -> frozenset[str]:
+        """The names of the services that have `_OPENING`."""
 
     def requirement(self, path: str) -> Requirement | None:
-        """Why a raw path inside the cluster needs a token; None if it needs none."""
+        """Why a raw path inside the cluster is guarded; None if it is not."""
         service = self._service_of(path)
         rules, path = self.rules[service.name], path.removeprefix(service.scope)
         return _find(rules, plain_path(path)) or _find(rules, path)
@@ -96,49 +104,48 @@ class Protection:
                 if not is_listed and cdn.serves(self._service_of(prefix).name):
                     yield prefix
 
-    def closed_since(self, former: "Protection") -> list[str]:
-        """The prefixes inside the cluster that need a token only now."""
+    def closed_since(self, former: Self) -> list[str]:
+        """The prefixes inside the cluster that are guarded only now."""
         prefixes = sorted({*self.prefixes, *former.prefixes})
         return [prefix for prefix in prefixes if self.requirement(prefix) and not former.requirement(prefix)]
 
     def warnings(self) -> Iterator[str]:
-        """A sentence for each prefix of a service that needs tokens only because another service has its objects."""
+        """A sentence for each prefix of a service that is guarded only because another service has its objects."""
         for service in self.table.services:
             for prefix in service.prefixes:
                 found = self.rules[service.name][prefix]
                 if found and found.service is not service:
-                    yield (
-                        f"{prefix} of service {service.name} needs a token, because {_describe(found.service)} "
-                        f"requires one for the same objects; set signing to true or false in {service.name}"
+                    yield self._INHERITED.format(
+                        prefix=prefix, name=service.name, other=self._describe(found.service)
                     )
 
-    def check_change(self, former: "Protection", where: str) -> None:
-        """Make sure that only `signing = false` opens paths that needed a token. A file may be empty or half written.
+    def check_change(self, former: Self, where: str) -> None:
+        """Make sure that only `_OPENING` opens paths that were guarded. A file may be empty or half written.
 
         Raises:
             ConfigError: the file, which is named `where`, opens others.
         """
         for address, lost in (*self._opened_urls(former), *self._opened_objects(former)):
-            if lost.service.name not in self.table.unsigned | former.table.unsigned:
-                problem = f"would serve {address} without the token that {_describe(lost.service)} requires"
+            if lost.service.name not in self._opened | former._opened:
+                problem = f"would serve {address} {self._LOST.format(other=self._describe(lost.service))}"
                 raise ConfigError(
-                    where, problem, "if that is intended, give it a service with signing = false"
+                    where, problem, f"if that is intended, give it a service with {self._OPENING}"
                 )
 
-    def _opened_urls(self, former: "Protection") -> Iterator[tuple[str, Requirement]]:
-        """Hosts with prefixes that need no token any more, unless a service has only moved to other hosts."""
+    def _opened_urls(self, former: Self) -> Iterator[tuple[str, Requirement]]:
+        """Hosts with prefixes that are no longer guarded, unless a service has only moved to other hosts."""
         hosts = {host for one in self._services for host in one.hosts}
         hosts |= {host for one in former._services if not self.table.named(one.name) for host in one.hosts}
         for host in ("", *sorted(hosts)):
             for prefix in sorted({path for one in (self, former) for path, _ in one.table.of_host(host)}):
                 service, path = self.table.resolve(host, prefix)
-                is_intended = service and service.name in self.table.unsigned and prefix in service.prefixes
+                is_intended = service and service.name in self._opened and prefix in service.prefixes
                 lost = former.requirement(former.table.resolve(host, prefix).path)
-                if lost and lost.service.signing and not (is_intended or self.requirement(path)):
+                if lost and self._guards(lost.service) and not (is_intended or self.requirement(path)):
                     yield host + prefix, lost
 
-    def _opened_objects(self, former: "Protection") -> Iterator[tuple[str, Requirement]]:
-        """Prefixes inside the cluster that need no token, and lead to objects of an origin that did."""
+    def _opened_objects(self, former: Self) -> Iterator[tuple[str, Requirement]]:
+        """Prefixes inside the cluster that are not guarded, and lead to objects of an origin that were."""
         for service in self._services:
             for prefix, lost in self._rules_of(service, former._requirements).items():
                 path = service.scope + prefix
@@ -147,7 +154,7 @@ class Protection:
 
     def _requirements_of(self, service: Service) -> Iterator[Requirement]:
         for own in service.prefixes:
-            if service.signing or own.startswith(self._required_prefixes):
+            if self._guards(service) or own.startswith(self._required_prefixes):
                 yield Requirement(service, own)
             else:
                 yield from (
@@ -158,7 +165,7 @@ class Protection:
         """What the paths of a service need. Later steps override earlier ones."""
         rules: dict[str, Requirement | None] = dict.fromkeys(service.prefixes)
         others = {other: theirs for other, theirs in requirements.items() if theirs and other != service}
-        if not service.signing:
+        if not self._guards(service):
             servers = self._servers[service]
             shared = [
                 one
@@ -170,7 +177,7 @@ class Protection:
         rules.update((one.prefix, one) for one in self._requirements[service])
         # Its scope, or another spelling, must not lead to paths that all its hosts give to another service.
         for other, theirs in others.items():
-            if other.signing and all(answers_host(other, host) for host in service.hosts or ("",)):
+            if self._guards(other) and all(answers_host(other, host) for host in service.hosts or ("",)):
                 below = (one for one in theirs if one.prefix.startswith(service.prefixes))
                 rules.update((one.prefix, one) for one in below if one.prefix not in service.prefixes)
         return dict(sorted(rules.items(), key=lambda rule: -len(rule[0])))
@@ -178,15 +185,15 @@ class Protection:
     def _same_objects(
         self, service: Service, others: Iterable[Requirement]
     ) -> Iterator[tuple[str, Requirement]]:
-        """The prefixes of a service that lead to objects of the same origin for which others require a token."""
-        base, is_unsigned = plain_path(service.origin_path), service.name in self.table.unsigned
+        """The prefixes of a service that lead to objects of the same origin that others guard."""
+        base, is_opened = plain_path(service.origin_path), service.name in self._opened
         at_origin = {plain_path(one.service.origin_path + one.prefix): one for one in others}
         for protected, other in sorted(at_origin.items()):  # so that the longest one counts
             # With a longer prefix, a service without hosts takes these paths from the other one at every host.
             takes_over = not service.hosts and service.origin_path == other.service.origin_path
             for own in service.prefixes:
                 if (base + own).startswith(protected):
-                    if not is_unsigned and not (takes_over and base + own != protected):
+                    if not is_opened and not (takes_over and base + own != protected):
                         yield own, other
                 elif protected.startswith(base + own) and protected[len(base) :] not in service.prefixes:
                     yield protected[len(base) :], other
@@ -205,6 +212,83 @@ class Protection:
         names = (one.name.partition("://")[2] for one in service_origins(service, self._origins))
         return {(_bare_host(name), _bare_host(service.origin_host or name)) for name in names}
 
+    def _describe(self, service: Service) -> str:
+        return f"service {service.name}" if self._guards(service) else "signing.required_prefixes"
+
+
+class RestrictedPaths(GuardedPaths):
+    """The paths to which the countries and networks of a service apply."""
+
+    _OPENING = "allow = []"
+    _LOST = "in the countries and networks that {other} excludes"
+    _INHERITED = (
+        "{prefix} of service {name} has the countries and networks of {other}, which has the same objects; "
+        "set allow or deny in {name}"
+    )
+
+    def _guards(self, service: Service) -> bool:
+        return service.is_restricted
+
+    @property
+    def _opened(self) -> frozenset[str]:
+        return self.table.unrestricted
+
+
+class Protection(GuardedPaths):
+    """The paths that need a token; and as `restricted`, those for some countries and networks only."""
+
+    _OPENING = "signing = false"
+    _LOST = "without the token that {other} requires"
+    _INHERITED = (
+        "{prefix} of service {name} needs a token, because {other} requires one for the same objects; "
+        "set signing to true or false in {name}"
+    )
+
+    def __init__(
+        self,
+        table: ServiceTable,
+        required_prefixes: tuple[str, ...] = (),
+        origins: tuple[OriginServer, ...] = (),
+    ) -> None:
+        super().__init__(table, required_prefixes, origins)
+        self.restricted = RestrictedPaths(table, (), origins)
+
+    @classmethod
+    def of(cls, config: Config, table: ServiceTable) -> "Protection":
+        """That of a node with these settings and services.
+
+        Raises:
+            ConfigError: a service lists countries, and the node has no file to find them in.
+        """
+        for one in () if config.routing.geoip_files or config.routing.places_file else table.services:
+            if any(entry.upper() in COUNTRIES for entry in (*one.allow, *one.deny)):
+                problem = f"is not set, but service {one.name} lists countries"
+                raise ConfigError("routing.geoip_files", problem, "name a Country or City database")
+        return cls(
+            table, config.signing.required_prefixes, parse_origins(config.cache.origin, config.cache.origins)
+        )
+
+    def closed_since(self, former: Self) -> list[str]:
+        """The prefixes inside the cluster that need a token, or are restricted, only now."""
+        return sorted({*super().closed_since(former), *self.restricted.closed_since(former.restricted)})
+
+    def warnings(self) -> Iterator[str]:
+        """Those of both kinds."""
+        yield from super().warnings()
+        yield from self.restricted.warnings()
+
+    def check_change(self, former: Self, where: str) -> None:
+        """For both kinds."""
+        super().check_change(former, where)
+        self.restricted.check_change(former.restricted, where)
+
+    def _guards(self, service: Service) -> bool:
+        return service.signing
+
+    @property
+    def _opened(self) -> frozenset[str]:
+        return self.table.unsigned
+
 
 def _find(rules: Rules, path: str) -> Requirement | None:
     return next((found for prefix, found in rules.items() if path.startswith(prefix)), None)
@@ -212,7 +296,3 @@ def _find(rules: Rules, path: str) -> Requirement | None:
 
 def _bare_host(name: str) -> str:
     return name.lower().removesuffix(":80").removesuffix(":443")
-
-
-def _describe(service: Service) -> str:
-    return f"service {service.name}" if service.signing else "signing.required_prefixes"

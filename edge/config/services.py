@@ -8,11 +8,13 @@ use these paths as well, at any host, as they do after a redirect to a node. Oth
 path alone selects them.
 """
 
+import ipaddress
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Annotated, Literal, NamedTuple
 
+from edge.config.country_codes import COUNTRIES
 from edge.config.origin_headers import is_reserved
 from edge.config.origins import OriginServer, parse_origins
 from edge.config.tables import Place, convert_table, read_tables
@@ -149,6 +151,24 @@ class Service:
             examples=["/etc/edge/signing.jwks"],
         ),
     ] = ""
+    allow: Annotated[
+        tuple[str, ...],
+        setting(
+            "Countries (ISO 3166-1) and networks from which it may be watched. Default: all that deny does not "
+            "list. Only an explicit empty list opens paths that were restricted before, or are in another service.",
+            max_length=4096,
+            examples=["IN,203.0.113.0/24"],
+        ),
+    ] = ()
+    deny: Annotated[
+        tuple[str, ...],
+        setting(
+            "Countries and networks from which it may not be watched. A network goes before a country, and a "
+            "smaller network before a larger one.",
+            max_length=4096,
+            examples=["198.51.100.0/24"],
+        ),
+    ] = ()
     steering: Annotated[
         bool, setting("Whether its playlists get content steering, if steering.enabled (true or false).")
     ] = True
@@ -160,6 +180,11 @@ class Service:
     def prefixes(self) -> tuple[str, ...]:
         """Its `paths`, or the prefix of all paths."""
         return self.paths or ("/",)
+
+    @property
+    def is_restricted(self) -> bool:
+        """Whether it excludes some countries or networks."""
+        return bool(self.allow or self.deny)
 
     @property
     def scope(self) -> str:
@@ -206,6 +231,7 @@ class ServiceTable:
     services: tuple[Service, ...] = ()
     default_origins: tuple[OriginServer, ...] = ()  # in place of those of section cache; empty: as configured
     unsigned: frozenset[str] = frozenset()  # names of the services that say `signing = false` explicitly
+    unrestricted: frozenset[str] = frozenset()  # and of those whose `allow` or `deny` is explicitly empty
     _by_name: Mapping[str, Service] = field(init=False)
     _by_prefix: tuple[tuple[str, Service], ...] = field(
         init=False
@@ -280,14 +306,16 @@ def parse_services(text: str, where: str) -> ServiceTable:
         ConfigError: the text is not TOML, or a service is invalid. The message has the line.
     """
     services: list[Service] = []
-    unsigned = set()
+    unsigned, unrestricted = set(), set()
     for values, place in read_tables(text, where, "services", SERVICES_MAX):
         service = Service(**convert_table(service_fields(), values, place))
         _check(service, services, place)
         services.append(service)
         if "signing" in values and not service.signing:
             unsigned.add(service.name)
-    return ServiceTable(tuple(services), unsigned=frozenset(unsigned))
+        if ("allow" in values or "deny" in values) and not service.is_restricted:
+            unrestricted.add(service.name)
+    return ServiceTable(tuple(services), unsigned=frozenset(unsigned), unrestricted=frozenset(unrestricted))
 
 
 def service_origins(service: Service, default: tuple[OriginServer, ...]) -> tuple[OriginServer, ...]:
@@ -318,6 +346,7 @@ def _check(service: Service, earlier: list[Service], place: Place) -> None:
             parse_origins("", service.origins)
         except ConfigError as error:
             raise ConfigError(place("origins"), error.problem, error.hint) from None
+    _check_places(service, place)
     if service.ttl_min_s > service.ttl_max_s:
         raise ConfigError(place("ttl_min_s"), "is above ttl_max_s", "make it the smaller one")
     for other in earlier:
@@ -326,6 +355,23 @@ def _check(service: Service, earlier: list[Service], place: Place) -> None:
         if same := sorted(set(service.prefixes) & set(other.prefixes)):
             problem = f"{other.name} has the same hosts and the path {same[0]}"
             raise ConfigError(place("paths"), problem, "change one of them")
+
+
+def _check_places(service: Service, place: Place) -> None:
+    listed: dict[str, str] = {}  # the field that has each entry
+    for name in ("allow", "deny"):
+        for entry in getattr(service, name):
+            try:
+                normal = entry.upper() if entry.upper() in COUNTRIES else str(ipaddress.ip_network(entry))
+            except ValueError as error:
+                hint = "use codes of ISO 3166-1 such as IN or GB, and networks such as 203.0.113.0/24"
+                if "host bits" in str(error):
+                    hint = f"use {ipaddress.ip_network(entry, strict=False)} or a longer prefix"
+                raise ConfigError(
+                    place(name), f"{entry!r} is neither a country nor a network", hint
+                ) from None
+            if listed.setdefault(normal, name) != name:
+                raise ConfigError(place(name), f"{entry} is in allow as well", "remove it from one of them")
 
 
 def _overlap(hosts: tuple[str, ...], others: tuple[str, ...]) -> bool:

@@ -103,7 +103,7 @@ class Purges:
             at = wall_ms << TICK_BITS | (self.stream + number) % (1 << TICK_BITS)
             record = PurgeRecord(self.stream, number, rank, core.name, at, key, body, ttl_s, cdns)
             entries.append(streams.add(record, now))
-        if entries[-1].record.is_purge:
+        if entries[-1].record.is_purge or entries[-1].record.is_revocation:
             self._ack_latency.add_event(streams.serial, now)
         self._source = None
         self._forwarding.request(now)

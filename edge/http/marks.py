@@ -17,12 +17,15 @@ NODE_MARK, TOKEN_MARK = "edge-node=", "edge-token="
 NODE_NAME = "[A-Za-z0-9._-]{1,63}"
 TOKEN_FIELDS = {  # of `PathToken`, which are joined by dots
     "ident": "[0-9a-f]{16}",
+    "subscriber": "(?:[0-9a-f]{16})?",
     "secret_id": "[0-9a-f]{16}",
     "expires": "[0-9]{1,16}",
     "seal": "[A-Za-z0-9_-]{22}",
     "jwt": r"[A-Za-z0-9_-]++\.[A-Za-z0-9_-]++\.[A-Za-z0-9_-]++",
 }
-SEALED = "{secret}|{ident}|{expires}|{jwt}|{folder}|{secret}"  # the text whose digest is the seal
+SEALED = (
+    "{secret}|{ident}|{subscriber}|{expires}|{jwt}|{folder}|{secret}"  # the text whose digest is the seal
+)
 _ROUTED = f"{ROUTE_PATH}/"
 _ROUTE = re.compile(f"{ROUTE_PATH}(?:/{NODE_MARK}({NODE_NAME})(?=/))?")
 _TOKEN = re.compile(f"/{TOKEN_MARK}" + r"\.".join(f"({one})" for one in TOKEN_FIELDS.values()) + "/")
@@ -32,7 +35,8 @@ _ANY_TOKEN = re.compile(f"/{TOKEN_MARK}[^/]*")
 class PathToken(NamedTuple):
     """A viewer's token with a seal, which nginx can check (`edge.public.signing.seals`)."""
 
-    ident: str  # the same for all that are made from one token
+    ident: str  # this and the next one: `edge.state.revocations.Holder`
+    subscriber: str
     secret_id: str
     expires: str  # the last second in which the seal is valid, since 1970
     seal: str

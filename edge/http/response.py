@@ -11,6 +11,7 @@ from edge.http.body import Body, LargeBody
 from edge.http.cors import CORS
 from edge.playlists.hls import SEGMENT_BYTES, MediaPlaylist
 from edge.playlists.parse import Format, Playlist
+from edge.state.revocations import Holder
 
 NO_STORE = {"Cache-Control": "no-store"}
 _OVERHEAD_BYTES = 1024  # memory for a stored response besides its key, body, tags and playlist
@@ -118,6 +119,7 @@ class Response(Struct, eq=False, gc=False):
     has_token: bool = False  # its body or its Location has the viewer's token, or the placeholder of `Relay`
     reuse: Reuse | None = None
     pace: Pace | None = None  # while a bitrate cap applies
+    holder: Holder | None = None  # of the viewer's token, valid or not; for the access log
 
 
 def count(response: Response, counter: Callable[[int], None]) -> None:

@@ -31,6 +31,7 @@ _BACKEND_HELP = {
     "nginx_steering_purges": "Times that steering manifests and redirects were removed from nginx's cache.",
     "nginx_steering_stored": "Steering manifests and redirects that nginx may cache.",
     "nginx_up": "1 while nginx responds.",
+    "nginx_revocation_errors": "Failures to tell nginx of a revocation; it may serve revoked tokens meanwhile.",
     "nginx_warm_errors": "Newest live segments that nginx could not be made to fetch.",
     "nginx_warmed": "Newest live segments that nginx was made to fetch.",
     "worker_processes": "Worker processes that are running.",

@@ -1,6 +1,6 @@
 """Metrics of the public port: requests, routing, steering, admission, playback quality, signed URLs and TLS."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from itertools import islice
 from typing import TYPE_CHECKING
 
@@ -8,11 +8,13 @@ from prometheus_client.core import Metric
 
 from edge.metrics.families import counter, gauge, histogram
 from edge.net.tls import PublicTls
+from edge.node.member_queries import MemberQueries
 from edge.public.audience import Audience
 from edge.public.connections import ViewerConnections
 from edge.public.redirects import Routes
 from edge.public.sessions import Sessions
 from edge.public.steering import SteeringApi
+from edge.state.revocations import Revocations
 from edge.state.traffic import Traffic
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
@@ -163,6 +165,38 @@ def signing_metrics(guard: "TokenGuard") -> Iterator[Metric]:
         "edge_signing_reload_failures",
         "Changed keys files that were rejected.",
         guard.verifiers.files.failures,
+    )
+
+
+def revocation_metrics(table: Revocations, traffic: Traffic, queries: MemberQueries) -> Iterator[Metric]:
+    """Revocations, and the search for shared tokens."""
+    yield gauge("edge_revocations", "Tokens and subscribers that are revoked.", table.revoked)
+    yield counter("edge_revocations_dropped", "Revocations of other nodes that did not fit.", table.dropped)
+    yield counter(
+        "edge_tokens_overflowed",
+        "Requests that a search for shared tokens misses, because too many tokens were in use.",
+        traffic.tokens.overflowed,
+    )
+    yield counter(
+        "edge_member_query_failures",
+        "Requests for revocations or for the use of tokens that another node did not answer.",
+        queries.failures,
+    )
+
+
+def access_metrics(refused: Mapping[str, int], log_lines: Mapping[str, int]) -> Iterator[Metric]:
+    """Restrictions to countries and networks, and the access log."""
+    yield counter(
+        "edge_restriction_refused",
+        "Requests from a network or country that the service excludes, or from an unknown country.",
+        refused,
+        "reason",
+    )
+    yield counter(
+        "edge_access_log_lines",
+        "Lines for the access log: written, or dropped because its disk or reader was slow, or after an error.",
+        log_lines,
+        "result",
     )
 
 

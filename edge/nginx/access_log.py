@@ -14,7 +14,12 @@ LOG_FORMAT = (  # with the variables of `edge.nginx.proxies`
     '[$status,$body_bytes_sent,"$upstream_cache_status","$edge_scope$uri",'
     '"{sender}","$http_user_agent","$arg_CMCD","$http_cmcd_session",'
     '"$http_cmcd_object","$http_cmcd_request","$http_cmcd_status","$edge_query","$edge_service","{forwarded}",'
-    '"$edge_entry"]'
+    '"$edge_entry","$edge_token_id"{more}]'
+)
+# More fields for the operators' access log. Then nginx logs all requests, and says which of them count.
+MORE_FORMAT = (
+    ',{is_counted},$msec,$request_time,"$request_method","$sent_http_cache_status","$edge_subscriber_id",'
+    '"$upstream_http_edge_for_node"'
 )
 TRUNCATE_BYTES = 4 * 1024 * 1024  # a file of at least this size is truncated
 BACKLOG_MAX_BYTES = 64 * 1024 * 1024  # a longer backlog is skipped: it would delay current data too much
@@ -43,6 +48,14 @@ class LogLine(msgspec.Struct, gc=False, array_like=True):
     service: str = ""  # its name, perhaps after an @; -: none of the services; empty: there are no services
     forwarded: str = ""  # the header in which proxies name the viewer
     entry: str = ""  # not empty at /v1/route/<path>
+    token_id: str = ""
+    is_counted: bool = True  # this and the rest: `MORE_FORMAT`
+    ended_s: float = 0.0  # since 1970
+    duration_s: float = 0.0
+    method: str = ""
+    sent_cache_status: str = ""  # the field of the response
+    subscriber_id: str = ""
+    for_node: str = ""  # not empty if another node has sent it
 
 
 _line_decoder = msgspec.json.Decoder(LogLine)
@@ -129,7 +142,7 @@ class AccessLog:
         lines = []
         for text in encoded:
             try:
-                lines.append(_line_decoder.decode(text))
+                lines.append(_line_decoder.decode(text.decode(errors="replace")))
             except _DECODE_ERRORS:
                 self._malformed_lines += 1
         return lines

@@ -1,20 +1,25 @@
-"""Signed URLs in nginx's configuration: without a valid seal, nginx asks the node about a token (`auth_request`).
+"""Signed URLs and restrictions in nginx's configuration: nginx asks the node about a viewer (`auth_request`).
 
-Such a request is moved to a location that is like its own but asks, so other requests cost no more. nginx stores the
-answer for at most `ANSWER_CACHED_S`, and not longer than the token is valid. The key is the token's signature and the
-folder of the path; the node lets nginx store an answer only if the token is valid for the whole folder. No token is
-written to disk.
+It asks about a token without a valid seal, and about the address of each viewer of a restricted service. Such a request
+is moved to a location that is like its own but asks, so other requests cost no more. nginx stores the answer for at
+most `ANSWER_CACHED_S`, and not longer than the token is valid. No token is written to disk.
+
+The key has the token's signature and the folder of the path; the node lets nginx store an answer only if the token is
+valid for the whole folder. For a restricted service, the key has all that the viewer's address follows from.
 """
 
 from edge.config import TOKEN_FIELD, Config
-from edge.nginx import proxies, seals
+from edge.decide.restrictions import REASONS as PLACE_REASONS
+from edge.nginx import flags, proxies, seals
 from edge.nginx.headers import CACHE_FILL, VIEWER_ADDRESS
 from edge.nginx.http3 import HOST
 from edge.nginx.keys import CHECKED
 from edge.nginx.shared_folder import SharedFolder
+from edge.public.restrictions import REFUSAL
 
 ANSWER_CACHED_S = 60
 AUTHORIZE_PATH = "/v1/authorize"
+ADDRESS_ONLY = "address"  # its query is the name of the restricting service, a colon, and perhaps this
 # Headers of the authorization request, and of its response.
 URI_HEADER = "Edge-Uri"
 SCOPE_HEADER = "Edge-Scope"  # of the service that nginx has selected, with a slash after it
@@ -22,6 +27,7 @@ TOKEN_HEADER = "Edge-Token"  # noqa: S105  (the name of a header; it has the tok
 REFUSAL_HEADER = "Edge-Refusal"
 COOKIE_HEADER = "Edge-Cookie"
 RENEWED_HEADER = "Edge-Renewed"  # a cookie with a new token
+HOLDER_HEADERS = ("Edge-Token-Id", "Edge-Subscriber-Id")
 _INTERNAL_PATH = "/-/authorize"  # location of the authorization request in nginx; viewers cannot request it
 _ARGUMENT = TOKEN_FIELD.lower()
 # Internal status codes that move requests to the locations that ask.
@@ -33,7 +39,8 @@ _ANSWERS_PER_MIB, _ANSWER_BYTES = 8000, 4096  # in memory, and on disk
 def http_directives(config: Config, folder: SharedFolder) -> list[str]:
     """The directives in the `http` block."""
     if not config.may_need_tokens:
-        return [f'map "" $edge_token_{name} {{ default ""; }}' for name in ("folder", "secret_id")]
+        unused = ("token_folder", "token_secret_id", "token_id", "subscriber_id")
+        return [f'map "" $edge_{name} {{ default ""; }}' for name in unused]
     answers = max(_ANSWERS_MIN, _ANSWERS_PER_VIEWER * config.node.capacity)
     return [
         *seals.http_directives(folder),
@@ -41,7 +48,8 @@ def http_directives(config: Config, folder: SharedFolder) -> list[str]:
         f"keys_zone=edge-agreed:{answers // _ANSWERS_PER_MIB}m max_size={answers * _ANSWER_BYTES} "
         f"inactive={ANSWER_CACHED_S}s manager_files=10000;",
         f'map $edge_signed $edge_checked {{ default ""; 1 "{CHECKED}"; }}',
-        'map "$edge_signed:$edge_sealed" $edge_must_ask { default ""; "1:" 1; }',
+        'map "$edge_signed:$edge_sealed:$edge_restricted" $edge_must_ask { default 1; :: ""; :1: ""; 1:1: ""; }',
+        *_question_maps(config),
         f'map $edge_token_jwt $edge_query_token {{ default ""; "" $arg_{_ARGUMENT}; }}',
         "map $edge_token_jwt$edge_query_token $edge_token {",
         "    default $edge_token_jwt$edge_query_token;",
@@ -68,6 +76,26 @@ def http_directives(config: Config, folder: SharedFolder) -> list[str]:
     ]
 
 
+def _question_maps(config: Config) -> list[str]:
+    """What nginx asks, under which key it stores the answer, and what it makes of that."""
+    address = f"|$edge_restricted|$edge_services|{proxies.sender(config)}|{proxies.forwarded(config)}"
+    return [
+        f'map "$edge_checked:$edge_sealed" $edge_address_only {{ default {ADDRESS_ONLY}; "{CHECKED}:" ""; }}',
+        f'map $edge_restricted $edge_address_key {{ default "{address}"; "" ""; }}',
+        "map $edge_address_only $edge_token_key {",
+        f"    default {ADDRESS_ONLY};",
+        f'    "" "$edge_signature|$scheme://{HOST}|$edge_service|$edge_folder";',
+        "}",
+        'map $edge_address_only $edge_may_be_revoked { default ""; "" $edge_revoking; }',
+        "map $edge_sealed $edge_token_id { default $edge_answered_token; 1 $edge_token_ident; }",
+        "map $edge_sealed $edge_subscriber_id { default $edge_answered_subscriber; 1 $edge_token_subscriber; }",
+        "map $edge_refusal $edge_refusal_text {",
+        '    default "signed URL: $edge_refusal";',
+        *(f'    {reason} "{REFUSAL}: {reason}";' for reason in PLACE_REASONS),
+        "}",
+    ]
+
+
 def server_directives(config: Config, folder: SharedFolder) -> list[str]:
     """The directives in the `server` block."""
     if not config.may_need_tokens:
@@ -85,6 +113,8 @@ def server_directives(config: Config, folder: SharedFolder) -> list[str]:
     )
     return [
         *seals.server_directives(folder),
+        'set $edge_revoking "";',
+        f"if (-f {folder.flags}/{flags.REVOKING}) {{ set $edge_revoking 1; }}",
         "error_page 403 = @unsigned;",
         "error_page 500 = @unavailable;",  # the authorization request failed
         f"location = {_INTERNAL_PATH} {{",
@@ -93,15 +123,16 @@ def server_directives(config: Config, folder: SharedFolder) -> list[str]:
         "    access_log off;",
         "    proxy_cache edge-agreed;",
         "    proxy_cache_key $edge_authorization_key;",
+        "    proxy_cache_bypass $edge_empty_segment $edge_purging $edge_may_be_revoked;",
         "    proxy_pass_request_body off;",
         *(f"    {line}" for line in request_headers),
-        f"    proxy_pass http://$edge_worker{AUTHORIZE_PATH};",
+        f"    proxy_pass http://$edge_worker{AUTHORIZE_PATH}?$edge_question;",
         "}",
         f"location = {AUTHORIZE_PATH} {{ return 404; }}",
         "location @unsigned {",
         '    add_header Access-Control-Allow-Origin "*" always;',
         '    add_header Cache-Control "no-store" always;',
-        '    return 403 "signed URL: $edge_refusal\\n";',
+        '    return 403 "$edge_refusal_text\\n";',
         "}",
     ]
 
@@ -109,9 +140,10 @@ def server_directives(config: Config, folder: SharedFolder) -> list[str]:
 def location_directives(config: Config, prefix: str, *, playlists: bool = False) -> list[str]:
     """The directives in a location for paths that begin with `prefix`, or for the playlists among them."""
     ask = f"return {SIGNED_PLAYLISTS if playlists else SIGNED_OBJECTS};"
+    by_service = [f"if ($edge_must_ask) {{ {ask} }}"] if config.cache.services_file else []
     if any(prefix.startswith(required) for required in config.signing.required_prefixes):
-        return [f'set $edge_checked "{CHECKED}";', f'if ($edge_sealed = "") {{ {ask} }}']
-    return [f"if ($edge_must_ask) {{ {ask} }}"] if config.cache.services_file else []
+        return [f'set $edge_checked "{CHECKED}";', f'if ($edge_sealed = "") {{ {ask} }}', *by_service]
+    return by_service
 
 
 def request_directives() -> list[str]:
@@ -119,7 +151,8 @@ def request_directives() -> list[str]:
     return [
         # The authorization request has its own URI and query, but shares variables that are set here.
         f'set $edge_checked_token "$edge_token_jwt$edge_query_token $cookie_{TOKEN_FIELD}";',
-        f'set $edge_authorization_key "$edge_signature|$scheme://{HOST}|$edge_service|$edge_folder";',
+        "set $edge_authorization_key $edge_token_key$edge_address_key;",
+        "set $edge_question $edge_restricted:$edge_address_only;",
         'set $edge_checked_scope "$edge_scope/";',
         f"auth_request {_INTERNAL_PATH};",
         *(
@@ -128,6 +161,7 @@ def request_directives() -> list[str]:
                 ("$edge_refusal", REFUSAL_HEADER),
                 ("$edge_cookie_attributes", COOKIE_HEADER),
                 ("$edge_renewed", RENEWED_HEADER),
+                *zip(("$edge_answered_token", "$edge_answered_subscriber"), HOLDER_HEADERS, strict=True),
             )
         ),
         "add_header Set-Cookie $edge_renewed;",

@@ -5,7 +5,7 @@ import logging
 import os
 import secrets
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -33,6 +33,7 @@ from edge.nginx.heartbeat import Heartbeat, neighbour_url
 from edge.nginx.large_files import LargeFiles
 from edge.nginx.prefetch import Prefetcher, as_local
 from edge.nginx.purger import Purger
+from edge.nginx.revoked import RevokedFiles
 from edge.nginx.routes import RouteCache
 from edge.nginx.scanner import Scanner
 from edge.nginx.services import ServicesFile
@@ -48,6 +49,9 @@ from edge.public.audience import Audience
 from edge.public.front import Forwarding, Send
 from edge.public.geo import Locator
 from edge.public.node_urls import NodeUrls
+from edge.public.restrictions import PlaceGuard
+from edge.state.revocations import Revocations
+from edge.state.token_use import Addresses
 from edge.state.traffic import Traffic
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
@@ -74,12 +78,16 @@ class NginxBackend:
         gossip: GossipNode,
         node_urls: NodeUrls,
         locator: Locator,
+        revocations: Revocations,
         guard: "TokenGuard | None",  # None: no path needs a token
+        places: PlaceGuard,
+        log_lines: dict[str, int],  # gets the workers' counts for the access log
     ) -> None:
         config, clock, public = node_config.nginx, time.monotonic, node_config.public
         self._cache = cache
         self._audience, self._locator = audience, locator
         self._gossip, self._node_urls, self._guard = gossip, node_urls, guard
+        self._places = places
         self._clock = clock
         self._config = config
         self._folder = SharedFolder(Path(config.folder))
@@ -89,12 +97,15 @@ class NginxBackend:
         url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
         self._prefetcher = Prefetcher(url, self.user_agent, self._nginx.index)
         self._grants = Grants(cache, node_config.node.name)
-        self.totals = Totals(cache, traffic, audience.quality, self._grants, guard)
+        self.totals = Totals(
+            cache, traffic, audience.quality, self._grants, guard, refused=places.refused, log_lines=log_lines
+        )
         self.workers = WorkerPool(
             node_config, self.user_agent, gossip.member.public, self._state, self.totals.add
         )
         self._purger = Purger(self._nginx, self.workers.end_reuse)
         self._flags = flags.FlagFiles(self._folder)
+        self._revoked = RevokedFiles(self._folder, revocations, self._flags)
         self._heartbeat = Heartbeat(self._folder, lambda: neighbour_url(gossip.view()))
         self.services = ServicesFile(self._folder)
         self.secrets = seals.SecretsFile(self._folder)
@@ -130,6 +141,7 @@ class NginxBackend:
             "nginx-status": self.status.run,
             "nginx-disk": self._maintain_folder,
             "nginx-heartbeat": self._heartbeat.run,
+            "nginx-revoked": self._revoked.run,
         }
 
     @property
@@ -203,8 +215,14 @@ class NginxBackend:
             self._purger.start(Purge("prefix", prefix))
 
     def when_recorded(self, callback: Callable[[], None]) -> None:
-        """Call `callback` once all purges so far are complete and survive a restart."""
-        self._purger.call_when_idle(lambda: self._cache.when_recorded(callback))
+        """Call `callback` once all purges and revocations so far are complete, and the purges survive a restart."""
+        self._purger.call_when_idle(
+            lambda: self._revoked.when_current(lambda: self._cache.when_recorded(callback))
+        )
+
+    async def token_addresses(self, token_ids: Collection[str]) -> list[Addresses]:
+        """`TokenUse.addresses` of each worker that answers in time."""
+        return await self.workers.ask(token_ids)
 
     def holds(self, target: str) -> bool:
         """Whether nginx or this process stores an object for a raw path and query."""
@@ -229,6 +247,7 @@ class NginxBackend:
                 "nginx_dropped_connections": self.status.dropped,
                 "worker_restarts": self.workers.restarts,
                 "nginx_purge_errors": self._purger.failed_files,
+                "nginx_revocation_errors": self._revoked.errors,
                 "nginx_warmed": self._prefetcher.fetched,
                 "nginx_warm_errors": self._prefetcher.failed,
                 "nginx_purged_files": self._purger.removed_files + self._purger.expired_files,
@@ -255,7 +274,7 @@ class NginxBackend:
             return None
         from edge.nginx.authorize import authorize  # noqa: PLC0415
 
-        return authorize(self._guard, self._cache.services, request)
+        return authorize(self._guard, self._places, self._cache.services, request)
 
     def strain(self) -> Strain:
         """How near nginx and the processes of this node are to their limits."""

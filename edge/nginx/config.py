@@ -41,7 +41,7 @@ from edge.nginx import (
     services,
     status,
 )
-from edge.nginx.access_log import LOG_FORMAT
+from edge.nginx.access_log import LOG_FORMAT, MORE_FORMAT
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers.messages import RELAY_HEADER
 from edge.wire.peer_auth import HEADER as PEER_HEADER
@@ -105,7 +105,6 @@ def render(config: Config, machine: Machine | None = None) -> str:
 
 
 def _http(config: Config, folder: SharedFolder, sizing: NginxSizing) -> list[str]:
-    log_format = LOG_FORMAT.format(sender=proxies.sender(config), forwarded=proxies.forwarded(config))
     temporary = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
     return [
         "default_type application/octet-stream;",
@@ -122,7 +121,7 @@ def _http(config: Config, folder: SharedFolder, sizing: NginxSizing) -> list[str
         "send_timeout 30s;",
         "reset_timedout_connection on;",
         *(f"{name}_temp_path {folder.root}/{name}-temp;" for name in temporary),
-        f"log_format edge escape=json '{log_format}';",
+        *_log_formats(config),
         "access_log off;",
         *_cache(config, folder),
         "map_hash_bucket_size 320;",  # for the longest host names
@@ -145,6 +144,18 @@ def _http(config: Config, folder: SharedFolder, sizing: NginxSizing) -> list[str
         *_workers(folder, sizing),
         *_block("server", _public_server(config, folder, sizing)),
     ]
+
+
+def _log_formats(config: Config) -> list[str]:
+    """`edge` is for requests that count. Only the operators' access log needs the others."""
+    lines = []
+    for name, is_counted in (("edge", "true"), ("uncounted", "false")):
+        more = MORE_FORMAT.format(is_counted=is_counted) if config.log.access_path else ""
+        text = LOG_FORMAT.format(
+            sender=proxies.sender(config), forwarded=proxies.forwarded(config), more=more
+        )
+        lines.append(f"log_format {name} escape=json '{text}';")
+    return lines if config.log.access_path else lines[:1]
 
 
 def _workers(folder: SharedFolder, sizing: NginxSizing) -> list[str]:
@@ -270,11 +281,12 @@ def _public_server(config: Config, folder: SharedFolder, sizing: NginxSizing) ->
         f"proxy_read_timeout {reload_timeout_s + _EXTRA_TIMEOUT_S}s;",  # for blocking playlist reloads
         *_to_worker(config, _fill()),
     ]
-    # Not logged: a request for a manifest does not make a viewer.
+    # Not counted: a request for a manifest does not make a viewer.
     manifests = [_LEAVE, *_cached(config), _ONE_PACKET, *_SMALL_BUFFERS, *_to_worker(config, _fill())]
     return [
         *_listen(config),
         "server_name _;",
+        *(_access_logs(folder, sizing.workers, "uncounted") if config.log.access_path else ()),
         "gunzip on;",  # the node compresses playlists once, and few viewers do not accept that
         "gzip_proxied any;",
         "error_log stderr crit;",  # at a lower level, each miss would log an error while the node is down
@@ -325,16 +337,16 @@ def _cached(config: Config) -> list[str]:
     ]
 
 
-def _access_logs(folder: SharedFolder, workers: int) -> list[str]:
+def _access_logs(folder: SharedFolder, workers: int, log_format: str = "edge") -> list[str]:
     conditions = [f" if=$edge_is_worker_{number}" if workers > 1 else "" for number in range(workers)]
     return [
-        f"access_log {folder.access_log_of(number)} edge buffer=64k flush=200ms{condition};"
+        f"access_log {folder.access_log_of(number)} {log_format} buffer=64k flush=200ms{condition};"
         for number, condition in enumerate(conditions)
     ]
 
 
 def _redirects(config: Config) -> list[str]:
-    """The location of objects at /v1/route/<path>. It is not logged: the viewer counts at its own node."""
+    """The location of objects at /v1/route/<path>. The viewer counts at its own node."""
     own = {"Location": "$edge_location", ALLOW_ORIGIN: "$edge_site", ALLOW_CREDENTIALS: "$edge_credentials"}
     return [
         _LEAVE,

@@ -170,6 +170,9 @@ class FillResponder:
             return reason
         if not fill.checked and self._services.protection.requirement(path_of(fill.key)):
             return "unchecked"  # nginx would serve it without a token, e.g. with an outdated configuration
+        restricted = self._services.protection.restricted.requirement(path_of(fill.key))
+        if restricted and restricted.service.name != fill.restricted_by:
+            return "unchecked"
         if live.is_growing(stored.key):
             return "growing"  # nginx would not notice that a range exists by now
         if stored.status != 200 and live.expected(request.key):

@@ -7,6 +7,8 @@ from edge.nginx.shared_folder import SharedFolder
 RECORDED = "recorded"  # from level 3: nginx refuses paths below `nginx.recorded`
 PURGING = "purging"  # nginx serves no stored object, because some are purged, and their files not found yet
 CAPPED = "capped"  # the zone has a bitrate cap: nginx paces the segments that were stored with a rate
+REVOKED = "revoked"  # there are revocations: nginx looks for the files of each seal's ids
+REVOKING = "revoking"  # there was one lately: nginx uses no stored answer about a token
 CACHED_ONLY = "cached-only"  # only ever removed: with it, configurations of earlier versions fill no segments
 
 

@@ -95,7 +95,7 @@ _UNESCAPED = "/:@!$&'()*+,;=~"
 
 def fill_header(part: str = "") -> str:
     """What nginx says of its key in a request. It is never empty, because nginx does not send empty headers."""
-    key = "$edge_checked$edge_services$edge_scope?$edge_query"
+    key = "$edge_checked$edge_services:$edge_restricted$edge_scope?$edge_query"
     return f"{key} $edge_route $edge_token_secret_id {part}" if part else f"{key}$edge_marks"
 
 
@@ -107,6 +107,7 @@ class Fill(NamedTuple):
     checked: bool = False  # whether nginx checks the tokens of requests for it
     variant: str = ""  # of a playlist
     part: str = ""  # see `SLICE`
+    restricted_by: str = ""  # the service whose countries and networks nginx checks for it
 
     @classmethod
     def parse(cls, value: str, request: Request) -> "Fill":
@@ -119,6 +120,7 @@ class Fill(NamedTuple):
         ]
         selected, _, query = value.removeprefix(CHECKED).partition("?")
         services, slash, scope = selected.partition("/")
+        services, _, restricted_by = services.partition(":")
         marks, key, variant = request.marks or Marks(request.raw_path), "", ""
         # If nginx has removed other marks than this process, they mean different objects.
         if (route, secret_id) == (marks.route, marks.token.secret_id if marks.token else ""):
@@ -127,7 +129,7 @@ class Fill(NamedTuple):
         if key and request.marks and request.key.kind is Kind.PLAYLIST:
             entry = "node" if marks.node else "route" if marks.route else ""
             variant = f"{entry}:{marks.folder and normal_path(marks.folder)}"
-        return cls(services, key, value.startswith(CHECKED), variant, part)
+        return cls(services, key, value.startswith(CHECKED), variant, part, restricted_by)
 
     @staticmethod
     def shard_in(value: str) -> int | None:

@@ -9,7 +9,7 @@ from collections.abc import Collection
 from typing import TYPE_CHECKING
 
 from edge.http.marks import SEALED, TOKEN_FIELDS, TOKEN_MARK
-from edge.nginx import modules
+from edge.nginx import flags, modules
 from edge.nginx.included_file import IncludedFile, include
 from edge.nginx.services import NO_SERVICE
 from edge.nginx.shared_folder import SharedFolder
@@ -19,6 +19,7 @@ if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs n
 
 FLAG_PREFIX = "secret-"
 _FIELDS = {name: f"$edge_token_{name}" for name in TOKEN_FIELDS}
+_IDS = ("ident", "subscriber")
 _MAP = 'map "$edge_service $edge_token_secret_id" $edge_secret'
 
 
@@ -39,17 +40,24 @@ def http_directives(folder: SharedFolder) -> list[str]:
         'map "" $edge_checked_secret { default ""; }',
         *modules.needing(modules.SEAL, checks),
         'map $edge_token_secret_id $edge_seal_secret { default $edge_checked_secret; "" ""; }',
+        *(
+            f'map $edge_sealed$edge_revoked $edge_file_of_{name} {{ default ""; 11 {folder.revoked}/{_FIELDS[name]}; }}'
+            for name in _IDS
+        ),
     ]
 
 
 def server_directives(folder: SharedFolder) -> list[str]:
-    """The directives that remove a token from the path, and set `$edge_sealed` if its seal is valid."""
+    """The directives that remove a token from the path, and set `$edge_sealed` if its seal is valid and not revoked."""
     fields = r"\.".join(f"(?<edge_token_{name}>{pattern})" for name, pattern in TOKEN_FIELDS.items())
     token = rf"^(?<edge_token_folder>.*?/){TOKEN_MARK}{fields}/(?<edge_below_token>.*)\z"
     return [
         f'rewrite "{token}" $edge_token_folder$edge_below_token;',
         'set $edge_sealed "";',
         f"if (-f {folder.flags}/{FLAG_PREFIX}$edge_seal_secret) {{ set $edge_sealed 1; }}",
+        'set $edge_revoked "";',
+        f"if (-f {folder.flags}/{flags.REVOKED}) {{ set $edge_revoked 1; }}",
+        *(f'if (-f $edge_file_of_{name}) {{ set $edge_sealed ""; }}' for name in _IDS),
     ]
 
 

@@ -9,9 +9,9 @@ If a variable has several maps, nginx uses the last one. So these replace those 
 
 import hashlib
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 
-from edge.config.protection import Protection
+from edge.config.protection import GuardedPaths, Protection, Requirement
 from edge.config.services import QueryRule, ServiceTable
 from edge.nginx.included_file import IncludedFile, include
 from edge.nginx.keys import query_map
@@ -25,8 +25,8 @@ _RESERVED = frozenset({"default", "hostnames", "include", "volatile"})  # nginx'
 
 def http_directives(folder: SharedFolder) -> list[str]:
     """The directives in the `http` block: the maps without services, and the file, which may be missing."""
-    variables = ("edge_services", "edge_service", "edge_scope", "edge_signed", "edge_forwards_origin")
-    return [*(f'map "" ${name} {{ default ""; }}' for name in variables), include(folder.services)]
+    variables = ("services", "service", "scope", "signed", "restricted", "forwards_origin")
+    return [*(f'map "" $edge_{name} {{ default ""; }}' for name in variables), include(folder.services)]
 
 
 class ServicesFile(IncludedFile):
@@ -40,7 +40,9 @@ class ServicesFile(IncludedFile):
         """Use these services; `write` has to follow."""
         self.protection, table = protection, protection.table
         maps = (
-            [*_service_maps(table), *_rule_maps(table), *_signed_maps(protection)] if table.services else []
+            [*_service_maps(table), *_rule_maps(table), *_protection_maps(protection)]
+            if table.services
+            else []
         )
         version = hashlib.md5("\n".join(maps).encode(), usedforsecurity=False).hexdigest()
         self.set_lines(version if maps else "", maps)
@@ -114,21 +116,30 @@ def _rule_maps(table: ServiceTable) -> Iterator[str]:
     yield from _map("$edge_service", "$edge_query", "$edge_query_0", queries)
 
 
-def _signed_maps(protection: Protection) -> Iterator[str]:
-    """`$edge_signed`: whether a request needs a token. Most services need one for all paths or for none."""
-    signed: dict[str, str] = {}
-    for number, (name, rules) in enumerate(protection.rules.items()):
-        if not any(rules.values()):
+def _protection_maps(protection: Protection) -> Iterator[str]:
+    """`$edge_signed`: whether a request needs a token. `$edge_restricted`: whose countries and networks apply."""
+    yield from _guard_maps("$edge_signed", protection, lambda _: "1")
+    if lists := [(one.name, one.allow, one.deny) for one in protection.table.services if one.is_restricted]:
+        # With other lists the version changes, and with it the key of nginx's stored answers.
+        yield f"# {hashlib.sha256(repr(lists).encode()).hexdigest()}"
+        yield from _guard_maps("$edge_restricted", protection.restricted, lambda one: one.service.name)
+
+
+def _guard_maps(
+    variable: str, guarded: GuardedPaths, value_of: Callable[[Requirement], str]
+) -> Iterator[str]:
+    """A variable that is empty unless a path is guarded. In most services it is the same for all paths."""
+    by_service: dict[str, str] = {}
+    for number, (name, rules) in enumerate(guarded.rules.items()):
+        values = {prefix: value_of(one) if one else "" for prefix, one in rules.items()}
+        if not (value := max(values.values())):
             continue
-        value = "1"
-        if not all(rules.values()):
-            value = f"$edge_signed_{number}"
-            paths = {
-                f"~^(?:/@{name})?{_literal(prefix)}": "1" if one else "" for prefix, one in rules.items()
-            }
-            yield from _map("$uri", value, "1", paths)
-        signed |= dict.fromkeys((name, f"@{name}") if name else (NO_SERVICE,), value)
-    yield from _map("$edge_service", "$edge_signed", "", signed)
+        if min(values.values()) != value:
+            paths = {f"~^(?:/@{name})?{_literal(prefix)}": one for prefix, one in values.items()}
+            yield from _map("$uri", f"{variable}_{number}", value, paths)
+            value = f"{variable}_{number}"
+        by_service |= dict.fromkeys((name, f"@{name}") if name else (NO_SERVICE,), value)
+    yield from _map("$edge_service", variable, "", by_service)
 
 
 def _literal(path: str) -> str:

@@ -41,6 +41,11 @@ class SharedFolder(NamedTuple):
         return self.root / "large"
 
     @property
+    def revoked(self) -> Path:
+        """The folder with an empty file for each revoked id."""
+        return self.root / "revoked"
+
+    @property
     def lock(self) -> Path:
         """The file that the main process locks."""
         return self.root / "lock"

@@ -3,7 +3,7 @@
 import asyncio
 import random
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -23,6 +23,7 @@ from edge.http.observer import Observer
 from edge.http.services import ServiceIndex
 from edge.http_client import ClientTls
 from edge.model import Address, GossipEvent
+from edge.net import log_file
 from edge.net.machine import memory_limit_bytes
 from edge.nginx.backend import NginxBackend
 from edge.nginx.prefetch import as_local
@@ -35,6 +36,7 @@ from edge.public.caps import CapEnforcer
 from edge.public.cdns import CdnRedirects
 from edge.public.editor import Editor
 from edge.public.front import FrontCache
+from edge.public.geo import Locator
 from edge.public.load_shedding import LoadShedder
 from edge.public.node_urls import NodeUrls
 from edge.public.parser import RequestParser
@@ -42,10 +44,14 @@ from edge.public.peers import FillSources, PeerAuth
 from edge.public.proxies import Proxies
 from edge.public.quality import QualityMonitor, ViewerPlace
 from edge.public.redirects import Routes
+from edge.public.request_log import RequestLog
+from edge.public.restrictions import PlaceGuard
 from edge.public.server import PublicFeatures, PublicServer, Purge
 from edge.public.sessions import Sessions
 from edge.public.shards import steering_policy
 from edge.public.steering import SteeringApi
+from edge.state.revocations import Revocations
+from edge.state.token_use import Addresses, merge_addresses
 from edge.state.traffic import Traffic
 
 # Importing the modules for signed URLs takes 60 ms, so only nodes that may need them do so.
@@ -78,6 +84,7 @@ class Serving:
     def __init__(self, node: Surroundings) -> None:
         config, gossip, view, rng = node.config, node.gossip, node.gossip.view, random.Random()
         self._node, self._index = node, ServiceIndex()
+        self.revocations = Revocations()
         settings = CacheSettings.from_config(config)
         verifiers = _create_verifiers(config) if config.may_need_tokens else None
         self.cdns = Cdns(
@@ -95,21 +102,23 @@ class Serving:
         self.cache = self._create_cache(settings, rng)
         node_urls = NodeUrls(view, config.steering.server, config.signing.authority)
         self.signing = self._create_guard(verifiers, node_urls) if verifiers else None
-        cdns = CdnRedirects(
-            self.cdns.selector, view, lambda: self.cdns.services, lambda: self.cdns.signers, self.signing
-        )
+        locator = Locator(config.routing)
+        self.places = PlaceGuard(locator, self.services.protection.restricted)
+        self.log_lines = dict.fromkeys(log_file.RESULTS, 0)
+        self.request_log = self._create_request_log(locator)
+        cdns = self._create_cdn_redirects()
         self.routes = Routes(
             view,
             config.routing,
             self._index,
             rng,
+            locator=locator,
             steering=steering_policy(config),
             cdns=cdns,
             observer=node.observer,
         )
         self.routes.subscribe(gossip.trust.on_redirect)
-        locator, live = self.routes.locator, self.cache.live
-        place = ViewerPlace(config.node.zone, config.node.isp)
+        place, live = ViewerPlace(config.node.zone, config.node.isp), self.cache.live
         quality = QualityMonitor(
             config.quality, node=gossip, locator=locator, own_place=place, on_event=node.on_event
         )
@@ -153,6 +162,7 @@ class Serving:
         )
         features = PublicFeatures(
             front=self.front,
+            places=self.places,
             signing=self.signing,
             load_shedder=self.load_shedder,
             caps=self.caps,
@@ -161,6 +171,7 @@ class Serving:
             steering=self.steering,
             on_media=self.audience.quality.on_request,
             purge=purge,
+            request_log=self.request_log,
             observer=self._node.observer,
         )
         return PublicServer(parser, self.cache, self.traffic, self.routes, features)
@@ -182,6 +193,11 @@ class Serving:
                 self.on_event()
             await asyncio.sleep(SITES_EVERY_S)
 
+    async def token_addresses(self, token_ids: Collection[str]) -> Addresses:
+        """`TokenUse.addresses` of all processes of this node."""
+        in_front = await self.front.token_addresses(token_ids) if self.front else []
+        return merge_addresses([*in_front, self.traffic.tokens.addresses(token_ids, time.monotonic())])
+
     def on_event(self) -> None:
         """Something has changed that decisions about viewers may depend on."""
         if self.front:
@@ -194,6 +210,8 @@ class Serving:
 
     def _update_services(self) -> None:
         self.cache.update_services(self.services.table)
+        self.places.update(self.services.protection.restricted)
+        self.places.warn_if_blind()
         if self.front:
             self.front.update_services(self.services.protection)
         if self.signing:
@@ -223,13 +241,28 @@ class Serving:
             origins, cluster if config.cache.peer_fill else None, observer=observer, monsoon=config.monsoon
         )
 
+    def _create_cdn_redirects(self) -> CdnRedirects:
+        cdns, view = self.cdns, self._node.gossip.view
+        return CdnRedirects(
+            cdns.selector, view, lambda: cdns.services, lambda: cdns.signers, self.signing, places=self.places
+        )
+
+    def _create_request_log(self, locator: Locator) -> RequestLog | None:
+        """The access log, unless the processes that read the log of a cache in front write it."""
+        config = self._node.config
+        if not config.log.access_path:
+            return None
+        log_file.check_path(config.log.access_path, "log.access_path")
+        return RequestLog(config, locator, self.log_lines) if config.cache.backend != "nginx" else None
+
     def _create_guard(self, verifiers: "Verifiers", node_urls: NodeUrls) -> "TokenGuard":
         from edge.public.signing.guard import TokenGuard  # noqa: PLC0415
         from edge.public.signing.uris import SignedUris  # noqa: PLC0415
 
         config, public_url = self._node.config, self._node.gossip.member.public
         uris = SignedUris(config.signing, config.public.scheme, public_url, node_urls, self._index)
-        return TokenGuard(verifiers, uris, self.services.protection, lambda: self._node.gossip.keys.ring)
+        keys = self._node.gossip.keys
+        return TokenGuard(verifiers, uris, self.services.protection, lambda: keys.ring, self.revocations)
 
     def _create_nginx(self, node_urls: NodeUrls) -> FrontCache:
         return NginxBackend(
@@ -240,7 +273,10 @@ class Serving:
             gossip=self._node.gossip,
             node_urls=node_urls,
             locator=self.routes.locator,
+            revocations=self.revocations,
             guard=self.signing,
+            places=self.places,
+            log_lines=self.log_lines,
         )
 
 

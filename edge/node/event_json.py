@@ -8,6 +8,7 @@ from edge.model import PURGE_BATCH_MAX, Durable, PurgeRecord, Status
 from edge.node.order_store import is_stored
 from edge.state.events import TICK_BITS
 from edge.state.purges import Entry
+from edge.state.revocations import ids_in
 
 
 def event_json(node: GossipNode, event: Durable) -> dict[str, Any]:
@@ -21,10 +22,12 @@ def event_json(node: GossipNode, event: Durable) -> dict[str, Any]:
 
 
 def purge_json(node: GossipNode, entry: Entry, count: int = 1) -> dict[str, Any]:
-    """A purge, or `count` of them that end with this one. Nodes apply those of a stream in order."""
+    """A record of a stream, or `count` of them that end with this one. Nodes apply those of a stream in order."""
     record = entry.record
-    fields = {"kind": "purge", "key": record.key, "body": record.body}
     batch = {"purge_id": f"{record.stream:x}-{record.number:x}-{count:x}", "count": count}
+    fields = {"kind": "purge", "key": record.key, "body": record.body}
+    if record.is_revocation:
+        fields |= {"kind": "revocation", "key": "".join(ids_in(record)[-1:])}
     return fields | _progress(node, record, *node.purge_reached(entry)) | batch
 
 

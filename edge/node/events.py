@@ -98,12 +98,20 @@ class DurableEvents:
         return self._create_purges(list(self._orders(fields)))
 
     async def create_purge_gently(self, fields: dict[str, Any]) -> dict[str, Any]:
-        """As `create_purge`, with pauses for viewers. It waits a moment if too many earlier purges are not applied."""
+        """As `create_purge`, with pauses for viewers."""
         orders = []
         for order in self._orders(fields):
             orders.append(order)
             if not len(orders) % _CHECKED_AT_ONCE:
                 await asyncio.sleep(PAUSE_S)
+        return await self.append(orders)
+
+    async def append(self, orders: list[Order]) -> dict[str, Any]:
+        """Add records to this node's purge stream, and describe them. It waits a moment if there is no room.
+
+        Raises:
+            EventRejectedError: this node, or a member of an earlier version, cannot take so many now.
+        """
         with suppress(TimeoutError):
             async with asyncio.timeout(APPLY_TIMEOUT_S):
                 await self._purges.wait_for_room(len(orders))

@@ -20,6 +20,7 @@ from edge.gossip import GossipNode
 from edge.model import Address, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
 from edge.node.state_file import Changes, Contents, DamagedStateError, StateFile, Summary, UnusableStateError
 from edge.state.purges import Entry, SavedPurges
+from edge.state.revocations import Revocations
 from edge.wire.key_commands import PREFIX as KEY_COMMANDS
 
 log = logging.getLogger(__name__)
@@ -32,6 +33,7 @@ CLOSE_S = 2.0
 NGINX_SETTLE_S = 35.0
 _PEERS_MAX = 8
 _JOBS_MAX = 4
+_OUTDATED_MIN = 1024  # revocations in the file, from which on all are written anew if they are the majority
 _WAITING_MAX = 16_384  # callbacks; more than the largest event log needs
 
 Callback = Callable[[], None]
@@ -56,10 +58,20 @@ class OrderStore:
     Args:
         config: names the folder; without one nothing is stored.
         node: has the orders.
+        revocations: are stored as well, because the streams keep only the latest.
         on_event: called when the file fails or recovers.
     """
 
-    def __init__(self, config: Config, node: GossipNode, on_event: Callable[[GossipEvent], None]) -> None:
+    def __init__(
+        self,
+        config: Config,
+        node: GossipNode,
+        revocations: Revocations,
+        on_event: Callable[[GossipEvent], None],
+    ) -> None:
+        self.revocations = revocations
+        self._changed_ids: dict[str, None] = {}  # of revocations, since the last write
+        self._written_ids = 0
         self._node, self._on_event, self._cluster = node, on_event, config.node.cluster
         self._caches = [str(Path(folder).absolute()) for folder in config.cache_folders]
         self._file = StateFile(Path(config.state_folder)) if config.state_folder else None
@@ -70,13 +82,18 @@ class OrderStore:
         self._peers: list[Address] = []
         self._shift_s = -time.monotonic()  # the file's time minus the monotonic one
         self._events: dict[tuple[EventKind, str], Durable] = {}  # in the file
-        self._written: tuple[object, int] = (None, 0)  # version of the events, and serial of the purges
+        self._written: tuple[object, int] = (
+            None,
+            0,
+        )  # versions of events and revocations; serial of the purges
         self._written_summary: tuple[int, list[Address]] | None = None
         self._replaces_all = True
         self._callbacks: list[Callback] = []
         self._changed = asyncio.Event()
         self.problem = "" if self._file else NO_FOLDER  # why orders are not stored
         self.errors = 0
+        if self._file:
+            revocations.subscribe(self._changed_ids.setdefault)
 
     @property
     def is_configured(self) -> bool:
@@ -145,7 +162,7 @@ class OrderStore:
 
     @property
     def _version(self) -> tuple[object, int]:
-        return self._node.events_version, self._node.purges.streams.serial
+        return (self._node.events_version, self.revocations.version), self._node.purges.streams.serial
 
     def _restore(self, contents: Contents) -> Restored:
         summary, first = contents.summary, contents.last + 1 - len(contents.purges)
@@ -157,6 +174,11 @@ class OrderStore:
         self._events = {(event.kind, event.key): event for event in contents.events}
         self._applied, self._peers = summary.applied, summary.peers
         self._written, self._replaces_all = (None, contents.last), bool(self.problem)
+        for row in contents.revocations:
+            self._written_ids += len(row)
+            for ident, order in row.items():
+                self.revocations.merge(ident, order)
+        self._changed_ids.clear()
         purges = SavedPurges(summary.heads, entries, summary.applied, trimmed_at)
         is_other = not set(self._caches) <= set(summary.caches)
         return Restored(contents.events, purges, summary.peers, has_other_caches=is_other)
@@ -201,7 +223,7 @@ class OrderStore:
         before = {} if replaces_all else self._events
         added: list[Durable] = []
         removed: list[tuple[EventKind, str]] = []
-        if replaces_all or self._written[0] != self._node.events_version:
+        if replaces_all or self._written[0] != self._version[0]:
             self._events = {(one.kind, one.key): one for one in self._node.saved_events() if is_stored(one)}
             added = [event for key, event in self._events.items() if before.get(key) != event]
             removed = [key for key in before if key not in self._events]
@@ -216,7 +238,15 @@ class OrderStore:
             trimmed_at=streams.trimmed_at + shift_s if math.isfinite(streams.trimmed_at) else None,
         )
         rows = [(entry.record, entry.ordered_at + shift_s) for entry in entries]
-        return Changes(Contents(summary, added, rows, streams.serial), removed, streams.oldest, replaces_all)
+        table = self.revocations.entries
+        replaces_ids = replaces_all or self._written_ids > 2 * len(table) + _OUTDATED_MIN
+        changed = (
+            dict(table) if replaces_ids else {one: table[one] for one in self._changed_ids if one in table}
+        )
+        self._written_ids = len(changed) + (0 if replaces_ids else self._written_ids)
+        self._changed_ids.clear()
+        contents = Contents(summary, added, rows, streams.serial, [changed] if changed else [])
+        return Changes(contents, removed, streams.oldest, replaces_all, replaces_ids)
 
     async def _set_aside(self, file: StateFile, reason: str) -> None:
         self.errors += 1

@@ -1,4 +1,4 @@
-"""Applies the purge streams to the cache of this node, and acknowledges what is applied and stored."""
+"""Applies the purge streams to this node's cache and revocations, and acknowledges what is applied and stored."""
 
 import asyncio
 import logging
@@ -29,7 +29,7 @@ class PurgeRunner:
     Args:
         node: the gossip core, which has the streams.
         cache: carries out a purge.
-        store: stores the streams.
+        store: stores the streams, and has the revocations.
         flush: sends pending datagrams.
     """
 
@@ -119,6 +119,13 @@ class PurgeRunner:
         count_max = HURRIED_SLICE if is_late or not self.is_current else SLICE
         for entry in self._purges.take(count_max if self._cache.backlog < BACKLOG_MAX else 0):
             self._taken, record = entry, entry.record
+            if ids := self._store.revocations.apply(record):
+                log.info(
+                    "%d ids are %s, requested at %s",
+                    ids,
+                    "accepted again" if record.body == "0" else "revoked",
+                    record.origin,
+                )
             if record.is_gap:
                 count: int | None = self._cache.purge(
                     revalidate_all(record.body != SOFT), "", now - entry.ordered_at

@@ -1,4 +1,4 @@
-"""The SQLite file in which a node stores orders: durable events and purges (docs/orders.md has the format).
+"""The SQLite file in which a node stores orders: durable events, purges and revocations (docs/orders.md).
 
 Every value is JSON with a CRC-32, because SQLite checks only its own structure. The purges of one transaction share one
 row: a thread needs the interpreter's lock again after each statement, and waits for it while the node is busy.
@@ -16,6 +16,7 @@ from typing import NamedTuple, TypeVar
 import msgspec
 
 from edge.model import Address, ConfigError, Durable, EventKind, Head, PurgeRecord
+from edge.state.revocations import Id, Revocation
 
 NAME = "state.db"
 FORMAT = 1
@@ -26,6 +27,10 @@ CREATE TABLE events (kind INTEGER, key TEXT, json BLOB NOT NULL, crc INTEGER NOT
 CREATE TABLE purges (last INTEGER PRIMARY KEY, json BLOB NOT NULL, crc INTEGER NOT NULL);
 PRAGMA user_version = {FORMAT};
 COMMIT;
+"""
+# Files from before there were revocations have the same format.
+_REVOCATIONS = """
+CREATE TABLE IF NOT EXISTS revocations (id INTEGER PRIMARY KEY, json BLOB NOT NULL, crc INTEGER NOT NULL)
 """
 # SQLITE_ERROR means that a table is missing.
 _DAMAGED = (
@@ -65,6 +70,7 @@ class Contents(NamedTuple):
     events: list[Durable]
     purges: list[Row]
     last: int  # serial of the last one; the others precede it without a gap
+    revocations: list[dict[str, Revocation]]  # by id; an id may be in several
 
 
 class Changes(NamedTuple):
@@ -74,6 +80,7 @@ class Changes(NamedTuple):
     removed_events: list[tuple[EventKind, str]]
     oldest: int  # purges with a lower serial may be removed
     replaces_all: bool
+    replaces_revocations: bool
 
 
 class StateFile:
@@ -111,6 +118,10 @@ class StateFile:
             if changes.replaces_all:
                 db.execute("DELETE FROM events")
                 db.execute("DELETE FROM purges")
+            if changes.replaces_revocations:
+                db.execute("DELETE FROM revocations")
+            for revocations in added.revocations:
+                db.execute("INSERT INTO revocations VALUES (NULL, ?, ?)", _encode(revocations))
             db.execute("REPLACE INTO node VALUES (1, ?, ?)", _encode(added.summary))
             if changes.removed_events:
                 db.executemany("DELETE FROM events WHERE kind = ? AND key = ?", changes.removed_events)
@@ -152,6 +163,7 @@ class StateFile:
         db.execute("PRAGMA journal_mode = WAL")
         db.execute("PRAGMA synchronous = FULL")
         db.executescript("BEGIN IMMEDIATE; COMMIT;" if found else _SCHEMA)  # fails if the file is read-only
+        db.execute(_REVOCATIONS)
         return db
 
     @contextmanager
@@ -192,7 +204,10 @@ def _read(db: sqlite3.Connection) -> Contents | None:
             raise DamagedStateError(f"purges before number {serial} are missing")
         purges += rows
         last = serial
-    return Contents(_decode(row, Summary), events, purges, last)
+    has_revocations = db.execute("SELECT 1 FROM sqlite_master WHERE name = 'revocations'").fetchone()
+    stored = db.execute("SELECT json, crc FROM revocations") if has_revocations else ()
+    revocations = [_decode(one, dict[Id, Revocation]) for one in stored]
+    return Contents(_decode(row, Summary), events, purges, last, revocations)
 
 
 def _encode(value: object) -> tuple[bytes, int]:

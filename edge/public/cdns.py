@@ -15,6 +15,7 @@ from edge.http.marks import split_marks
 from edge.http.request import Request
 from edge.net.text import printable
 from edge.playlists.steered_hls import Pathway
+from edge.public.restrictions import PlaceGuard
 from edge.public.steering_reports import parse_report
 from edge.state.view import ClusterView
 
@@ -67,6 +68,7 @@ class CdnRedirects:
         services: the current services.
         signers: of the CDNs whose URLs are signed, by name.
         guard: checks viewers' tokens; None: no path needs one.
+        places: checks viewers' countries and networks.
     """
 
     def __init__(
@@ -76,9 +78,11 @@ class CdnRedirects:
         services: Callable[[], ServiceTable],
         signers: "Callable[[], Mapping[str, CdnSigner]]",
         guard: "TokenGuard | None",
+        *,
+        places: PlaceGuard,
     ) -> None:
         self.selector = selector
-        self._guard = guard
+        self._guard, self._places = guard, places
         self._view = view
         self._services = services
         self._signers = signers
@@ -156,6 +160,8 @@ class CdnRedirects:
         """Until when a viewer may use a CDN for a normal path inside the cluster, seconds since 1970; 0: not at all."""
         table = self._services()
         if not table.publishes(path) or (self._guard and not self._guard.allows(request, path)):
+            return 0.0
+        if not self._places.allows_at_cdn(request, path, cdn):
             return 0.0
         if cdn.name not in self._signers():
             return math.inf

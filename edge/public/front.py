@@ -1,6 +1,6 @@
 """The interface of a cache in front of this process, which serves the hits. `edge.nginx` implements it."""
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import NamedTuple, Protocol
 
 from edge.cache.backend import Backend
@@ -8,6 +8,7 @@ from edge.config.protection import Protection
 from edge.decide.safe_load import Strain
 from edge.http.request import Relay, Request
 from edge.http.response import Response
+from edge.state.token_use import Addresses
 
 Send = Callable[
     [Response | None], Awaitable[bool]
@@ -52,6 +53,9 @@ class FrontCache(Backend, Protocol):
 
     async def warm(self, target: str) -> None:
         """Copy the object with this normal target from the cache of this process."""
+
+    async def token_addresses(self, token_ids: Collection[str]) -> list[Addresses]:
+        """`TokenUse.addresses` of each process that counts its requests."""
 
     def update_services(self, protection: Protection) -> None:
         """Select these services, and require these tokens, for viewers' requests from now on."""

@@ -58,6 +58,10 @@ class RequestParser:
             accepts_chunks=received.version >= (1, 1),
         )  # fmt: skip
 
+    def without_target(self, received: "web.BaseRequest", address: str) -> Request:
+        """For the log: a request whose target is invalid, as if it were for `/`."""
+        return self.parse_head(received.method, "/", "", received.headers, address)
+
     def parse_head(
         self,
         method: str,

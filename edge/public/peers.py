@@ -1,5 +1,6 @@
 """Requests between nodes: how they authenticate each other, and which nodes a missing object is requested from."""
 
+import hmac
 import math
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -44,6 +45,16 @@ class PeerAuth:
         return peer_auth.create_header(
             self._keys.ring_for(target), self._cluster, self._name, target, self._wall()
         )
+
+    def sign_answer(self, question: str, target: str, body: bytes) -> str:
+        """The value of the field in the response to a request for `target`, which had the value `question`."""
+        key = self._keys.ring_for(question.partition(";")[0]).keys[0]
+        return peer_auth.sign_answer(key, question, target, body)
+
+    def is_answer(self, field: str, question: str, target: str, body: bytes) -> bool:
+        """Whether the field of a response is from `sign_answer` at another node."""
+        valid = (peer_auth.sign_answer(key, question, target, body) for key in self._keys.ring.keys)
+        return field.isascii() and any(hmac.compare_digest(one, field) for one in valid)
 
     def is_peer(self, field: str, address: str) -> bool:
         """Whether another node has sent a request with this value of the field from this address.

@@ -85,6 +85,7 @@ class Routes:
         config: how to distribute viewers, and how to find their places.
         services: the current ones.
         rng: spreads the retries of refused viewers over time.
+        locator: finds the places of viewers; by default, from the files of `config`.
         steering: how to distribute shards of viewers.
         cdns: other CDNs, for viewers that no node takes.
         observer: of the choices.
@@ -100,12 +101,13 @@ class Routes:
         services: ServiceIndex,
         rng: random.Random,
         *,
+        locator: Locator | None = None,
         steering: SteeringPolicy | None = None,
         cdns: CdnRedirects | None = None,
         observer: Observer = NO_OBSERVER,
     ) -> None:
         self.router = Router(view, policy_from_config(config))
-        self.locator = Locator(config)
+        self.locator = locator or Locator(config)
         self.shards = Shards(view, steering or SteeringPolicy())
         self._sticky = StickyNodes(self.shards, self.locator)
         self._services = services

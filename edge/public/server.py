@@ -32,9 +32,12 @@ from edge.public.front import FrontCache
 from edge.public.load_shedding import LoadShedder
 from edge.public.parser import RequestParser
 from edge.public.redirects import Routes
+from edge.public.request_log import Entry, RequestLog, cache_result
+from edge.public.restrictions import PlaceGuard
 from edge.public.sending import send, to_web_response
 from edge.public.sessions import Sessions
 from edge.public.steering import SteeringApi
+from edge.state.revocations import Holder
 from edge.state.traffic import Traffic
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
@@ -43,6 +46,7 @@ if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs n
 log = logging.getLogger(__name__)
 
 PURGE = "PURGE"
+FOR_NODE = "Edge-For-Node"  # marks responses to other nodes, for the log of the cache in front
 
 Purge = Callable[[web.BaseRequest, str], Awaitable[web.StreamResponse]]  # with the path inside the cluster
 
@@ -52,6 +56,7 @@ class PublicFeatures:
     """Optional parts of the public port. Without one, its feature is off."""
 
     front: FrontCache | None = None
+    places: PlaceGuard | None = None
     signing: "TokenGuard | None" = None
     load_shedder: LoadShedder | None = None
     caps: CapEnforcer | None = None
@@ -60,6 +65,7 @@ class PublicFeatures:
     steering: SteeringApi | None = None
     on_media: Callable[[Request], None] | None = None  # evaluates the CMCD data of a request for a segment
     purge: Purge | None = None  # answers PURGE requests
+    request_log: RequestLog | None = None
     observer: Observer = NO_OBSERVER
 
 
@@ -84,22 +90,29 @@ class PublicServer:
 
     async def handle(self, received: web.BaseRequest, address: str = "") -> web.StreamResponse:
         """Answer a request from an address. aiohttp's router would take longer than most responses."""
-        features = self.features
+        features, address = self.features, address or received.remote or ""
         # Phase `parse`
         try:
-            request = self._parser.parse(received, address or received.remote or "")
+            request = self._parser.parse(received, address)
         except BadTargetError as error:
             refusal = self._refuse(error.status, str(error))
+            if features.request_log:
+                self._log(self._parser.without_target(received, address), refusal, len(refusal.body))
             return self._finish(to_web_response(refusal, lambda _: None))
         with features.observer.request(request) as on_response:
             if request.method == PURGE and features.purge:
                 purged = await features.purge(received.clone(remote=request.address), request.path)
-                on_response(Response(purged.status, {}))
+                on_response(response := Response(purged.status, {}))
+                self._log(request, response, purged.content_length or 0)
                 return self._finish(purged)
             response = await self.answer(request)
             on_response(response)
             if log.isEnabledFor(logging.DEBUG):  # without the query, which may have a token
                 log.debug("%s %s: %d", request.method, without_tokens(request.raw_path), response.status)
+        if request.client is Client.PEER:
+            response.headers[FOR_NODE] = "1"
+        elif features.request_log:
+            return await self._send_and_log(received, request, response)
         on_sent = partial(self._count_bytes, request)
         if not (features.front and (request.client is Client.FRONT or request.relay)):
             return self._finish(to_web_response(response, on_sent, request.received_at))
@@ -122,6 +135,8 @@ class PublicServer:
         if response := self._route(request):
             return _allow_credentials(request, response)
         # Phase `authorize`
+        if features.places and is_for_viewer and (response := features.places.authorize(request)):
+            return response
         token = features.signing.authorize(request) if features.signing and is_for_viewer else None
         if isinstance(token, Response):
             return token
@@ -155,6 +170,8 @@ class PublicServer:
             features.caps.apply(request, response)
         if token and request.client is Client.VIEWER:  # a cache in front sets the cookie itself
             token.add_cookie(request, response)
+            response.holder = token.grant.holder
+            self._traffic.tokens.record(token.grant.holder.token_id, request.address, request.received_at)
         # Phase `count`
         self._count(request, response)
         return response
@@ -241,6 +258,48 @@ class PublicServer:
         if request.client is not Client.FRONT:
             address = request.address if request.client is Client.VIEWER else ""
             self._traffic.add_bytes(size_bytes, time.monotonic(), address)
+
+    async def _send_and_log(
+        self, received: web.BaseRequest, request: Request, response: Response
+    ) -> web.StreamResponse:
+        """Send a response now, because only then its duration and the bytes that a viewer has got are known."""
+        sent_bytes = 0
+
+        def on_sent(size_bytes: int) -> None:
+            nonlocal sent_bytes
+            sent_bytes += size_bytes
+            self._count_bytes(request, size_bytes)
+
+        sent = self._finish(to_web_response(response, on_sent, request.received_at))
+        try:
+            if (
+                await send(received, sent)
+                and request.method != "HEAD"
+                and not isinstance(response.body, Body)
+            ):
+                sent_bytes = len(response.body)
+        finally:
+            self._log(request, response, sent_bytes)
+        return sent
+
+    def _log(self, request: Request, response: Response, sent_bytes: int) -> None:
+        if self.features.request_log:
+            holder, service = response.holder or Holder(), request.key.service
+            entry = Entry(
+                viewer=request.address,
+                session=request.session,
+                token_id=holder.token_id,
+                subscriber_id=holder.subscriber_id,
+                service=service.name,
+                method=request.method,
+                path=request.path.removeprefix(service.scope),
+                status=response.status,
+                bytes=sent_bytes,
+                duration_ms=round(1000 * (time.monotonic() - request.received_at)),
+                cache=cache_result(response.headers.get("Cache-Status", ""), response.status),
+                user_agent=request.headers.get("User-Agent", ""),
+            )
+            self.features.request_log.add(entry, time.time())
 
     def _finish(self, response: web.StreamResponse) -> web.StreamResponse:
         if self.draining:

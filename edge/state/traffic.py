@@ -7,6 +7,7 @@ from itertools import islice
 
 from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, HotSegment, Load, TopSegments
 from edge.state.decaying_sum import RATE_TAU_S, DecayingSum
+from edge.state.token_use import TokenUse
 from edge.state.viewers import Viewers
 
 SEGMENTS_MAX = 1024
@@ -117,6 +118,7 @@ class Traffic:
         self._segments = HotSegments()
         self.requests_total = 0
         self.bytes_total = 0
+        self.tokens = TokenUse()  # of the requests that this process answers to viewers
 
     def record(
         self,

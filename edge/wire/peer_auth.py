@@ -33,6 +33,12 @@ def verify_header(value: str, ring: KeyRing, cluster: str, target: str, wall_s: 
     return source if any(hmac.compare_digest(expected.encode(), value.encode()) for expected in valid) else ""
 
 
+def sign_answer(key: bytes, question: str, target: str, body: bytes) -> str:
+    """Return the header value for a response; `question` is that of its request, and `target` its path and query."""
+    message = "\0".join(("edge peer answer", question, target, "")).encode(errors="replace")
+    return hmac.digest(key, message + hashlib.sha256(body).digest(), "sha256")[:_MAC_BYTES].hex()
+
+
 def _create(key: bytes, cluster: str, source: str, target: str, at: int) -> str:
     message = "\0".join(("edge peer fill", cluster, source, target, str(at))).encode()
     mac = hmac.new(key, message, hashlib.sha256).digest()[:_MAC_BYTES]

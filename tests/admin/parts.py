@@ -8,6 +8,7 @@ from cache.fake_origin import create_cache
 from edge.admin.app import AdminSources
 from edge.admin.auth import Authorizer
 from edge.admin.play import PlayRelay
+from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
 from edge.cache.settings import CacheSettings
 from edge.config import (
@@ -22,6 +23,7 @@ from edge.config import (
 from edge.decide.degradation import DegradationPolicy
 from edge.decide.popularity import Popularity
 from edge.http.services import ServiceIndex
+from edge.http_client import ClientTls
 from edge.net.bulk import BulkHandler
 from edge.net.lag import LagMeter
 from edge.node.cdn_purges import CdnPurges
@@ -29,21 +31,26 @@ from edge.node.cdn_registry import CdnRegistry
 from edge.node.cdns import Cdns
 from edge.node.events import DurableEvents
 from edge.node.keyring import KeyringManager
+from edge.node.member_queries import MemberQueries
 from edge.node.monsoon import MonsoonRunner
 from edge.node.order_store import NOTHING, OrderStore
 from edge.node.origin_registry import OriginRegistry
 from edge.node.origins import OriginMonitor
 from edge.node.prewarm import Prewarmer
 from edge.node.purges import PurgeRunner
+from edge.node.revocations import Revoker
 from edge.node.schedule import Schedule
 from edge.node.services import Services
+from edge.node.shared_tokens import SharedTokens
 from edge.public.audience import Audience
 from edge.public.caps import CapEnforcer
 from edge.public.geo import Locator
 from edge.public.load_shedding import LoadShedder
+from edge.public.peers import PeerAuth
 from edge.public.quality import QualityMonitor, ViewerPlace
 from edge.public.redirects import Routes
 from edge.public.sessions import Sessions
+from edge.state.revocations import Revocations
 from edge.state.traffic import Traffic
 from gossip.test_node import Bench
 
@@ -63,7 +70,7 @@ def durable_events(bench=None):
 
 def durable_events_of(node):
     """The same for a given node."""
-    store = OrderStore(Config(node=NodeConfig(name="pune")), node, lambda _: None)
+    store = OrderStore(Config(node=NodeConfig(name="pune")), node, Revocations(), lambda _: None)
     purges = PurgeRunner(node, _cache(), store, lambda: None)
     purges.start(NOTHING, has_objects=False, expects_others=False)
     return DurableEvents(
@@ -135,9 +142,22 @@ def admin_sources(bench, events, **parts):
         "keys": keyring_manager(bench, events),
         "origins": OriginRegistry(bench.node, events, Services(), origins.configured, monitor.status),
         "cdns": CdnRegistry(bench.node, events, Cdns(lambda _: None)),
+        "revocations": _revocations_api(bench, events),
         "play": PlayRelay("http://127.0.0.1:1", "pune"),
     }
     return AdminSources(**defaults | parts)
+
+
+def _revocations_api(bench, events):
+    async def no_viewers(_):
+        return {}
+
+    view, table = bench.node.view, events._store.revocations
+    auth = PeerAuth("pune", "edge", bench.node.keys, view)
+    queries = MemberQueries(view, auth, ClientTls())
+    return RevocationsApi(
+        Revoker(table, events, queries), SharedTokens(view, queries, no_viewers, table), auth
+    )
 
 
 def _cache():

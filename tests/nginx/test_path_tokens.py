@@ -97,11 +97,13 @@ async def test_another_spelling_of_a_mark_poisons_no_object(site, signer, origin
 
 async def test_it_ends_with_the_original(site, signer):
     path = urljoin(await exchanged(site, signer.token(exp=(ends := int(time.time()) + 600))), "7.m4s")
-    assert int(path.split(".")[2]) < ends + site.node.config.signing.leeway_s
+    assert int(path.split(".")[3]) < ends + site.node.config.signing.leeway_s
     assert (await site.get(path)).status == 200
     guard, expired = site.node.serving.signing, signer.token(exp=int(time.time()) - 60)
     grant = guard.verifiers.of("").verify(signer.token())
-    old = type(grant)(grant.container, 0, time.time() - 55, time.time() - 60, key=grant.key)
+    old = type(grant)(
+        grant.container, 0, time.time() - 55, time.time() - 60, key=grant.key, holder=grant.holder
+    )
     mark = guard.seals.seal(expired, old, "", "/live/")
     answer = await site.get(f"/live/edge-token={mark}/v240/7.m4s")
     assert (answer.status, answer.body) == (403, b"signed URL: expired\n")

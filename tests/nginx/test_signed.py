@@ -77,9 +77,9 @@ async def test_requests_without_a_valid_token_are_refused_even_for_hits(viewer, 
 async def test_node_is_asked_once_for_each_token_and_folder(viewer, signer, monkeypatch):
     token, asked = signer.token(), []
 
-    def count(guard, services, request):
+    def count(guard, places, services, request):
         asked.append(request.headers["Edge-Uri"])
-        return authorize(guard, services, request)
+        return authorize(guard, places, services, request)
 
     monkeypatch.setattr("edge.nginx.workers.tokens.authorize", count)
     for _ in range(10):

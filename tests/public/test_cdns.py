@@ -222,3 +222,13 @@ async def test_a_cdn_with_slow_players_comes_last(running, ask, http, tmp_path, 
         assert (await http.get(url, headers=headers)).status == 200
     pune.cdns.selector._compared_at = 0
     assert (await ask(pune, "c"))[2] == "far; no node has capacity"
+
+
+@pytest.mark.parametrize("path", [MAIN, f"/v1/route?path={MAIN}", f"/v1/route{MAIN}"])
+async def test_excluded_viewer_is_not_sent_to_the_cdn(running, ask, tmp_path, path):
+    cdn = '[[cdns]]\nname = "partner"\nurl = "https://cdn.example.com"\nrole = "share"\npercent = 100\n'
+    service = '[[services]]\nname = "live"\npaths = ["/live/"]\nallow = ["1.0.0.0/8"]\n'
+    file = write(tmp_path / "services.toml", cdn + service)
+    pune = await running.start("pune", cache__services_file=file, routing__trusted_proxies="127.0.0.1")
+    assert "cdn.example.com" in (await ask(pune, "a", path, **{"X-Forwarded-For": "1.0.0.1"}))[1]
+    assert "cdn.example.com" not in (await ask(pune, "b", path, **{"X-Forwarded-For": "2.0.0.1"}))[1]

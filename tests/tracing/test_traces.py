@@ -41,7 +41,7 @@ async def test_request_through_two_nodes_is_one_trace(start, collector, origin, 
     near, owner = await start("near"), await start("owner")
     path = owned_by(owner, "/live")
     origin.serve(path, b"media", {"Cache-Control": "max-age=60"})
-    marked = f"/edge-token={'0' * 16}.{'0' * 16}.1.{'A' * 22}.a.hunter2.c{path}"
+    marked = f"/edge-token={'0' * 16}..{'0' * 16}.1.{'A' * 22}.a.hunter2.c{path}"
     assert await get(http, near, f"{marked}?token=hunter2", CMCD_Session="x", Cookie="who=me") == 200
     await until(lambda: len(collector.spans) == 8)
 

@@ -1,4 +1,4 @@
-"""Counts the requests in a worker's access log, and its viewers."""
+"""Counts the requests in a worker's access log, and its viewers; and passes them on to the operators' log."""
 
 import time
 from collections import Counter
@@ -9,15 +9,19 @@ from edge.http.keys import Kind, kind_of
 from edge.http.request import client_name
 from edge.nginx.access_log import HITS, LogLine
 from edge.nginx.keys import encode_path
-from edge.nginx.workers.messages import Report
+from edge.nginx.services import NO_SERVICE
+from edge.nginx.workers.messages import Question, Report
 from edge.public.geo import Locator
 from edge.public.quality import Sampler, sample_of
+from edge.public.request_log import Entry, RequestLog, cache_result
+from edge.state.token_use import TokenUse
 from edge.state.traffic import CLIENTS_MIN
 from edge.state.viewers import Viewers
 
 # Of one report, so that the main process has the same work with any number of viewers.
 SEGMENTS_MAX, FOLDERS_MAX, ARRIVED_MAX = 64, 1024, 128
 _MEDIA_SENT = frozenset({200, 206})
+_REFUSED = 403
 _NOT_SERVED = frozenset({302, 503})  # redirected or refused: not a viewer of this node
 
 
@@ -29,6 +33,7 @@ class LogCounter:
         viewer_address: finds it from that of the sender and the header of proxies.
         locator: finds the places of viewers.
         sampler: selects the CMCD data that are evaluated; None: none are.
+        request_log: gets all requests of viewers; None: there is none.
     """
 
     def __init__(
@@ -37,11 +42,14 @@ class LogCounter:
         viewer_address: Callable[[str, str], str],
         locator: Locator,
         sampler: Sampler | None,
+        request_log: RequestLog | None = None,
     ) -> None:
         self._own_user_agent, self._viewer_address = own_user_agent, viewer_address
         self._locator, self.sampler = locator, sampler
+        self._request_log = request_log
         self.viewers = Viewers()
         self._guests = Viewers()  # get only their playlists here, and count where they get their media
+        self._tokens = TokenUse()
         self._report = Report()
         self._objects = Counter[tuple[str, str]]()  # by path and query
         self._clients: dict[tuple[str, str], set[str]] = {}  # of those with a query
@@ -59,6 +67,12 @@ class LogCounter:
     def count(self, lines: list[LogLine]) -> None:
         """Count some requests."""
         report, own = self._report, self._own_user_agent
+        for line in lines:
+            if line.forwarded:
+                line.address = self._viewer_address(line.address, line.forwarded)
+            if self._request_log and line.ended_s and not line.for_node and line.user_agent != own:
+                self._request_log.add(_entry(line), line.ended_s)
+        lines = [line for line in lines if line.is_counted]
         report.counts.update([("nginx_served", line.cache_status) for line in lines if line.cache_status])
         served = [line for line in lines if line.status not in _NOT_SERVED and line.user_agent != own]
         report.batch.requests += len(served)
@@ -78,11 +92,17 @@ class LogCounter:
                 hits, size_bytes = report.service_hits.get(name := line.service.removeprefix("@"), (0, 0))
                 report.service_hits[name] = (hits + 1, size_bytes + line.size_bytes)
 
+    def answer(self, question: Question) -> None:
+        """Put the answer to a question of the main process into the next report."""
+        self._report.answers[question.number] = self._tokens.addresses(question.token_ids, time.monotonic())
+
     def take_report(self) -> Report:
         """What was counted since the last call."""
         report, now = self._report, time.monotonic()
         self._guests.count(now)  # forgets those who have left
         report.viewers = self.viewers.count(now)
+        if self._tokens.overflowed:
+            report.counts["tokens_overflowed", ""], self._tokens.overflowed = self._tokens.overflowed, 0
         for (path, query), count in self._objects.most_common(SEGMENTS_MAX):
             target = encode_path(path) + (f"?{query}" if query else "")
             report.batch.segments[target] = count
@@ -98,8 +118,8 @@ class LogCounter:
     def _count_viewers(self, lines: list[LogLine]) -> None:
         now, record, arrived = time.monotonic(), self.viewers.record, self._report.arrived
         for line in lines:
-            if line.forwarded:
-                line.address = self._viewer_address(line.address, line.forwarded)
+            if line.token_id and line.status != _REFUSED:
+                self._tokens.record(line.token_id, line.address, now)
             session = session_id(line.cmcd, line.cmcd_session) if line.cmcd or line.cmcd_session else ""
             name = session or client_name(line.address, line.user_agent)
             if line.entry and kind_of(line.path) is Kind.PLAYLIST:
@@ -116,3 +136,21 @@ class LogCounter:
                 fields = (line.cmcd_object, line.cmcd_request, line.cmcd_session, line.cmcd_status)
                 if sample := sample_of(parse(line.cmcd, fields), line.address):
                     self._report.samples.append((self._locator.place_of_address(line.address), sample))
+
+
+def _entry(line: LogLine) -> Entry:
+    service = "" if line.service == NO_SERVICE else line.service.removeprefix("@")
+    return Entry(
+        viewer=line.address,
+        session=session_id(line.cmcd, line.cmcd_session) if line.cmcd or line.cmcd_session else "",
+        token_id=line.token_id,
+        subscriber_id=line.subscriber_id,
+        service=service,
+        method=line.method,
+        path=encode_path(line.path.removeprefix(f"/@{service}") if service else line.path),
+        status=line.status,
+        bytes=line.size_bytes,
+        duration_ms=round(1000 * line.duration_s),
+        cache=cache_result(line.sent_cache_status, line.status),
+        user_agent=line.user_agent,
+    )

@@ -20,6 +20,7 @@ from edge.decide.routing import Place
 from edge.decide.sites import Sites
 from edge.http.response import Vary
 from edge.state.quality import Sample
+from edge.state.token_use import Addresses
 from edge.state.traffic import Batch
 from edge.wire.keys import KeyRing
 
@@ -59,7 +60,7 @@ class Setup:
 
 @dataclass(frozen=True, slots=True)
 class State:
-    """All further messages to a worker."""
+    """A further message to a worker, whenever something of this changes."""
 
     version: int
     workers: int  # how many there are
@@ -68,6 +69,14 @@ class State:
     ring: KeyRing
     node_urls: Mapping[str, set[str]]
     sites: Sites
+
+
+@dataclass(frozen=True, slots=True)
+class Question:
+    """Asks a worker for `TokenUse.addresses`. Its next report has the answer."""
+
+    number: int
+    token_ids: tuple[str, ...]
 
 
 @dataclass(slots=True)
@@ -93,6 +102,7 @@ class Report:
     service_hits: dict[str, tuple[int, int]] = field(default_factory=dict)  # number and bytes, by name
     uses: dict[int, Uses] = field(default_factory=dict)  # by `Sharing.number`
     counts: Counter[tuple[str, str]] = field(default_factory=Counter)  # by metric and reason
+    answers: dict[int, Addresses] = field(default_factory=dict)  # by `Question.number`
 
 
 class Epoch(NamedTuple):
@@ -113,7 +123,7 @@ class Epoch(NamedTuple):
         os.lseek(self.fd, 1, os.SEEK_CUR)
 
 
-def send_message(writer: asyncio.StreamWriter, message: Setup | State | Report) -> None:
+def send_message(writer: asyncio.StreamWriter, message: Setup | State | Question | Report) -> None:
     """Write a message to the other process."""
     data = pickle.dumps(message)
     writer.write(_SIZE.pack(len(data)) + data)

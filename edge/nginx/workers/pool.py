@@ -1,13 +1,14 @@
 """Starts the worker processes, keeps them informed, and starts them again if they end or hang."""
 
 import asyncio
+import itertools
 import logging
 import os
 import secrets
 import socket
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Collection, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 from dataclasses import replace
 from hmac import compare_digest
@@ -22,6 +23,7 @@ from edge.nginx.shared_folder import FIELD, SharedFolder
 from edge.nginx.workers.messages import (
     RELAY_HEADER,
     Epoch,
+    Question,
     Report,
     Setup,
     State,
@@ -29,11 +31,13 @@ from edge.nginx.workers.messages import (
     send_message,
 )
 from edge.nginx.workers.worker import BACKLOG, CLOSE_S, Files
+from edge.state.token_use import Addresses
 
 log = logging.getLogger(__name__)
 
 SILENCE_MAX_S = 10.0  # a worker reports every second
 START_MAX_S = 60.0
+_ANSWER_S = 2.0
 _RESTART_MIN_S, _RESTART_MAX_S = 0.1, 10.0
 _UNREAD_MAX_BYTES = 16 * 1024 * 1024
 
@@ -46,7 +50,6 @@ async def worker_process(files: Files) -> AsyncIterator[int]:
     process = subprocess.Popen(  # noqa: ASYNC220, S603  (asyncio cannot wait for children of process 1)
         (sys.executable, "-P", "-m", "edge.nginx.workers", *map(str, files)),
         stdin=subprocess.DEVNULL,
-        stdout=subprocess.DEVNULL,
         env=os.environ | {"PYTHONPATH": os.pathsep.join(filter(None, paths))},
         pass_fds=files,
     )
@@ -91,6 +94,8 @@ class WorkerPool:
         self.pids: dict[int, int] = {}  # by number of the worker
         self.reports: dict[int, Report] = {}  # the last one of each that runs
         self.restarts = 0
+        self._questions = itertools.count()
+        self._answers: dict[int, asyncio.Queue[Addresses]] = {}  # by number of the question
 
     @property
     def is_ready(self) -> bool:
@@ -152,6 +157,22 @@ class WorkerPool:
             elif not channel.is_closing():
                 send_message(channel, self._state)
 
+    async def ask(self, token_ids: Collection[str]) -> list[Addresses]:
+        """`TokenUse.addresses` of each worker that answers in time."""
+        question, answers = Question(next(self._questions), tuple(token_ids)), list[Addresses]()
+        channels = [one for one in self._channels.values() if not one.is_closing()]
+        arriving = self._answers[question.number] = asyncio.Queue()
+        try:
+            for channel in channels:
+                send_message(channel, question)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_ANSWER_S):
+                    while len(answers) < len(channels):
+                        answers.append(await arriving.get())
+        finally:
+            del self._answers[question.number]
+        return answers
+
     def end_reuse(self) -> None:
         """Make workers ask again for every response."""
         if self._epoch:
@@ -204,6 +225,9 @@ class WorkerPool:
                 async with asyncio.timeout(SILENCE_MAX_S if number in self.reports else START_MAX_S):
                     self.reports[number] = await receive_message(reader)
                 self._on_report(number, self.reports[number])
+                for question, answer in self.reports[number].answers.items():
+                    if arriving := self._answers.get(question):
+                        arriving.put_nowait(answer)
 
 
 def _listen(folder: SharedFolder, number: int) -> socket.socket:

@@ -28,6 +28,7 @@ from edge.nginx.workers.viewer import Headers, Viewer
 from edge.public.geo import Locator
 from edge.public.parser import RequestParser
 from edge.public.proxies import Proxies
+from edge.public.restrictions import PlaceGuard
 from edge.public.shards import shard_number
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
@@ -50,6 +51,7 @@ class WorkerServer:
     ) -> None:
         config = setup.config
         self._setup, self._counter, self._locator = setup, counter, locator
+        self._address_header = config.routing.address_header.lower()
         self._services, self._rng = ServiceIndex(), random.Random()
         self._parser = RequestParser(
             self._services,
@@ -65,7 +67,8 @@ class WorkerServer:
             from edge.nginx.workers import tokens  # noqa: PLC0415
 
             self.tokens = tokens.WorkerTokens(setup, state, self._services)
-        self.refused = Counter[str]()  # tokens, by reason
+        self._places = PlaceGuard(locator, state.protection.restricted)
+        self.refused = Counter[str]()  # tokens and addresses, by reason
         self._connections: dict[asyncio.StreamWriter, bool] = {}  # whether each has a request
         self.update(state)
 
@@ -73,6 +76,7 @@ class WorkerServer:
         """Use a new state of the main process."""
         self.version = state.version
         self._services.update(state.protection.table)
+        self._places.update(state.protection.restricted)
         if self.tokens:
             self.tokens.update(state)
 
@@ -108,12 +112,12 @@ class WorkerServer:
         path, _, query = target.partition("#")[0].partition("?")
         viewer = None
         with suppress(BadTargetError):
-            request = self._parser.parse_head(method, path, query, Headers.parse(lines))
+            request = self._parser.parse_head(method, path, query, Headers.parse(lines, self._address_header))
             if self.tokens and path == AUTHORIZE_PATH:
-                writer.write(self._authorization(self.tokens.answer(request)))
+                writer.write(self._authorization(self.tokens.answer(request, self._places)))
                 return True
             token = self.tokens.guard.authorize(request) if self.tokens else None
-            if not isinstance(token, Response):
+            if not (isinstance(token, Response) or self._places.authorize(request)):
                 steering = self._setup.config.steering
                 shard = shard_number(request, steering.shards, self._rng) if steering.enabled else 0
                 viewer = Viewer(

@@ -1,12 +1,16 @@
 """Signed URLs in a worker, with the keys and services that the main process has read."""
 
 import time
+from pathlib import Path
 
 from edge.http.request import Request
 from edge.http.response import Response
 from edge.http.services import ServiceIndex
 from edge.nginx.authorize import authorize
+from edge.nginx.revoked import RevokedIds
+from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers.messages import Setup, State
+from edge.public.restrictions import PlaceGuard
 from edge.public.signing.guard import TokenGuard
 from edge.public.signing.uris import SignedUris
 from edge.public.signing.verifier import Verifiers
@@ -22,7 +26,8 @@ class WorkerTokens:
         uris = SignedUris(
             config.signing, config.public.scheme, setup.public_url, lambda: self._state.node_urls, services
         )
-        self.guard = TokenGuard(self._verifiers, uris, state.protection, lambda: self._state.ring)
+        revoked = RevokedIds(SharedFolder(Path(config.nginx.folder)))
+        self.guard = TokenGuard(self._verifiers, uris, state.protection, lambda: self._state.ring, revoked)
         self._reported = 0
 
     def update(self, state: State) -> None:
@@ -31,9 +36,9 @@ class WorkerTokens:
         self._verifiers.use_contents(state.keys)
         self.guard.update_services(state.protection)
 
-    def answer(self, request: Request) -> Response:
-        """The response to nginx's question about a token."""
-        return authorize(self.guard, self._services, request)
+    def answer(self, request: Request, places: PlaceGuard) -> Response:
+        """The response to nginx's question about a viewer."""
+        return authorize(self.guard, places, self._services, request)
 
     def take_verified(self) -> int:
         """The number of signatures that were verified since the last call."""

@@ -25,6 +25,8 @@ class Totals:
         quality: gets CMCD data.
         grants: count the responses that workers have used again.
         guard: counts tokens; None: no path needs one.
+        refused: counts viewers in excluded countries and networks, by reason.
+        log_lines: counts the lines of the access log, by result.
     """
 
     def __init__(
@@ -34,6 +36,9 @@ class Totals:
         quality: QualityMonitor,
         grants: Grants,
         guard: "TokenGuard | None",
+        *,
+        refused: dict[str, int],
+        log_lines: dict[str, int],
     ) -> None:
         self._cache, self._traffic, self._quality, self._grants, self._guard = (
             cache,
@@ -42,6 +47,7 @@ class Totals:
             grants,
             guard,
         )
+        self._refused, self._log_lines = refused, log_lines
         self.demand = Demand()
         # By the names of metrics.
         self.totals = dict.fromkeys(access_log.METRICS, 0)
@@ -75,9 +81,13 @@ class Totals:
             self.totals[metric] += count
         elif reason in self.reasons.get(metric, ()):
             self.reasons[metric][reason] += count
+        elif metric == "tokens_overflowed":
+            self._traffic.tokens.overflowed += count
         elif metric == "cache_collapsed":
             self._cache.counters.collapsed += count
-        elif self._guard and metric == "signing_refused":
-            self._guard.refused[reason] += count
+        elif metric == "log_lines":
+            self._log_lines[reason] += count
+        elif self._guard and metric == "refused":
+            (self._refused if reason in self._refused else self._guard.refused)[reason] += count
         elif self._guard and metric == "signing_verified":
             self._guard.verifiers.verified_elsewhere += count

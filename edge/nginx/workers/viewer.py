@@ -35,11 +35,13 @@ class Headers(dict[str, str]):
     __slots__ = ()
 
     @classmethod
-    def parse(cls, lines: list[str]) -> "Headers":
-        """From lines as nginx writes them."""
-        return cls(
-            {name.lower(): value for name, _, value in [line.partition(": ") for line in reversed(lines)]}
-        )
+    def parse(cls, lines: list[str], joined: str = "") -> "Headers":
+        """From lines as nginx writes them. All lines of the field `joined`, in lower case, count as one list."""
+        fields = [line.partition(": ") for line in lines]
+        headers = cls({name.lower(): value for name, _, value in reversed(fields)})
+        if len(headers) < len(fields) and joined in headers:
+            headers[joined] = ", ".join([value for name, _, value in fields if name.lower() == joined])
+        return headers
 
     def __contains__(self, name: object) -> bool:
         return isinstance(name, str) and super().__contains__(name.lower())

@@ -9,17 +9,19 @@ from pathlib import Path
 from typing import NamedTuple
 
 from edge.net.lag import LagMeter
+from edge.net.log_file import RESULTS
 from edge.net.logs import configure_logging
 from edge.net.machine import allow_open_files
 from edge.nginx.access_log import AccessLog
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers.counting import LogCounter
-from edge.nginx.workers.messages import Epoch, Report, Setup, State, receive_message, send_message
+from edge.nginx.workers.messages import Epoch, Question, Report, Setup, State, receive_message, send_message
 from edge.nginx.workers.node_client import HEAD_MAX_BYTES
 from edge.nginx.workers.server import WorkerServer
 from edge.public.geo import Locator
 from edge.public.proxies import Proxies
 from edge.public.quality import SAMPLES_PER_S, Sampler
+from edge.public.request_log import RequestLog
 
 REPORT_EVERY_S = 0.1
 REPORT_AT_LEAST_S = 1.0
@@ -55,14 +57,24 @@ class _Worker:
         self._locator = Locator(config.routing, must_exist=False)
         self._log = AccessLog(SharedFolder(Path(config.nginx.folder)).access_log_of(setup.number))
         sampler = Sampler(SAMPLES_PER_S) if config.quality.enabled else None
+        self._log_lines, self._reported_lines = dict.fromkeys(RESULTS, 0), dict.fromkeys(RESULTS, 0)
+        self._request_log = (
+            RequestLog(config, self._locator, self._log_lines) if config.log.access_path else None
+        )
         self._counter = LogCounter(
-            setup.own_user_agent, Proxies(config.routing).viewer_address, self._locator, sampler
+            setup.own_user_agent,
+            Proxies(config.routing).viewer_address,
+            self._locator,
+            sampler,
+            self._request_log,
         )
         self._server = WorkerServer(setup, state, epoch, self._counter, self._locator)
         self._update(state)
 
     async def run(self, listener: socket.socket, channel: asyncio.StreamReader) -> None:
         self._log.open()
+        if self._request_log:
+            self._request_log.file.start()
         accepting = await asyncio.start_unix_server(
             self._server.serve, sock=listener, limit=HEAD_MAX_BYTES, backlog=BACKLOG
         )
@@ -75,15 +87,24 @@ class _Worker:
             for task in tasks:
                 task.cancel()
             accepting.close()
-            self._log.close()
+            self._close_logs()
             await self._server.close(CLOSE_S)
             await asyncio.gather(*tasks, return_exceptions=True)
 
+    def _close_logs(self) -> None:
+        if self._request_log:
+            self._counter.count(self._log.read_chunk())
+            self._request_log.file.close()
+        self._log.close()
+
     async def _follow(self, channel: asyncio.StreamReader) -> None:
         while True:
-            state = await receive_message(channel)
-            self._server.update(state)
-            self._update(state)
+            message = await receive_message(channel)
+            if isinstance(message, Question):
+                self._counter.answer(message)
+            else:
+                self._server.update(message)
+                self._update(message)
 
     def _update(self, state: State) -> None:
         if state.sites != self._locator.sites:
@@ -98,7 +119,11 @@ class _Worker:
             self._counter.count(self._log.read_chunk())
             if (now := time.monotonic()) >= due_at:
                 due_at, report = now + REPORT_EVERY_S, self._report()
-                is_news = report.counts or (report.viewers, report.version) != (last.viewers, last.version)
+                is_news = (
+                    report.counts
+                    or report.answers
+                    or (report.viewers, report.version) != (last.viewers, last.version)
+                )
                 if is_news or now >= sent_at + REPORT_AT_LEAST_S:
                     last, sent_at = report, now
                     send_message(self._channel, report)
@@ -112,10 +137,14 @@ class _Worker:
         report.uses, server.replies.uses = server.replies.uses, {}
         for metric, counts in (
             ("worker_requests", server.replies.counts),
-            ("signing_refused", server.refused),
+            ("refused", server.refused),
         ):
             report.counts.update({(metric, reason): count for reason, count in counts.items()})
             counts.clear()
+        before, self._reported_lines = self._reported_lines, dict(self._log_lines)  # a thread counts them
+        for result, count in self._reported_lines.items():
+            if count != before[result]:
+                report.counts["log_lines", result] = count - before[result]
         totals = self._log.take_counts()
         totals["cache_collapsed"], server.replies.collapsed = server.replies.collapsed, 0
         totals["signing_verified"] = server.tokens.take_verified() if server.tokens else 0

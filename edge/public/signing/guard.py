@@ -6,6 +6,7 @@ Each token is verified once and then remembered until it expires, so a cache hit
 import math
 import re
 from collections.abc import Callable, Sequence
+from collections.abc import Container as Contains
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -22,6 +23,7 @@ from edge.public.signing.token import REASONS, Grant, TokenError
 from edge.public.signing.uris import SignedUris
 from edge.public.signing.verifier import VALID_MAX, TokenVerifier, Verifiers
 from edge.state.bounded import BoundedDict
+from edge.state.revocations import Holder
 from edge.wire.keys import KeyRing
 
 _TOKEN = f"{TOKEN_FIELD}="
@@ -52,17 +54,23 @@ class TokenGuard:
         uris: by which signers know objects.
         protection: which paths need a token.
         ring: returns the cluster's keys.
+        revoked: has the ids of tokens and subscribers that are refused.
     """
 
     def __init__(
-        self, verifiers: Verifiers, uris: SignedUris, protection: Protection, ring: Callable[[], KeyRing]
+        self,
+        verifiers: Verifiers,
+        uris: SignedUris,
+        protection: Protection,
+        ring: Callable[[], KeyRing],
+        revoked: Contains[str],
     ) -> None:
         self.verifiers = verifiers
         self.protection = protection
         self.seals = Seals(verifiers, lambda: self.protection, ring)
         self.rule = lru_cache(_REMEMBERED_PATHS)(self._find_rule)
         self.refused = dict.fromkeys(REASONS, 0)
-        self._uris = uris
+        self._uris, self._revoked = uris, revoked
         verifiers.use(protection.table)
         # By token, whether it is in the query, scheme, Host and folder. Most requests need no other check.
         self._folders = BoundedDict[tuple[str, bool, str, str, str], _ForFolder](VALID_MAX)
@@ -94,6 +102,7 @@ class TokenGuard:
             and known.accepted.verifier is rule.verifier
             and known.generation == generation
             and now < known.until
+            and not self._is_revoked(known.accepted.grant.holder)
         ):
             return known.accepted
         try:
@@ -147,6 +156,8 @@ class TokenGuard:
         for number, token in enumerate(tokens):
             try:
                 grant = rule.verifier.verify(token)
+                if self._is_revoked(grant.holder):
+                    raise TokenError("revoked", grant.holder)
                 uri = self._allowed_uri(request, grant, path, query, rule)
             except TokenError as error:
                 if refused is None or refused.reason == "missing":
@@ -159,7 +170,12 @@ class TokenGuard:
     def refuse(self, error: TokenError) -> Response:
         """The response to a request without a valid token."""
         self.refused[error.reason] += 1
-        return text_response(403, f"signed URL: {error.reason}: the token {error}\n", NO_STORE)
+        response = text_response(403, f"signed URL: {error.reason}: the token {error}\n", NO_STORE)
+        response.holder = error.holder
+        return response
+
+    def _is_revoked(self, holder: Holder) -> bool:
+        return holder.token_id in self._revoked or holder.subscriber_id in self._revoked
 
     def _sealed(self, request: Request, rule: Rule) -> AcceptedToken | None:
         """The token in the path of a request, if it has a valid seal."""
@@ -168,7 +184,9 @@ class TokenGuard:
         folder = request.scope + request.marks.folder
         if not self.seals.is_valid(token, request.key.service.name, folder, rule.verifier.wall()):
             return None
-        grant = Grant(Container(prefix=folder), 0, int(token.expires) + 1, int(token.expires))
+        if self._is_revoked(holder := Holder(token.ident, token.subscriber)):
+            return None
+        grant = Grant(Container(prefix=folder), 0, int(token.expires) + 1, int(token.expires), holder=holder)
         return AcceptedToken(token.jwt, grant, request.path, rule.verifier, True, "", self.seals)
 
     def _find_rule(self, path: str) -> Rule | None:
@@ -188,7 +206,7 @@ class TokenGuard:
                 return uri
             if (rest := _NOT_SIGNED.sub("", query).lstrip("&")) and _allows(grant.container, uri, f"?{rest}"):
                 return uri
-        raise TokenError("uri")
+        raise TokenError("uri", grant.holder)
 
 
 def _allows(container: Container, uri: str, query: str = "") -> bool:

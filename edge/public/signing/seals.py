@@ -64,9 +64,7 @@ class Seals:
 
     def seal(self, jwt: str, grant: Grant, service: str, folder: str) -> PathToken:
         """A verified token, sealed for a raw folder inside the cluster that it is valid for."""
-        # Not of the signature, of which a viewer could make several valid ones.
-        ident = hashlib.sha256(jwt.rpartition(".")[0].encode()).hexdigest()[:16]
-        token = PathToken(ident, _NO_SECRET_ID, str(math.floor(grant.valid_until) - 1), _NO_SEAL, jwt)
+        token = PathToken(*grant.holder, _NO_SECRET_ID, str(math.floor(grant.valid_until) - 1), _NO_SEAL, jwt)
         secret = self._for_new.get((service, grant.key)) if self.secrets else None
         return (
             token._replace(secret_id=secret.ident, seal=_digest(secret, token, folder)) if secret else token

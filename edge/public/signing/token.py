@@ -17,6 +17,7 @@ from msgspec import Meta, Struct
 from edge.config import SigningConfig
 from edge.public.signing.container import Container, ContainerError, parse_container
 from edge.public.signing.keys import Key
+from edge.state.revocations import Holder, Id, subscriber_id, token_id
 
 TOKEN_MAX = 3072  # characters; cookies end at 4,096 bytes (RFC 6265 §6.1)
 REASONS = {
@@ -31,6 +32,7 @@ REASONS = {
     "early": "is not valid yet",
     "expired": "has expired",
     "uri": "is not valid for this URI",
+    "revoked": "is revoked",
 }
 _SUPPORTED = frozenset(
     ("iss", "aud", "exp", "nbf", "iat", "sub", "cdniv", "cdnicrit", "cdniuc", "cdniets", "cdnistt", "cdnistd")
@@ -42,11 +44,11 @@ _jws = PyJWS(algorithms=["HS256", "ES256", "EdDSA"])
 
 
 class TokenError(ValueError):
-    """A token is invalid; `reason` is a key of `REASONS`."""
+    """A token is invalid; `reason` is a key of `REASONS`. It has a `holder` if its signature is valid."""
 
-    def __init__(self, reason: str) -> None:
+    def __init__(self, reason: str, holder: Holder | None = None) -> None:
         super().__init__(REASONS[reason])
-        self.reason = reason
+        self.reason, self.holder = reason, holder
 
 
 Time = Annotated[float, Meta(ge=0, le=_FOREVER)]
@@ -65,6 +67,8 @@ class _Claims(Struct, frozen=True):
     cdnistt: int = 0
     cdniets: Annotated[float, Meta(gt=0, le=_FOREVER)] | None = None
     cdnistd: Annotated[int, Meta(ge=0)] = 0
+    sub: Any = None
+    edge_id: Id | None = None  # a renewed token keeps the id of the first one
 
 
 class _Header(Struct, frozen=True):
@@ -93,6 +97,7 @@ class Grant:
     expires: float  # without the leeway
     renewal: Renewal | None = None  # None: the token is not renewed
     key: bytes = field(default=b"", repr=False)  # `Key.material` of the one that has verified it
+    holder: Holder = Holder()  # noqa: RUF009  (a tuple)
 
 
 def has_compact_form(token: str) -> bool:
@@ -118,14 +123,18 @@ def verify_token(token: str, keys: Sequence[Key], config: SigningConfig) -> Gran
     fits = [key for key in keys if key.algorithm == known.alg and (not known.kid or key.kid == known.kid)]
     if not fits:
         raise TokenError("key")
-    return _check_claims(*_verify_signature(token, fits), config)
+    return _check_claims(token, *_verify_signature(token, fits), config)
 
 
 def renew_token(renewal: Renewal, grant: Grant, key: Key, now: float) -> tuple[str, Grant]:
     """A token like the old one that expires later, and what it grants."""
     claims = msgspec.json.decode(renewal.claims)
     expires = int(now + renewal.lifetime_s)
-    changed = {"exp": expires, **({"iat": int(now)} if "iat" in claims else {})}
+    changed = {
+        "exp": expires,
+        "edge_id": grant.holder.token_id,
+        **({"iat": int(now)} if "iat" in claims else {}),
+    }
     later = replace(grant, valid_until=expires + grant.valid_until - grant.expires, expires=expires)
     return create_token(claims | changed, key), later
 
@@ -148,7 +157,7 @@ def _verify_signature(token: str, keys: Sequence[Key]) -> tuple[bytes, Key]:
     raise TokenError("signature")
 
 
-def _check_claims(payload: bytes, key: Key, config: SigningConfig) -> Grant:
+def _check_claims(token: str, payload: bytes, key: Key, config: SigningConfig) -> Grant:
     try:
         claims = msgspec.json.decode(payload, type=_Claims)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -170,4 +179,6 @@ def _check_claims(payload: bytes, key: Key, config: SigningConfig) -> Grant:
     if claims.cdnistt == RENEW_BY_COOKIE and claims.cdniets:
         renewal = Renewal(claims.cdniets, claims.cdnistd, payload)
     valid_from, valid_until = claims.nbf - config.leeway_s, claims.exp + config.leeway_s
-    return Grant(allowed, valid_from, valid_until, claims.exp, renewal, key.material)
+    subscriber = subscriber_id(str(claims.sub)) if isinstance(claims.sub, str | int) else ""
+    holder = Holder(claims.edge_id or token_id(token), subscriber)
+    return Grant(allowed, valid_from, valid_until, claims.exp, renewal, key.material, holder)

@@ -64,9 +64,9 @@ class TokenVerifier:
         grant = self._valid.get(token) or self._verify(token)
         now = self.wall()
         if now >= grant.valid_until:
-            raise TokenError("expired")
+            raise TokenError("expired", grant.holder)
         if now < grant.valid_from:
-            raise TokenError("early")
+            raise TokenError("early", grant.holder)
         return grant
 
     def unchanged_for_s(self, grant: Grant) -> float:

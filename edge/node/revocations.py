@@ -1,0 +1,155 @@
+"""Revocations at this node: takes operators' orders, ends them in time, and fetches what the streams no longer have."""
+
+import asyncio
+import base64
+import heapq
+import logging
+import math
+import re
+import time
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+
+from edge.gossip.events import EventRejectedError
+from edge.gossip.purges import Order
+from edge.model import ConfigError, Member
+from edge.node.events import DurableEvents
+from edge.node.member_queries import MemberQueries
+from edge.state.revocations import (
+    ID_PATTERN,
+    REVOCATIONS_MAX,
+    REVOKED_FOR_MAX_S,
+    REVOKED_FOR_S,
+    Id,
+    Revocation,
+    Revocations,
+    record_keys,
+    subscriber_id,
+    token_id,
+)
+
+log = logging.getLogger(__name__)
+
+TABLE_PATH = "/v1/sync/revocations"
+CHECK_EVERY_S = 60.0  # for revocations that have ended, and for those that another node has
+PATIENCE_S = 3.0  # at the start, for a first member
+LISTED_MAX = 1000
+_ASKED_AT_ONCE = 3
+_FETCH_S = 3.0
+_RETRY_S = 2.0
+_MERGED_AT_ONCE = 1000
+_LEEWAY_MAX_S = 300
+_ID = re.compile(ID_PATTERN)
+_JWT = re.compile(r"(?<![\w-])ey[\w-]++=*+\.(ey[\w-]++)=*+\.[\w-]*+", re.ASCII)
+
+Table = dict[Id, Revocation]
+
+
+class _Claims(msgspec.Struct):
+    exp: float = math.inf
+    edge_id: Id | None = None
+
+
+class Revoker:
+    """Keeps the table of this node equal to those of the others.
+
+    Args:
+        table: of this node.
+        events: takes the orders.
+        queries: asks other members.
+    """
+
+    def __init__(self, table: Revocations, events: DurableEvents, queries: MemberQueries) -> None:
+        self.table, self._events, self._queries = table, events, queries
+        self._has_gap = asyncio.Event()
+        table.on_gap = self._has_gap.set
+        self._checks = 0
+
+    async def order(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """Revoke `tokens` or `subscribers` on all nodes, perhaps for `ttl_s`; or `undo` that.
+
+        Raises:
+            ConfigError: a token is malformed.
+            EventRejectedError: too many are revoked, or this node cannot take the order now.
+        """
+        now_s = self._events.wall_s()
+        ends = dict.fromkeys(map(subscriber_id, fields.get("subscribers", ())), 0.0)
+        ends |= (read_token(text, f"tokens[{at}]") for at, text in enumerate(fields.get("tokens", ())))
+        default_s = min(max(REVOKED_FOR_S, max(ends.values()) + _LEEWAY_MAX_S - now_s), REVOKED_FOR_MAX_S)
+        until_s = 0 if fields.get("undo") else math.ceil(now_s + fields.get("ttl_s", default_s))
+        if len(self.table.entries) + sum(one not in self.table.entries for one in ends) > REVOCATIONS_MAX:
+            raise EventRejectedError(f"at most {REVOCATIONS_MAX:,} ids can be revoked; wait until some end")
+        orders = [Order(key, str(until_s)) for key in record_keys(list(ends))]
+        return await self._events.append(orders) | {"ids": list(ends), "until": until_s}
+
+    def status(self, ident: str = "") -> dict[str, Any]:
+        """The latest revocations, or that of one id."""
+        entries = self.table.entries
+        current = (one for one in ((ident,) if ident else entries) if one in self.table)
+        latest = heapq.nlargest(LISTED_MAX, current, key=lambda one: entries[one].rank)
+        return {
+            "self": self._events.node_name,
+            "count": self.table.revoked,
+            "revocations": [{"id": one, "until": entries[one].until_s} for one in latest],
+        }
+
+    def table_for(self, digest: str) -> Table:
+        """The answer to a member whose table has this digest."""
+        return {} if digest == str(self.table.digest) else self.table.entries
+
+    async def catch_up(self) -> None:
+        """Fetch the revocations of other members, if there are any. A new node must not serve without them."""
+        end = time.monotonic() + PATIENCE_S
+        while not self._queries.knows_others and time.monotonic() < end:  # noqa: ASYNC110
+            await asyncio.sleep(0.02)
+        if not await self._fetch(self._queries.members()[:_ASKED_AT_ONCE]):
+            self._has_gap.set()
+
+    async def run(self) -> None:
+        """Work until cancelled."""
+        while True:
+            self.table.expire(self._events.wall_s())
+            with suppress(TimeoutError):
+                async with asyncio.timeout(CHECK_EVERY_S):
+                    await self._has_gap.wait()
+            members, has_gap = self._queries.members(), self._has_gap.is_set()
+            self._has_gap.clear()
+            self._checks += 1
+            in_turn = members[self._checks % max(1, len(members)) :][:1]
+            if not await self._fetch(members[:_ASKED_AT_ONCE] if has_gap else in_turn) and has_gap:
+                self._has_gap.set()
+                await asyncio.sleep(_RETRY_S)
+
+    async def _fetch(self, members: list[Member]) -> bool:
+        """Merge the tables of some members; return whether any has answered."""
+        if not members:
+            return False
+        target, version = f"{TABLE_PATH}?digest={self.table.digest}", self.table.version
+        tables = await self._queries.ask(members, target, Table, _FETCH_S)
+        for table in tables.values():
+            now_s = self._events.wall_s()
+            for number, (ident, order) in enumerate(table.items(), 1):
+                if order.keep_s > now_s:
+                    self.table.merge(ident, order)
+                if not number % _MERGED_AT_ONCE:
+                    await asyncio.sleep(0)
+        if self.table.version != version:
+            log.info("fetched revocations from other nodes; %d ids are revoked", self.table.revoked)
+        return bool(tables)
+
+
+def read_token(text: str, where: str) -> tuple[str, float]:
+    """The id of a token that is given whole, in a URL or by its id; and when it expires, or 0 if that is unknown.
+
+    Raises:
+        ConfigError: the text is none of these. The message does not repeat it, because it may be a secret.
+    """
+    if _ID.fullmatch(text):
+        return text, 0.0
+    if found := _JWT.search(text):
+        with suppress(ValueError, msgspec.DecodeError, RecursionError):
+            claims = msgspec.json.decode(base64.urlsafe_b64decode(found[1] + "=="), type=_Claims)
+            return claims.edge_id or token_id(found[0]), claims.exp
+    raise ConfigError(where, "is no token", "give a JWT, a signed URL, or an id of 16 hexadecimal digits")

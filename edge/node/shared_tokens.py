@@ -1,0 +1,82 @@
+"""Finds tokens that are used from many addresses, by asking all members (`edge.state.token_use`)."""
+
+import asyncio
+import time
+import zlib
+from collections.abc import Awaitable, Callable, Collection
+from typing import Any
+
+from edge.decide.networks import parse_address
+from edge.node.member_queries import MemberQueries
+from edge.state.revocations import Id, Revocations
+from edge.state.token_use import WINDOW_S, Addresses, merge_addresses
+from edge.state.view import ClusterView
+
+USE_PATH = "/v1/sync/tokens"
+MANY_ADDRESSES = 5  # a phone that moves between Wi-Fi and a mobile network, with IPv4 and IPv6, has four
+_ROUND_S = 3.0
+_REUSED_S = 1.0  # the result of a search, because it makes every node work
+
+
+class SharedTokens:
+    """Searches the cluster.
+
+    Args:
+        view: the current state of the cluster.
+        queries: asks the other members.
+        local: `TokenUse.addresses` of all processes of this node.
+        revocations: of this node.
+    """
+
+    def __init__(
+        self,
+        view: Callable[[], ClusterView],
+        queries: MemberQueries,
+        local: Callable[[Collection[str]], Awaitable[Addresses]],
+        revocations: Revocations,
+    ) -> None:
+        self._view, self._queries, self._local, self._revocations = view, queries, local, revocations
+        self._lock = asyncio.Lock()
+        self._found: dict[str, Addresses] = {}  # by node
+        self._found_at = float("-inf")
+
+    async def own_use(self, token_ids: Collection[str]) -> Addresses:
+        """This node's part of a round. It has checksums in place of addresses."""
+        found = await self._local(token_ids)
+        return merge_addresses([{one: map(_checksum, addresses) for one, addresses in found.items()}])
+
+    async def search(self, addresses_min: int) -> dict[str, Any]:
+        """The tokens that were used from at least so many addresses lately, those with the most first."""
+        async with self._lock:
+            if time.monotonic() >= self._found_at + _REUSED_S:
+                found = await self._round(())
+                if candidates := merge_addresses(found.values()):
+                    found |= await self._round(candidates)
+                self._found, self._found_at = found, time.monotonic()
+        found, view = self._found, self._view()
+        tokens = [
+            {
+                "id": one,
+                "addresses": len(addresses),
+                "nodes": sum(one in part for part in found.values()),
+                "revoked": one in self._revocations,
+            }
+            for one, addresses in merge_addresses(found.values()).items()
+            if len(addresses) >= addresses_min
+        ]
+        missing = sorted(one.name for one in view.alive if one.name not in found)
+        return {"self": view.self_name, "window_s": WINDOW_S, "tokens": tokens, "missing": missing}
+
+    async def _round(self, token_ids: Collection[str]) -> dict[str, Addresses]:
+        target = f"{USE_PATH}?ids={'.'.join(token_ids)}"
+        own, others = await asyncio.gather(
+            self.own_use(token_ids),
+            self._queries.ask(self._queries.members(), target, dict[Id, list[str]], _ROUND_S),
+        )
+        return others | {self._view().self_name: own}
+
+
+def _checksum(address: str) -> str:
+    """The same for all addresses of an IPv6 network, because its devices change theirs."""
+    version, number = parse_address(address) or (0, 0)
+    return f"{zlib.crc32(f'{version} {number >> 64 if version == 6 else number}'.encode()):x}"

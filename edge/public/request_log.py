@@ -1,0 +1,101 @@
+"""The access log for operators: a line of JSON for each request of a viewer, the same with both backends."""
+
+import ipaddress
+import re
+import time
+import zlib
+from functools import lru_cache
+
+import msgspec
+
+from edge.config import Config
+from edge.decide.networks import parse_address
+from edge.http.marks import without_tokens
+from edge.http.request import client_name
+from edge.net.log_file import LogFile
+from edge.public.geo import Locator
+
+_TOKEN = re.compile(r"ey[\w-]{8,}+\.ey[\w-]++\.[\w-]*+", re.ASCII)  # a JWT, wherever a viewer has put it
+_PATH_MAX, _TEXT_MAX = 1024, 256
+
+
+class Entry(msgspec.Struct, kw_only=True, gc=False):
+    """One line. `RequestLog.add` completes it."""
+
+    time: str = ""  # at which the response ended
+    node: str = ""
+    viewer: str  # its address
+    country: str = ""
+    session: str = ""
+    token_id: str = ""
+    subscriber_id: str = ""
+    service: str = ""
+    method: str
+    path: str  # without marks and query
+    status: int
+    bytes: int  # of the body, as far as it was sent
+    duration_ms: int
+    cache: str = ""  # see `cache_result`
+    user_agent: str = ""
+
+
+class RequestLog:
+    """Writes entries.
+
+    Args:
+        config: says where, which, and with how much of each address.
+        locator: finds countries.
+        counts: see `LogFile`.
+    """
+
+    def __init__(self, config: Config, locator: Locator, counts: dict[str, int]) -> None:
+        self.file = LogFile(config.log.access_path, config.log.access_max_bytes, counts)
+        self._node, self._locator = config.node.name, locator
+        self._sample = config.log.access_sample
+        self._shortens = config.log.access_addresses == "short"
+        self._encode = msgspec.json.Encoder().encode
+
+    def add(self, entry: Entry, ended_s: float) -> None:
+        """Write an entry, if its viewer is in the sample. `ended_s` is in seconds since 1970."""
+        if self._sample < 1:
+            viewer = entry.session or client_name(entry.viewer, entry.user_agent)
+            if zlib.crc32(viewer.encode(errors="replace")) >= self._sample * 2**32:
+                return
+        second, ms = divmod(round(1000 * ended_s), 1000)
+        entry.time, entry.node = f"{_date_and_time(second)}.{ms:03}Z", self._node
+        entry.country = self._locator.country_of(entry.viewer)
+        entry.viewer = _network_of(entry.viewer) if self._shortens else _text(entry.viewer)
+        entry.path = _text(without_tokens(entry.path), _PATH_MAX)
+        entry.session, entry.user_agent = _text(entry.session), _text(entry.user_agent)
+        self.file.add(self._encode(entry) + b"\n")
+
+
+def cache_result(cache_status: str, status: int) -> str:
+    """hit, stale or miss, by the field Cache-Status of a response; nothing if no cache was asked."""
+    own = cache_status.rpartition(",")[2]
+    if "; hit" in own:
+        return "stale" if "; ttl=-" in own or "; detail=stale" in own else "hit"
+    if "; fwd=" not in own:
+        return ""
+    return "stale" if "; detail=" in own and status < 400 else "miss"  # the detail says why the fill failed
+
+
+def _text(text: str, length_max: int = _TEXT_MAX) -> str:
+    """What a viewer has sent, without tokens and without bytes that are not UTF-8."""
+    if ".ey" in text:
+        text = _TOKEN.sub("", text)
+    return text[:length_max] if text.isascii() else text[:length_max].encode(errors="replace").decode()
+
+
+@lru_cache(maxsize=8)
+def _date_and_time(second: int) -> str:
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(second))
+
+
+@lru_cache(maxsize=65_536)
+def _network_of(address: str) -> str:
+    """The first 24 bits of an IPv4 address, or 48 of an IPv6 address."""
+    version, number = parse_address(address) or (0, 0)
+    if version == 4:
+        return str(ipaddress.IPv4Address(number >> 8 << 8))
+    return str(ipaddress.IPv6Address(number >> 80 << 80)) if version else ""

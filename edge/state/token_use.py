@@ -1,0 +1,61 @@
+"""From which addresses each token was used lately.
+
+One process sees only some of a token's viewers. So a search has two rounds: each process names the tokens that it has
+seen from several addresses, and then all say from which addresses they have seen these.
+"""
+
+import heapq
+import math
+from collections.abc import Collection, Iterable, Mapping
+
+WINDOW_S = 60.0  # an address counts for between half of this and all of it
+CANDIDATES_MAX = 256  # tokens in a search
+ADDRESSES_MAX = 256  # of one token, in a process and in each half of the window
+TOKENS_MAX = 1 << 20
+
+Addresses = dict[str, list[str]]  # by id of the token
+
+
+class TokenUse:
+    """The addresses that one process has seen."""
+
+    def __init__(self) -> None:
+        self._current: dict[str, tuple[str, ...]] = {}
+        self._previous: dict[str, tuple[str, ...]] = {}
+        self._turn_at = -math.inf
+        self.overflowed = 0  # requests whose token did not fit
+
+    def record(self, token_id: str, address: str, now: float) -> None:
+        """Note a request with a valid token."""
+        if now >= self._turn_at:
+            self._turn(now)
+        known = self._current.get(token_id, ())
+        if address in known or len(known) >= ADDRESSES_MAX:
+            return
+        if known or len(self._current) < TOKENS_MAX:
+            self._current[token_id] = (*known, address)
+        else:
+            self.overflowed += 1
+
+    def addresses(self, token_ids: Collection[str], now: float) -> Addresses:
+        """Those of some tokens; without any, those of the tokens with the most addresses, if they have several."""
+        if now >= self._turn_at:
+            self._turn(now)
+        halves = (self._previous, self._current)
+        wanted = token_ids or [one for half in halves for one, known in half.items() if len(known) > 1]
+        return merge_addresses({one: half[one] for one in wanted if one in half} for half in halves)
+
+    def _turn(self, now: float) -> None:
+        is_adjacent = now < self._turn_at + WINDOW_S / 2
+        self._previous, self._current = self._current if is_adjacent else {}, {}
+        self._turn_at = (self._turn_at if is_adjacent else now) + WINDOW_S / 2
+
+
+def merge_addresses(parts: Iterable[Mapping[str, Iterable[str]]]) -> Addresses:
+    """The distinct addresses of the `CANDIDATES_MAX` tokens that have the most, in this order."""
+    merged: dict[str, dict[str, None]] = {}
+    for part in parts:
+        for token_id, addresses in part.items():
+            merged.setdefault(token_id, {}).update(dict.fromkeys(addresses))
+    most = heapq.nlargest(CANDIDATES_MAX, merged, key=lambda one: (len(merged[one]), one))
+    return {one: list(merged[one]) for one in most}

@@ -1,0 +1,160 @@
+"""Revocations reach every node and outlive all of them, also when the streams no longer have them."""
+
+import asyncio
+import json
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from cache.fake_origin import SEGMENT
+from edge.config import TOKEN_FIELD
+from edge.node import revocations
+from edge.node.revocations import CHECK_EVERY_S
+from edge.public.peers import PeerAuth
+from edge.state.revocations import REVOKED_FOR_S, subscriber_id, token_id
+from http_client import fetch
+from programs import run_edge
+from public.signing.signer import HOST, Signer
+from running_node import joined
+from wait import until
+
+
+@pytest.fixture
+def signer(tmp_path):
+    return Signer(tmp_path)
+
+
+@pytest.fixture
+def start(running, tmp_path, signer):
+    """Starts a node that requires tokens, with the same folder each time."""
+
+    async def start(name, **settings):
+        running.nodes = {one: node for one, node in running.nodes.items() if not running.tasks[one].done()}
+        return await running.start(
+            name,
+            node__state_path=str(tmp_path / name),
+            signing__keys_file=str(signer.file),
+            signing__required_prefixes="/live/",
+            signing__authority=HOST,
+            **settings,
+        )
+
+    return start
+
+
+@pytest.fixture
+def status(http, signer):
+    async def status(node, subscriber):
+        url = f"{node.member.public}{SEGMENT}?{TOKEN_FIELD}={signer.token(sub=subscriber)}"
+        return (await fetch(http, url)).status
+
+    return status
+
+
+async def revoke(http, node, expected=202, **fields):
+    async with http.post(f"{node.member.admin}/v1/revocations", json=fields) as answer:
+        assert answer.status == expected, await answer.text()
+        return await answer.json() if expected == 202 else await answer.text()
+
+
+async def push_out_of_streams(*nodes):
+    for node in nodes:
+        node.gossip.purges.streams.records_max = 1
+    nodes[0].events.create_purge({"urls": ["/a", "/b"]})
+    await until(lambda: all(one.gossip.purges.streams.oldest > 2 for one in nodes))
+    await asyncio.sleep(2)
+
+
+async def test_100000_fit_and_survive_a_crash_of_all_nodes(start, running, http, status):
+    nodes = [await start("pune"), await start("delhi")]
+    await joined(*nodes)
+    for batch in range(100):
+        order = await revoke(http, nodes[0], subscribers=[f"{batch}-{number}" for number in range(1000)])
+    assert order["stored"]
+    await until(lambda: not nodes[0].events.find_purges(order["purge_id"])[0]["missing"])
+    await push_out_of_streams(*nodes)
+    await running.end()
+    alone = await start("delhi")
+    assert alone.serving.revocations.revoked == 100_000
+    new = await start("goa")
+    for node in (new, alone):
+        assert [await status(node, name) for name in ("0-0", "99-999", "100-0")] == [403, 403, 200]
+
+
+async def test_node_that_was_away_learns_of_a_revocation_and_of_an_undo(start, running, http, status):
+    pune, delhi = await start("pune"), await start("delhi")
+    await revoke(http, pune, subscribers=["alice"])
+    await until(lambda: delhi.serving.revocations.revoked)
+    await running.stop("delhi")
+    await revoke(http, pune, subscribers=["alice"], undo=True)
+    await revoke(http, pune, subscribers=["bob"])
+    await push_out_of_streams(pune)
+    delhi = await start("delhi")
+    assert [await status(delhi, name) for name in ("alice", "bob")] == [200, 403]
+    await asyncio.sleep(2 * CHECK_EVERY_S)
+    assert await status(pune, "alice") == 200
+
+
+async def test_answer_without_the_clusters_key_is_not_used(start, http, status, monkeypatch):
+    pune = await start("pune")
+    await revoke(http, pune, subscribers=["alice"])
+    await push_out_of_streams(pune)
+    with monkeypatch.context() as patch:
+        patch.setattr(PeerAuth, "sign_answer", lambda *_: "0" * 32)
+        delhi = await start("delhi")
+        assert delhi.serving.revocations.revoked == 0
+    await until(lambda: delhi.serving.revocations.revoked, within_s=5)
+
+
+async def test_revocation_ends_and_lasts_as_long_as_its_token(start, http, status, signer):
+    pune = await start("pune")
+    now = pune.events.wall_s()
+    await revoke(http, pune, subscribers=["alice"], ttl_s=10)
+    week = await revoke(http, pune, tokens=[signer.token(exp=int(now) + 7 * 86_400)])
+    by_id = await revoke(http, pune, tokens=["0123456789abcdef"])
+    assert week["until"] > now + 7 * 86_400
+    assert by_id["until"] == pytest.approx(now + REVOKED_FOR_S, abs=5)
+    assert await status(pune, "alice") == 403
+    await asyncio.sleep(10 + CHECK_EVERY_S)
+    assert await status(pune, "alice") == 200
+
+
+async def test_wrong_or_too_many_change_nothing_and_no_token_is_repeated(start, http, signer, monkeypatch):
+    pune, token = await start("pune"), signer.token()
+    text = await revoke(http, pune, 400, tokens=[token, token[:50]])
+    assert text.startswith("tokens[1]: is no token; give a JWT")
+    monkeypatch.setattr(revocations, "REVOCATIONS_MAX", 1)
+    assert "at most 1 ids" in await revoke(http, pune, 503, subscribers=["a", "b"])
+    assert pune.serving.revocations.entries == {}
+    await revoke(http, pune, tokens=[token])
+    audit = (await fetch(http, f"{pune.member.admin}/v1/audit")).body.decode()
+    assert token_id(token) in audit
+    assert token[:50] not in audit + text
+
+
+async def test_state_file_without_revocations_opens_whole(start, running, http, tmp_path):
+    pune = await start("pune")
+    await pune.events.acknowledge(pune.events.create_user_event({"key": "cue"}))
+    await running.stop("pune")
+    with closing(sqlite3.connect(tmp_path / "pune" / "state.db")) as db:
+        db.execute("DROP TABLE revocations")
+    pune = await start("pune")
+    assert [one["key"] for one in pune.events.to_json()] == ["cue"]
+    assert (await revoke(http, pune, subscribers=["alice"]))["stored"]
+
+
+async def test_commands(start, signer, tmp_path):
+    pune = await start("pune")
+
+    async def edge(*arguments):
+        return await run_edge(*arguments, "--admin", pune.member.admin)
+
+    (tmp_path / "names").write_bytes("alice\r\n\r\nbjörn \r\n".encode("utf-16"))
+    done = await edge("revoke", "subscriber", "--from", str(tmp_path / "names"), "--for", "2h")
+    assert done.output.startswith(f"revocation {subscriber_id('alice')} and 1 more: applied by 1 of 1 members\n")
+    listed = json.loads((await edge("revocations", "subscriber", "björn", "-o", "json")).output)
+    assert [one["id"] for one in listed["revocations"]] == [subscriber_id("björn")]
+    wrong = await edge("revoke", "token", signer.token(), "alice")
+    assert (wrong.exit_code, wrong.output.partition(";")[0]) == (2, "edge: value 2: is no token")
+    assert pune.serving.revocations.revoked == 2
