@@ -71,6 +71,7 @@ async def test_100000_fit_and_survive_a_crash_of_all_nodes(start, running, http,
     await joined(*nodes)
     for batch in range(100):
         order = await revoke(http, nodes[0], subscribers=[f"{batch}-{number}" for number in range(1000)])
+        await asyncio.sleep(0.1)  # for `admin.writes_per_s`
     assert order["stored"]
     await until(lambda: not nodes[0].events.find_purges(order["purge_id"])[0]["missing"])
     await push_out_of_streams(*nodes)
@@ -152,9 +153,20 @@ async def test_commands(start, signer, tmp_path):
 
     (tmp_path / "names").write_bytes("alice\r\n\r\nbjörn \r\n".encode("utf-16"))
     done = await edge("revoke", "subscriber", "--from", str(tmp_path / "names"), "--for", "2h")
-    assert done.output.startswith(f"revocation {subscriber_id('alice')} and 1 more: applied by 1 of 1 members\n")
+    assert done.output.startswith(
+        f"revocation {subscriber_id('alice')} and 1 more: applied by 1 of 1 members\n"
+    )
     listed = json.loads((await edge("revocations", "subscriber", "björn", "-o", "json")).output)
     assert [one["id"] for one in listed["revocations"]] == [subscriber_id("björn")]
     wrong = await edge("revoke", "token", signer.token(), "alice")
     assert (wrong.exit_code, wrong.output.partition(";")[0]) == (2, "edge: value 2: is no token")
     assert pune.serving.revocations.revoked == 2
+
+
+async def test_long_list_waits_for_the_rate_limit(start, tmp_path):
+    pune = await start("pune", admin__writes_burst="1", admin__writes_per_s="2")
+    (tmp_path / "names").write_text("".join(f"{number}\n" for number in range(1001)))
+    done = await run_edge(
+        "revoke", "subscriber", "--from", str(tmp_path / "names"), "--admin", pune.member.admin
+    )
+    assert (done.exit_code, pune.serving.revocations.revoked) == (0, 1001)

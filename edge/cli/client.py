@@ -3,6 +3,7 @@
 import asyncio
 import os
 import ssl
+import time
 from typing import Any
 
 import aiohttp
@@ -16,6 +17,7 @@ from edge.net.text_files import read_text
 
 TIMEOUT_S = 10.0  # longer than a node waits for its disk and for earlier purges
 _HINT = "check the address of the admin port, --token-file, and --cert and --key if it needs them"
+_RATE_LIMIT_WAITS = 15  # of a second, for one request; the lowest rate allows one in ten seconds
 _META = "edge.admin."
 _HINTS = {
     403: "use a token or certificate with that role",
@@ -37,6 +39,10 @@ class NoAnswerError(ConfigError):
             hint = "pass its certificate authority with --ca FILE, and use a host name from its certificate"
         problem = f"{url} gave no answer ({self.reason})"
         super().__init__("--admin", problem, hint)
+
+
+class RateLimitError(ConfigError):
+    """The node has refused a request because the caller sends too many."""
 
 
 def node_options(command: Any) -> Any:
@@ -143,6 +149,21 @@ def request(
     return answer
 
 
+def post_all(admin: str, path: str, token_file: str | None, bodies: list[dict[str, Any]]) -> list[Any]:
+    """As `request`, for the parts of one command. Once it has begun, it waits for the node's rate limit."""
+    answers: list[Any] = []
+    waits = 0
+    while len(answers) < len(bodies):
+        try:
+            answers.append(request(admin, path, token_file, bodies[len(answers)]))
+            waits = 0
+        except RateLimitError:
+            if not answers or (waits := waits + 1) > _RATE_LIMIT_WAITS:
+                raise
+            time.sleep(1)
+    return answers
+
+
 def _warn_once(text: str) -> None:
     """Print a warning at the end of the running command, once. JSON output has it as a field instead."""
     command = click.get_current_context(silent=True)
@@ -210,7 +231,8 @@ def error_from_response(url: str, status: int, content: bytes) -> ConfigError:
     """An error response as a `ConfigError`, with a hint for its status."""
     text = content[:300].decode(errors="replace").strip()
     if status != 400:
-        return ConfigError("--admin", f"{url} answered {status}: {text}", _HINTS.get(status, _HINT))
+        kind = RateLimitError if status == 429 else ConfigError
+        return kind("--admin", f"{url} answered {status}: {text}", _HINTS.get(status, _HINT))
     problem, _, hint = text.partition("; ")
     field, _, detail = problem.partition(" ")
     if parameter := _parameter_name(field.removesuffix(":")):

@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from edge.cache.purge import Purge, join_prefix
-from edge.cli.client import majority_option, node_options, request
+from edge.cli.client import majority_option, node_options, post_all, request
 from edge.cli.events import WAIT_S, is_confirmed, print_event, wait_option, wait_until_applied
 from edge.cli.examples import examples
 from edge.config.service_prefixes import service_prefixes
@@ -67,7 +67,7 @@ def purge(
         purges = [purge for one in purges for purge in _purges_of_service(table, service, one)]
     if "urls" in what:
         purges = [{"urls": batch} for batch in _batches([one["url"] for one in purges])]
-    events = [request(admin, "/v1/purge", token_file, one | options) for one in purges]
+    events = post_all(admin, "/v1/purge", token_file, [one | options for one in purges])
     deadline = time.monotonic() + wait_s
 
     def wait(event: Event) -> Event:

@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from edge.cli.client import majority_option, node_options, request
+from edge.cli.client import majority_option, node_options, post_all, request
 from edge.cli.events import WAIT_S, describe_progress, is_confirmed, wait_option, wait_until_applied
 from edge.cli.examples import examples
 from edge.cli.numbers import parse_duration
@@ -75,7 +75,7 @@ def revoke(
     for where, value in named if kind == "token" else ():
         read_token(value, where)  # so that a mistake in one of them leaves all unchanged
     batches = _batches(list(dict.fromkeys(value for _, value in named)))
-    events = [request(admin, _PATH, token_file, {f"{kind}s": batch} | options) for batch in batches]
+    events = post_all(admin, _PATH, token_file, [{f"{kind}s": batch} | options for batch in batches])
     ids = [one for event in events for one in event["ids"]]
     last = wait_until_applied(events[-1], wait_s, admin, token_file)  # nodes apply them in order
     last |= {"key": ids[0], "ids": ids, "count": len(ids)}
@@ -104,7 +104,7 @@ def _batches(values: list[str]) -> Iterator[list[str]]:
 @click.argument("value", required=False)
 @node_options
 def revocations(kind: str | None, value: str | None, admin: str, token_file: str | None, output: str) -> None:
-    """Show the latest revocations, or whether one token or subscriber is revoked."""
+    """Show the latest revocations, or look one up."""
     if kind and not value:
         raise ConfigError("revocations", f"names no {kind}", "add one to the command")
     ident = "" if not value else read_token(value, "VALUE")[0] if kind == "token" else subscriber_id(value)
@@ -133,7 +133,10 @@ def revocations(kind: str | None, value: str | None, admin: str, token_file: str
 )
 @node_options
 def shared_tokens(addresses: int, admin: str, token_file: str | None, output: str) -> None:
-    """List the tokens that were used from many addresses within the last minute, on all nodes together."""
+    """List tokens that are used from many addresses.
+
+    It counts the addresses of the last minute, on all nodes together.
+    """
     data = request(admin, f"/v1/shared-tokens?addresses={addresses}", token_file)
     if output == "json":
         print_json(data)

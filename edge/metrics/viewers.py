@@ -196,7 +196,7 @@ def access_metrics(refused: Mapping[str, int], log_lines: Mapping[str, int]) -> 
         "edge_access_log_lines",
         "Lines for the access log: written, or dropped because its disk or reader was slow, or after an error.",
         log_lines,
-        "result",
+        "outcome",
     )
 
 

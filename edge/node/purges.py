@@ -121,7 +121,7 @@ class PurgeRunner:
             self._taken, record = entry, entry.record
             if ids := self._store.revocations.apply(record):
                 log.info(
-                    "%d ids are %s, requested at %s",
+                    "ids of tokens or subscribers: %d %s, requested at %s",
                     ids,
                     "accepted again" if record.body == "0" else "revoked",
                     record.origin,

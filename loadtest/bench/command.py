@@ -31,7 +31,7 @@ from loadtest.bench import (
 from loadtest.bench.readme import with_figures
 from loadtest.bench.rows import Row, format_number, format_row
 from loadtest.bench.summary import SUMMARY, summary_ids, summary_table
-from loadtest.bench.viewers import count, kinds, most, overload
+from loadtest.bench.viewers import count, kinds, most, overload, paid
 from loadtest.match.measured import MEASURED_FILE, measured
 
 _ROOT = Path(__file__).resolve().parents[2]
@@ -75,6 +75,7 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
     "serve.viewers.channels": kinds.channels,
     "serve.viewers.count": count.count,
     "serve.viewers.live": kinds.live,
+    "serve.viewers.paid": paid.paid,
     "serve.viewers.most": most.most,
     "serve.viewers.overload": overload.overload,
     "serve.viewers.parts": kinds.parts,

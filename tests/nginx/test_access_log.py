@@ -62,7 +62,7 @@ def test_incomplete_line_is_read_when_it_is_complete(log):
 
 def test_malformed_lines_are_counted_and_skipped(log):
     log.write(b"no JSON\n[1]\n" + b'[200,1,"HIT","/\xff.m4s","","","",""]\n' + line())
-    assert log.counts() == (1, 3, 0)
+    assert log.counts() == (2, 2, 0)  # bytes that are not UTF-8 must not hide a request
 
 
 def test_only_served_viewers_and_sent_segments_are_counted(log):

@@ -26,6 +26,7 @@ class Server(NamedTuple):
     cache_pid: int  # of nginx or Varnish
     node_pid: int = 0  # of `edge run`
     forwarded: Callable[[], float] = lambda: 0.0  # requests that have reached Python so far
+    admin_url: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +51,7 @@ class Cost(NamedTuple):
     forwarded_share: float  # of the requests
     results: Results
     memory_bytes: int  # of a node and its nginx at the end, else 0; shared pages count once
+    requests: int  # of all players, from the beginning to the end
 
     @property
     def all_us(self) -> float:
@@ -112,7 +114,10 @@ async def _measure(server: Server, audience: Audience) -> Cost:
         max(0.0, more - less) / units for more, less in zip(during.us, before.us, strict=True)
     )
     forwarded_share = during.forwarded / during.requests
-    return Cost(main, workers, cache, before.us[0], units, forwarded_share, many.results, memory_bytes)
+    requests = few.requests + many.requests
+    return Cost(
+        main, workers, cache, before.us[0], units, forwarded_share, many.results, memory_bytes, requests
+    )
 
 
 class _Rates(NamedTuple):

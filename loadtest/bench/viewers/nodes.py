@@ -44,7 +44,13 @@ def node_server(origin: str, settings: Mapping[str, str] | None = None) -> Itera
 def server_of(node: Node) -> Server:
     """The processes of a node with nginx."""
     nginx, main = node.programs
-    return Server(node.public_url, nginx.pid, main.pid, lambda: metric(node, "edge_worker_requests_total"))
+    return Server(
+        node.public_url,
+        nginx.pid,
+        main.pid,
+        lambda: metric(node, "edge_worker_requests_total"),
+        node.admin_url,
+    )
 
 
 def metric(node: Node, name: str) -> float:

@@ -54,5 +54,5 @@ def test_a_seal_holds_only_for_its_fields(tmp_path):
     assert not seals.is_valid(token, "b", "/@a/live/", now)
     assert not seals.is_valid(token, "a", "/@a/", now)
     for name, value in token._asdict().items():
-        changed = token._replace(**{name: value[:-1] + ("1" if value[-1] != "1" else "2")})
+        changed = token._replace(**{name: value[:-1] + ("1" if value[-1:] != "1" else "2")})
         assert not seals.is_valid(changed, "a", "/@a/live/", now), name
