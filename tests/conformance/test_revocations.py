@@ -42,7 +42,7 @@ async def all_are(status, zone, requests):
     return await statuses(zone, requests) == {status}
 
 
-async def test_token_and_subscriber_are_refused_until_that_is_undone(zone, signer):
+async def test_token_and_subscriber_are_refused_until_that_is_undone(zone, signer, speed_limit):
     tokens = {name: signer.token(sub=name[0], nbf=len(name)) for name in ("a", "ab", "b", "bc")}
     requests = {}
     for name, token in tokens.items():
@@ -55,10 +55,12 @@ async def test_token_and_subscriber_are_refused_until_that_is_undone(zone, signe
             for path, fields in requests[name]:
                 await until(partial(stored, subject, path, **fields))
         requests[name].append((f"{MAIN}?{TOKEN_FIELD}={token}", {}))
+    began = time.monotonic()
     await revoke(zone[0], subscribers=["a"])
     await revoke(zone[1], tokens=[f"https://example.com{MAIN}?{TOKEN_FIELD}={tokens['b']}&a=1"])
     refused = requests["a"] + requests["ab"] + requests["b"]
     await until(partial(all_are, 403, zone, refused), within_s=30)  # stored answers would end after a minute
+    speed_limit(time.monotonic() - began, 2.0)
     assert b"signed URL: revoked" in (await get(zone[1], refused[0][0])).body
     assert await statuses(zone, requests["bc"]) == {200}
     await revoke(zone[1], subscribers=["a"], undo=True)

@@ -46,13 +46,16 @@ def layout(request):
 
 @pytest.fixture(params=BACKENDS)
 async def deploy(request, layout, rng, origin, running, http, tmp_path, monkeypatch):
-    """Starts a deployment, with `rules` in each service and more `tables` in their file."""
+    """Starts a deployment, with `rules` in each service and more `tables` in their file.
+
+    `paid` replaces `signing = true`; viewers then name their addresses as a proxy does.
+    """
     monkeypatch.setenv("LOOK_EVERY_S", "0.1")  # of nginx.sh
     async with AsyncExitStack() as stack:
 
-        async def deploy(rules="", tables=""):
+        async def deploy(rules="", tables="", paid=""):
             deployment = Deployment(rng, http, tmp_path)
-            settings = deployment.configure(LAYOUTS[layout], origin.url, rules, tables)
+            settings = deployment.configure(LAYOUTS[layout], origin.url, rules, tables, paid)
             hosts = rng.sample(["localhost", "localhost", "127.0.0.1"], rng.randint(1, 3))
             zone = started_zone(request.param, running, http, tmp_path, hosts, **settings)
             deployment.nodes = await stack.enter_async_context(zone)

@@ -57,13 +57,13 @@ class Deployment:
         self._rng, self._http, self._folder = rng, http, folder
         self._scopes = []
 
-    def configure(self, layout, origin_url, rules, tables):
+    def configure(self, layout, origin_url, rules, tables, paid):
         """Write the services, and return the settings of the nodes."""
         rng, file = self._rng, self._folder / "services.toml"
         services = (
             f'[[services]]\nname = "{name}"\n{text}{rules}\n' for name, text in layout.services.items()
         )
-        file.write_text("".join(services) + tables)
+        file.write_text("".join(services).replace("signing = true\n", paid or "signing = true\n") + tables)
         self._scopes = [f"/{at}{name}" for name in layout.services for at in ("@", "@", "%40")]
         return {
             "cache__origin": origin_url.replace(
@@ -72,6 +72,7 @@ class Deployment:
             "cache__services_file": str(file),
             "signing__keys_file": str(self.signer.file),
             "signing__required_prefixes": layout.required_prefixes,
+            "routing__trusted_proxies": "127.0.0.1,::1" if paid else "",
             "steering__enabled": rng.choice(["true", "false"]),
             rng.choice(["signing__authority", "steering__server"]): SITE,
             # On a busy machine, these two would refuse viewers.

@@ -1,12 +1,14 @@
-"""No protected byte without a valid token."""
+"""No protected byte without a valid token, or at an excluded address."""
 
 import re
 
+import pytest
 from aiohttp import web
 
 from edge.public.signing.container import claim_for_prefix
-from leaks.deployment import FILM_BYTES, SITE, file_at, respond_with_range
+from leaks.deployment import FILM_BYTES, LAYOUTS, SITE, file_at, respond_with_range
 from public.signing.signer import Signer
+from wait import until
 
 FILES = [
     f"{folder}/{name}"
@@ -39,8 +41,11 @@ async def test_no_protected_byte_without_a_valid_token(deploy, origin, rng, tmp_
         "forged": (Signer(tmp_path, name="other.json").token(cdniuc=claim_for_prefix(f"{SITE}/")), ()),
         "free folder": (site.token("/free/"), ()),
         "no subfolders": (site.token("", cdniuc=r"regex:http://tv\.example\.com/paid/[^/]*"), ()),
+        "revoked": (site.token("/paid/", sub="thief"), ()),
         "one channel": (site.token("/paid/a/"), ("/paid/a/",)),
     }
+    await site.nodes[0].node.revoker.order({"subscribers": ["thief"]})
+    await until(lambda: all(one.node.gossip.purges.confirmed for one in site.nodes))
     for _ in range(120):
         name = rng.choice(FILES)
         ranges = ["bytes=0-99", "bytes=200000-200099"] if name.endswith(".mp4") else ["", "bytes=0-"]
@@ -62,3 +67,25 @@ async def test_no_protected_byte_without_a_valid_token(deploy, origin, rng, tmp_
                 host,
                 target,
             )
+
+
+@pytest.mark.parametrize("layout", [name for name, one in LAYOUTS.items() if "paid" in one.services])
+async def test_no_restricted_byte_at_an_excluded_address(deploy, origin, rng):
+    origin.otherwise = serve_file
+    site = await deploy(paid=rng.choice(["signing = true\n", ""]) + 'deny = ["2.0.0.0/8"]\n')
+    token = site.token("/paid/")
+    for _ in range(60):
+        name = rng.choice(FILES)
+        fields = {
+            "Range": "bytes=200000-200099" if name.endswith(".mp4") else "",
+            "as_cookie": rng.random() < 0.3,
+        }
+        assert files_in(await site.get(site.entry(name), token, X_Forwarded_For="1.0.0.1", **fields)) == {
+            name
+        }
+        host, path = site.disguise(name)
+        target = site.entry(path)
+        for address in ("1.0.0.1", "1.0.0.1", "1.0.0.1, 2.0.0.1"):  # caches remember the first answers
+            answer = await site.get(target, token, host, X_Forwarded_For=address, **fields)
+        assert answer.status < 500, (host, target)
+        assert all(one.startswith("/free/") for one in files_in(answer)), (host, target)

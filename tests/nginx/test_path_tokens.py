@@ -1,6 +1,8 @@
 """A signed URL is exchanged for a token in the path, which nginx checks itself."""
 
+import asyncio
 import json
+import shutil
 import time
 from urllib.parse import urljoin
 
@@ -8,7 +10,9 @@ import pytest
 
 from cache.fake_origin import ENDED_PLAYLIST, SEGMENT
 from edge.config import TOKEN_FIELD
+from edge.nginx import revoked
 from edge.public.signing.container import claim_for_prefix
+from edge.state.revocations import subscriber_id
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import Site, backend
@@ -33,11 +37,15 @@ async def site(origin, http, tmp_path, signer, running):
     origin.serve("/paid/1.m4s", b"other", MEDIA)
     settings = {"signing__keys_file": str(signer.file), "signing__required_prefixes": "/live/,/paid/"}
     site = Site(tmp_path / "shared", origin.url, http, signing__authority=HOST, **settings)
-    site.node = await running.start("pune", **{k: v for k, v in site.settings.items() if k != "node__name"})
+    site.node = await start_node(site, running)
     await site.start_nginx()  # after the node, so that it has the secrets without a reload
     await until(lambda: not site.node.backend.trouble)
     yield site
     await site.stop_nginx()
+
+
+async def start_node(site, running):
+    return await running.start("pune", **{k: v for k, v in site.settings.items() if k != "node__name"})
 
 
 async def exchanged(site, token):
@@ -155,3 +163,57 @@ async def test_all_kinds_of_uris_lead_to_their_objects(site, signer, origin, uri
         segment = urljoin(playlist, next(line for line in body.split() if ".m4s" in line))
         assert (await site.get(segment)).body == (b"media" if is_shared else b"other")
     assert backend(site.node).fill_responder.stored == 1 + is_shared
+
+
+async def stored_segment(site, token):
+    path = urljoin(await exchanged(site, token), "7.m4s")
+
+    async def is_hit():
+        return (await site.get(path)).cache == "hit"
+
+    await until(is_hit)
+    return path
+
+
+async def has_status(site, path, *statuses):
+    return (await site.get(path)).status in statuses
+
+
+async def test_revoked_seal_gets_no_hit_while_the_node_is_down_nor_after_its_restart(site, signer, running):
+    thief, honest = [await stored_segment(site, signer.token(sub=name)) for name in ("thief", "honest")]
+    await site.node.revoker.order({"subscribers": ["thief"]})
+    await until(lambda: has_status(site, thief, 403))
+    await asyncio.sleep(1.1)  # every process of nginx has looked for the files again
+    await running.stop("pune")
+    assert [(await site.get(one)).status for one in (thief, honest)] == [503, 200]
+    await site.stop_nginx()
+    shutil.rmtree(site.folder / "revoked")
+    node = await start_node(site, running)
+    await until(lambda: node._purges.is_current)
+    await site.start_nginx()
+    await until(lambda: not node.backend.trouble)
+    assert [(await site.get(one)).status for one in (thief, honest)] == [403, 200]
+
+
+async def test_revocation_is_confirmed_only_once_nginx_can_know_of_it(site, signer, caplog, monkeypatch):
+    monkeypatch.setattr(revoked, "_RETRY_S", 0.02)
+    path = await stored_segment(site, signer.token(sub="thief"))
+    (site.folder / "revoked").touch()  # in place of the folder
+    order = await site.node.revoker.order({"subscribers": ["thief"]})
+    await until(lambda: backend(site.node).figures().totals["nginx_revocation_errors"] > 3)
+    assert caplog.text.count("nginx may serve revoked tokens") == 1
+    assert site.node.events.find_purges(order["purge_id"])[0]["missing"] == ["pune"]
+    (site.folder / "revoked").unlink()
+    await until(lambda: site.node.events.find_purges(order["purge_id"])[0]["reached"])
+    await until(lambda: has_status(site, path, 403))
+
+
+async def test_file_of_a_revocation_that_has_ended_meanwhile_is_removed(site, signer, running, monkeypatch):
+    path = await stored_segment(site, signer.token(sub="asha"))
+    await running.stop("pune")
+    (site.folder / "revoked").mkdir()
+    (file := site.folder / "revoked" / subscriber_id("asha")).touch()
+    monkeypatch.setattr(revoked, "_ADOPT_AFTER_S", 0)
+    await start_node(site, running)
+    await until(lambda: not file.exists())
+    assert (await site.get(path)).status == 200
