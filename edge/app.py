@@ -62,6 +62,7 @@ from edge.node.purges import PurgeRunner
 from edge.node.revocations import Revoker
 from edge.node.schedule import Schedule
 from edge.node.shared_tokens import SharedTokens
+from edge.node.sites import watch_sites
 from edge.public.connections import ViewerConnections
 
 if TYPE_CHECKING:
@@ -336,7 +337,9 @@ class Node:
         if front:
             jobs["steering"] = self.serving.watch_routes
         if self.serving.routes.locator.has_files:
-            jobs["sites"] = self.serving.watch_sites
+            jobs["sites"] = partial(
+                watch_sites, self.gossip.view, self.serving.routes.locator, self.serving.on_event
+            )
         if signing:
             jobs["signing-keys"] = signing.verifiers.files.run
         if self._expects_others:

@@ -2,8 +2,10 @@
 
 import math
 import re
+import unicodedata
 from collections import Counter
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import NamedTuple
 
 from edge.decide.routing.query import Place
@@ -86,8 +88,9 @@ def _names(names: Iterable[str]) -> tuple[str, ...]:
     return tuple(sorted(set(names) - {""}))
 
 
+@lru_cache(maxsize=4096)
 def _words(name: str) -> str:
-    return " ".join(_WORD.findall(name.casefold()))
+    return " ".join(_WORD.findall(unicodedata.normalize("NFKC", name).casefold()))
 
 
 def _respell(name: str, known: tuple[str, ...]) -> str:

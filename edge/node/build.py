@@ -17,7 +17,6 @@ from edge.config import Config
 from edge.config.protection import Protection
 from edge.decide import cdn_changes, origin_changes
 from edge.decide.popularity import Popularity
-from edge.decide.sites import Sites
 from edge.gossip import GossipNode
 from edge.http.observer import Observer
 from edge.http.services import ServiceIndex
@@ -60,7 +59,6 @@ if TYPE_CHECKING:
     from edge.public.signing.verifier import Verifiers
 
 ROUTES_EVERY_S = 0.1
-SITES_EVERY_S = 0.5
 
 
 @dataclass(frozen=True, slots=True)
@@ -181,17 +179,6 @@ class Serving:
         while True:
             await asyncio.sleep(ROUTES_EVERY_S)
             self._update_routes()
-
-    async def watch_sites(self) -> None:
-        """Tell the locator where the nodes are, until cancelled."""
-        locator = self.routes.locator
-        while True:
-            nodes = self._node.gossip.view().nodes
-            sites = Sites.of(one.member for one in nodes if one.load is None or one.load.value.capacity)
-            if sites != locator.sites:
-                locator.set_sites(sites)
-                self.on_event()
-            await asyncio.sleep(SITES_EVERY_S)
 
     async def token_addresses(self, token_ids: Collection[str]) -> Addresses:
         """`TokenUse.addresses` of all processes of this node."""

@@ -5,9 +5,10 @@ import pathlib
 import re
 import zlib
 from functools import lru_cache, partial
+from itertools import chain, islice
 
 from edge.config import RoutingConfig
-from edge.decide.places import FILE_MAX_BYTES, PlacesTable, parse_places
+from edge.decide.places import FILE_MAX_BYTES, WARNINGS_MAX, PlacesTable, parse_places
 from edge.decide.routing import UNKNOWN_PLACE, Place
 from edge.decide.sites import Location, Sites
 from edge.http.request import Request
@@ -49,12 +50,17 @@ class PlacesFile:
             raise ConfigError(
                 _FIELD, f"{path} cannot be read: {error.strerror}", "name a readable file"
             ) from None
-        except UnicodeDecodeError:
-            raise ConfigError(_FIELD, f"{path} is not UTF-8 text", "list networks and their places") from None
+        except UnicodeDecodeError as error:
+            line = error.object.count(b"\n", 0, error.start) + 1
+            hint = "save it as UTF-8; a MaxMind DB file belongs in routing.geoip_files"
+            raise ConfigError(_FIELD, f"{path}:{line} is not UTF-8 text", hint) from None
         if len(raw) > FILE_MAX_BYTES:
             raise ConfigError(
                 _FIELD, f"{path} has more than {FILE_MAX_BYTES} bytes", "combine networks of the same place"
             )
+        if self.table and not text.strip():
+            hint = "write a new file and rename it; to remove all networks, leave a comment in it"
+            raise ConfigError(_FIELD, f"{path} is empty", hint)
         self.table = parse_places(text, str(path))
         self.digest = hashlib.sha256(raw).digest()
 
@@ -82,6 +88,13 @@ class Locator:
         self.sites = sites
         self._respell = lru_cache(maxsize=_CACHED_PLACES)(sites.respell)
         self._places_at = lru_cache(maxsize=_CACHED_PLACES)(partial(_places_at, sites))
+
+    def warnings(self, sites: Sites, *, is_whole_cluster: bool) -> list[str]:
+        """The first lines of the places file that may not do what was meant, if the nodes are at `sites`."""
+        table = self.places.table
+        by_nodes = table.lines_without_nodes(sites) if is_whole_cluster else table.shifted_lines(sites)
+        found = chain(table.warnings, by_nodes)
+        return [str(one) for one in islice(found, WARNINGS_MAX)]
 
     @property
     def version(self) -> str:

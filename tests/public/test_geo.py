@@ -8,9 +8,11 @@ import pytest
 from cache.fake_origin import received
 from edge.config import RoutingConfig
 from edge.decide.routing import Place
+from edge.decide.sites import Sites
 from edge.http.services import ServiceIndex
 from edge.model import ConfigError
 from edge.net import file_watcher
+from edge.node.sites import SETTLE_S
 from edge.public import geo
 from edge.public.geo import Locator, PlacesFile
 from edge.public.parser import RequestParser
@@ -96,8 +98,8 @@ def test_invalid_table_is_reported(tmp_path, monkeypatch):
     with pytest.raises(ConfigError, match=r"places_file: .*absent cannot be read: No such file"):
         PlacesFile(str(tmp_path / "absent"))
     bad = tmp_path / "bad"
-    bad.write_bytes(b"\xff")
-    with pytest.raises(ConfigError, match="is not UTF-8 text"):
+    bad.write_bytes(b"# a\n\xff")
+    with pytest.raises(ConfigError, match="bad:2 is not UTF-8 text"):
         PlacesFile(str(bad))
     bad.write_text("10.0.0.0/8 a\nten b\n")
     with pytest.raises(ConfigError, match="bad:2: 'ten' is not a network"):
@@ -134,3 +136,34 @@ async def test_changed_table_is_used_and_invalid_one_ignored(tmp_path, monkeypat
     watching.cancel()
     with contextlib.suppress(asyncio.CancelledError):
         await watching
+
+
+def test_empty_file_does_not_replace_a_table_but_a_comment_does(tmp_path):
+    (path := tmp_path / "places").write_text("10.0.0.0/8 a\n")
+    places = PlacesFile(str(path))
+    path.write_text("")
+    places.files.reload_changed()
+    assert (len(places.table), places.files.failures) == (1, 1)
+    path.write_text("# none\n")
+    places.files.reload_changed()
+    assert len(places.table) == 0
+
+
+def test_names_match_those_of_nodes_in_any_case_and_with_any_punctuation(tmp_path):
+    (path := tmp_path / "places").write_text("10.0.0.0/8,Navi Mumbai,JIO,West\n11.0.0.0/8,pune,Other")
+    locator = Locator(RoutingConfig(places_file=str(path)))
+    locator.set_sites(Sites(("Pune", "navi-mumbai", "pune"), ("west",), ("jio",)))
+    assert locator.place_of_address("10.0.0.1") == Place("navi-mumbai", "west", "jio")
+    assert locator.place_of_address("11.0.0.1") == Place("pune", "", "Other")
+
+
+async def test_node_warns_once_of_lines_whose_zone_and_region_have_no_nodes(running, tmp_path, caplog):
+    (path := tmp_path / "places").write_text(
+        "10.0.0.0/8 Pune\n11.0.0.0/8 navi mumbai jio\n12.0.0.0/8 goa - west\n13.0.0.0/8 - jio\n"
+    )
+    await running.start("pune", node__region="west", routing__places_file=str(path))
+    await asyncio.sleep(SETTLE_S - 1)
+    assert "no node is in" not in caplog.text
+    await asyncio.sleep(5)
+    assert caplog.text.count("no node is in") == 1
+    assert "places:2: no node is in zone 'navi' or region 'jio'" in caplog.text

@@ -1,0 +1,89 @@
+"""Splits the lines of a table that people or spreadsheets have written into columns."""
+
+import csv
+import re
+from collections.abc import Sequence
+
+from edge.model import ConfigError
+
+_QUOTED = re.compile(r'(?<![^\s,;|])"(?:[^"]|"")*"')  # a quote begins only where a value does
+_WORD = re.compile(r'"((?:[^"]|"")*)"(?!\S)|(\S+)')
+_SINGLE_TABS = re.compile(r"[^\t]+(\t[^\t]+)+")  # columns that are aligned by hand have several
+_INVISIBLE = dict.fromkeys(map(ord, "\u200b\u200e\u200f\u2060\ufeff"))
+_QUOTE_HINT = 'put a name with blanks, separators or # between two ", e.g. "Airtel #2"'
+
+
+def cut_comment(line: str) -> tuple[str, str]:
+    """A line up to a `#` that is not in quotes, without invisible characters; and the rest, with the `#`."""
+    if not line.isascii():
+        line = line.translate(_INVISIBLE)
+    start = _without_quoted(line).find("#")
+    return (line, "") if start < 0 else (line[:start], line[start:])
+
+
+def find_separator(content: str, preferred: str = "") -> str:
+    """What separates the columns of a line: `preferred` if it has that. Empty: any blanks."""
+    outside = _without_quoted(content)
+    if preferred and preferred in outside:
+        return preferred
+    first = re.search("[,;]", outside) or re.search(r"\|", outside)
+    return first[0] if first else ""
+
+
+def has_single_tabs(content: str) -> bool:
+    """Whether a line has a value before and after each tab, as a spreadsheet writes a full row."""
+    return bool(_SINGLE_TABS.fullmatch(content.strip()))
+
+
+def is_tab_separated(contents: Sequence[str]) -> bool:
+    """Whether each tab in these lines ends a column, so that values may be empty or have blanks.
+
+    Tabs that only align columns differ in number, or bring the second values of all lines to one position.
+    """
+    counts = {content.count("\t") for content in contents}
+    if len(counts) > 1 or counts <= {0, 1} or not any(map(has_single_tabs, contents)):
+        return False
+    if any(len(content.partition("\t")[0].split()) > 1 for content in contents):
+        return False
+    if not any(re.match(r"\S+\t\t+\S", content) for content in contents):
+        return True
+    starts = (re.match(r"\s*\S*\s*", content.expandtabs()) for content in contents)
+    return len({start.end() for start in starts if start}) > 1
+
+
+def split_columns(content: str, separator: str, position: str) -> list[str]:
+    """The values of a line without its comment.
+
+    Raises:
+        ConfigError: a quote is not closed; the error names `position`.
+    """
+    if '"' not in content:
+        return [column.strip() for column in content.split(separator or None)]
+    if re.search(r'(?<![^\s,;|])"', _without_quoted(content)) and content.count('"') % 2:
+        raise ConfigError(position, 'has a " that is not closed', _QUOTE_HINT)
+    if not separator:
+        return [word or quoted.replace('""', '"').strip() for quoted, word in _WORD.findall(content)]
+    try:
+        [columns] = csv.reader([content], delimiter=separator, skipinitialspace=True)
+    except csv.Error as error:
+        raise ConfigError(position, f"is not CSV: {error}", _QUOTE_HINT) from None
+    return [column.strip() for column in columns]
+
+
+def check_comment(content: str, comment: str, separator: str, position: str) -> ConfigError | None:
+    """A warning if the `#` of a comment may belong to a name.
+
+    Raises:
+        ConfigError: it does belong to one, because further columns follow.
+    """
+    if separator and re.match(rf"#[^\s#][^{separator}]*[{separator}](?! )", comment):
+        hint = f"{_QUOTE_HINT}, or begin a comment with # and a blank"
+        raise ConfigError(position, f"has a # in a column, which would make {comment!r} a comment", hint)
+    if comment[1:2].isdigit() and (separator or not content[-1].isspace()):
+        return ConfigError(position, f"{comment!r} is read as a comment", _QUOTE_HINT)
+    return None
+
+
+def _without_quoted(line: str) -> str:
+    """The line with other characters in place of what is in quotes."""
+    return _QUOTED.sub(lambda quoted: "_" * len(quoted[0]), line) if '"' in line else line
