@@ -1,5 +1,6 @@
 """`edge config`: shows where the settings of a node come from, and checks a file before it is deployed."""
 
+import logging
 from typing import Any
 
 import click
@@ -7,16 +8,11 @@ import click
 from edge.cli.client import output_option
 from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json
-from edge.cli.settings import load_settings, setting_sources, settings_options
+from edge.cli.settings import load_node_settings, setting_sources, settings_options
 from edge.config import field_types, load, places_of_settings
-from edge.config.cdns import parse_cdns
-from edge.config.protection import Protection
-from edge.config.services import parse_services
 from edge.config.urls import without_password
 from edge.config.values import FieldType, format_value
-from edge.decide.networks import parse_networks
 from edge.net.text import printable
-from edge.net.text_files import read_text
 
 
 @click.group(epilog=examples("edge config show --config edge.toml", "edge config check edge.toml"))
@@ -53,21 +49,23 @@ def show(file: str | None, changed: bool, output: str, **flags: str | None) -> N
 @config.command()
 @click.argument("file")
 def check(file: str) -> None:
-    """Check a TOML file with settings, services or CDNs. The exit status is 2 if a node would refuse it.
+    """Check a TOML file with settings, services or CDNs, and the files that it names. Exit status 2: one is wrong.
 
-    EDGE_* variables override the file, as for `edge run --config FILE`. Of the files that it names, only that of
-    cache.services_file is read.
+    EDGE_* variables override the file, as for `edge run --config FILE`. Run it as the node's user and in its working
+    directory. It opens no port and writes nothing.
     """
-    settings = load_settings(file, {})
-    parse_networks(settings.routing.trusted_proxies, "routing.trusted_proxies")
-    tables = settings.cache.services_file or file
-    text = read_text(tables, "cache.services_file")
-    table = parse_services(text, tables)
-    services = table.services
-    cdns = parse_cdns(text, tables, frozenset(one.name for one in services))
-    for warning in Protection.of(settings, table).warnings():
-        click.echo(f"warning: {warning}", err=True)
-    click.echo(f"{file} is valid; services: {len(services)}, other CDNs: {len(cdns)}")
+    from edge.cli.file_check import check_files  # noqa: PLC0415  (it takes a while)
+
+    settings = load_node_settings(file, {})
+    warnings, log = logging.StreamHandler(), logging.getLogger("edge")
+    warnings.setLevel(logging.WARNING)
+    warnings.setFormatter(logging.Formatter("warning: %(message)s"))
+    log.addHandler(warnings)
+    try:
+        checked = check_files(settings)
+    finally:
+        log.removeHandler(warnings)
+    click.echo(f"{file} is valid; services: {checked.services}, other CDNs: {checked.cdns}")
 
 
 def _without_secrets(field: FieldType, value: Any) -> Any:

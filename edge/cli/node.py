@@ -2,15 +2,14 @@
 
 import asyncio
 import logging
-from dataclasses import replace
 
 import click
 
 from edge.app import Node
 from edge.cli.examples import examples
 from edge.cli.service import run_service
-from edge.cli.settings import load_settings, settings_options
-from edge.config import Config, changed_settings
+from edge.cli.settings import load_node_settings, settings_options
+from edge.config import changed_settings
 from edge.kubernetes.platform import connect_kubernetes, with_kubernetes_zone
 from edge.model import ConfigError
 from edge.net.logs import configure_logging
@@ -32,15 +31,7 @@ def run(file: str | None, exit_with_parent: bool, **flags: str | None) -> None:
     Settings come from flags, EDGE_* variables and a TOML file, in this order of strength. SIGHUP reads them again,
     applies changed services, and reports which changes need a restart.
     """
-
-    def read() -> Config:
-        config = load_settings(file, flags)
-        if config.cache.services_file or not file:
-            return config
-        # Services may be added to the file with the settings while the node runs.
-        return replace(config, cache=replace(config.cache, services_file=file))
-
-    config = read()
+    config = load_node_settings(file, flags)
     configure_logging(config.log)
     node: Node | None = None
 
@@ -48,7 +39,7 @@ def run(file: str | None, exit_with_parent: bool, **flags: str | None) -> None:
         if node:
             node.services.reload()
         try:
-            new = read()
+            new = load_node_settings(file, flags)
         except ConfigError as error:
             log.error("the settings stay as they are: %s", error)
             return

@@ -3,6 +3,7 @@
 import os
 import socket
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 import click
@@ -49,6 +50,14 @@ def load_settings(file: str | None, flags: Mapping[str, str | None]) -> Config:
         ConfigError: a setting is invalid or the file cannot be read.
     """
     return load(*setting_sources(file, flags))
+
+
+def load_node_settings(file: str | None, flags: Mapping[str, str | None]) -> Config:
+    """As `load_settings`. Without a services file, `file` is one: services may be added to it while the node runs."""
+    config = load_settings(file, flags)
+    if config.cache.services_file or not file:
+        return config
+    return replace(config, cache=replace(config.cache, services_file=file))
 
 
 def setting_sources(file: str | None, flags: Mapping[str, str | None]) -> list[Source]:

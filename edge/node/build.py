@@ -15,6 +15,7 @@ from edge.cache.upstream.origin import Origins
 from edge.cache.upstream.sources import Cluster
 from edge.config import Config
 from edge.config.protection import Protection
+from edge.config.services import ServiceTable
 from edge.decide import cdn_changes, origin_changes
 from edge.decide.popularity import Popularity
 from edge.gossip import GossipNode
@@ -84,7 +85,7 @@ class Serving:
         self._node, self._index = node, ServiceIndex()
         self.revocations = Revocations()
         settings = CacheSettings.from_config(config)
-        verifiers = _create_verifiers(config) if config.may_need_tokens else None
+        verifiers = create_verifiers(config)
         self.cdns = Cdns(
             node.on_event,
             lambda cdns: cdn_changes.change_cdns(cdns, stored_changes(gossip, cdn_changes.parse_change)),
@@ -205,14 +206,12 @@ class Serving:
             self.signing.update_services(self.services.protection)
 
     def _create_services(self, settings: CacheSettings, verifiers: "Verifiers | None") -> Services:
-        config = self._node.config
         changes = partial(stored_changes, self._node.gossip, origin_changes.parse_change)
-        return Services(
-            config.cache.services_file,
-            partial(Protection.of, config),
-            check=verifiers.prepare if verifiers else lambda _: None,
-            read_also=self.cdns.read,
-            overlay=lambda table: origin_changes.change_table(table, settings.origins, changes()),
+        return create_services(
+            self._node.config,
+            verifiers,
+            self.cdns,
+            lambda table: origin_changes.change_table(table, settings.origins, changes()),
         )
 
     def _create_cache(self, settings: CacheSettings, rng: random.Random) -> EdgeCache:
@@ -267,7 +266,34 @@ class Serving:
         )
 
 
-def _create_verifiers(config: Config) -> "Verifiers":
+def create_services(
+    config: Config,
+    verifiers: "Verifiers | None",
+    cdns: Cdns,
+    overlay: Callable[[ServiceTable], ServiceTable] = lambda table: table,
+) -> Services:
+    """Read the services file and the files that it names. `verifiers` and `cdns` get their parts of it.
+
+    Raises:
+        ConfigError: a file cannot be used.
+    """
+    return Services(
+        config.cache.services_file,
+        partial(Protection.of, config),
+        check=verifiers.prepare if verifiers else lambda _: None,
+        read_also=cdns.read,
+        overlay=overlay,
+    )
+
+
+def create_verifiers(config: Config) -> "Verifiers | None":
+    """Read the keys of signed URLs; None if no path can need a token.
+
+    Raises:
+        ConfigError: the file cannot be used.
+    """
+    if not config.may_need_tokens:
+        return None
     from edge.public.signing.verifier import Verifiers  # noqa: PLC0415
 
     return Verifiers(config.signing, time.time, config.node.capacity)

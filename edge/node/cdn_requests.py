@@ -92,15 +92,20 @@ def purge_request(cdn: Cdn, purge: Purge, services: ServiceTable, token: str) ->
     return PurgeRequest("POST", f"{service}/purge_all", headers)
 
 
+def read_purge_token(cdn: Cdn) -> str:
+    """The token for purges at a CDN; empty if it has none.
+
+    Raises:
+        ConfigError: its file cannot be read.
+    """
+    file = cdn.purge_token_file
+    return read_text(file, f"cdns.{cdn.name}.purge_token_file").strip() if file else ""
+
+
 async def send(http: aiohttp.ClientSession, cdn: Cdn, purge: Purge, services: ServiceTable) -> Attempt:
     """Send a purge once."""
     try:
-        token = ""
-        if cdn.purge_token_file:
-            text = await asyncio.to_thread(
-                read_text, cdn.purge_token_file, f"cdns.{cdn.name}.purge_token_file"
-            )
-            token = text.strip()
+        token = await asyncio.to_thread(read_purge_token, cdn) if cdn.purge_token_file else ""
         wanted = purge_request(cdn, purge, services, token)
         url = URL(wanted.url, encoded=True)
         async with http.request(

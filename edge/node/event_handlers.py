@@ -55,7 +55,7 @@ class EventHandlers:
     """
 
     def __init__(self, entries: Sequence[str], events: DurableEvents) -> None:
-        self._handlers = [_parse(entry, f"{FIELD}[{index}]") for index, entry in enumerate(entries)]
+        self._handlers = parse_handlers(entries)
         self._slots = asyncio.Semaphore(RUNNING_MAX)
         self._runs = 0  # at the moment
         self.results = {"done": 0, "failed": 0, "dropped": 0}  # of events, for each handler
@@ -111,6 +111,15 @@ def _reap_children() -> None:
     with suppress(ChildProcessError):  # there are none
         while os.waitpid(-1, os.WNOHANG)[0]:
             pass
+
+
+def parse_handlers(entries: Sequence[str]) -> list[_Handler]:
+    """Parse the setting, and find its commands.
+
+    Raises:
+        ConfigError: an entry is invalid, or its command cannot be executed.
+    """
+    return [_parse(entry, f"{FIELD}[{index}]") for index, entry in enumerate(entries)]
 
 
 def _parse(entry: str, where: str) -> _Handler:

@@ -1,0 +1,65 @@
+"""Reads the files of a node as its start does, without binding a port or writing anything."""
+
+import logging
+import os
+import pathlib
+from typing import NamedTuple
+
+from edge.admin.auth import Authorizer
+from edge.config import Config
+from edge.decide.sites import Sites
+from edge.http_client import ClientTls
+from edge.model import ConfigError
+from edge.net.tls import PublicTls
+from edge.node.build import create_services, create_verifiers
+from edge.node.cdn_requests import read_purge_token
+from edge.node.cdns import Cdns
+from edge.node.event_handlers import parse_handlers
+from edge.node.files import read_ring
+from edge.node.identity import read_key_file
+from edge.public.geo import Locator
+from edge.public.proxies import Proxies
+
+log = logging.getLogger(__name__)
+
+
+class Checked(NamedTuple):
+    """How many of each the files have."""
+
+    services: int
+    cdns: int
+
+
+def check_files(config: Config) -> Checked:
+    """Read all files that the settings, services and CDNs name. What is only doubtful is logged as a warning.
+
+    Raises:
+        ConfigError: one of them cannot be used.
+    """
+    Proxies(config.routing)
+    Authorizer(config.admin)
+    PublicTls(config.public, ClientTls())
+    read_ring(config)
+    _check_identity(config)
+    parse_handlers(config.node.event_handlers)
+    cdns = Cdns(lambda _: None)
+    services = create_services(config, create_verifiers(config), cdns)
+    for cdn in cdns.configured:
+        read_purge_token(cdn)  # a node reads it only for a purge
+    node = config.node
+    zones, regions, providers = ((name,) if name else () for name in (node.zone, node.region, node.isp))
+    for warning in Locator(config.routing).warnings(Sites(zones, regions, providers), is_whole_cluster=False):
+        log.warning("%s", warning)
+    return Checked(len(services.table.services), len(cdns.configured))
+
+
+def _check_identity(config: Config) -> None:
+    """Read the node's key; or find out whether a node could create it."""
+    name = config.identity.file
+    if config.identity.signatures == "off" or not name:
+        return
+    path = pathlib.Path(name)
+    if path.exists():
+        read_key_file(name, "identity.file")
+    elif not (path.parent.is_dir() and os.access(path.parent, os.W_OK)):
+        raise ConfigError("identity.file", f"{name} cannot be created", "name a file in a writable folder")
