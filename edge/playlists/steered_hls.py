@@ -7,6 +7,7 @@ A steering manifest can name further nodes. Players then clone a pathway and rep
 port nor scheme. So there is one more pathway for each scheme and port, to be cloned.
 """
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple
 from urllib.parse import urljoin, urlsplit
@@ -80,6 +81,7 @@ def add_hls_steering(body: bytes, path: str, steering: SteeringInfo) -> bytes | 
         head, tail = _other_lines(lines, streams)
     except (_CannotSteerError, UnicodeDecodeError):
         return None
+    _add_stable_ids(streams, lines)
     first_pathway = steering.pathways[0].ident if steering.pathways else DEFAULT_PATHWAY
     head.insert(1, f'{_STEERING}:SERVER-URI="{steering.server_uri}",PATHWAY-ID="{first_pathway}"')
     pathways = (*steering.pathways, *steering.clone_bases)
@@ -122,6 +124,24 @@ def _other_lines(lines: list[str], streams: list[Stream]) -> tuple[list[str], li
     first_line = min(numbers, default=len(lines))
     head = [lines[number] for number in others if number < first_line]
     return head, [lines[number] for number in others if number > first_line]
+
+
+def _add_stable_ids(streams: list[Stream], lines: list[str]) -> None:
+    """Give ids to streams that differ only in their group or URI, also in `lines`.
+
+    Media3 finds the copies of a stream by its other attributes, and rejects a playlist if two in a pathway are alike.
+    """
+    counts = Counter(map(_likeness, streams))
+    for number, stream in enumerate(streams):
+        name = "STABLE-RENDITION-ID" if stream.tag == RENDITION else "STABLE-VARIANT-ID"
+        if counts[_likeness(stream)] > 1 and name not in stream.attributes:
+            stream.attributes[name] = f'"edge-{number}"'
+            lines[stream.lines[0]] = f"{lines[stream.lines[0]].rstrip()},{name}={stream.attributes[name]}"
+
+
+def _likeness(stream: Stream) -> tuple[str, ...]:
+    names = ("TYPE", "NAME") if stream.tag == RENDITION else ("BANDWIDTH", "RESOLUTION", "CODECS")
+    return (stream.tag, *map(stream.attributes.text, names))
 
 
 def _copy(stream: Stream, pathway: Pathway, path: str) -> Iterator[str]:

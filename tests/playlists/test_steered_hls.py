@@ -144,3 +144,22 @@ def test_junk_raises_nothing(junk):
 
 def test_quote_in_a_path_does_not_end_an_attribute():
     assert '"http://pune.example:8080/li%22ve/a-hi/playlist.m3u8"' in steered(path='/li"ve/main.m3u8')
+
+
+def test_streams_that_differ_only_in_group_or_uri_get_one_id_in_all_pathways():
+    playlist = m3u8.loads(
+        steered(b"""#EXTM3U
+#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="low",NAME="Hindi",URI="64.m3u8"
+#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="high",NAME="Hindi",URI="128.m3u8"
+#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="best",NAME="Hindi",STABLE-RENDITION-ID="own",URI="256.m3u8"
+#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="high",NAME="Tamil",URI="tamil.m3u8"
+#EXT-X-STREAM-INF:BANDWIDTH=1,AUDIO="low"
+main.m3u8
+#EXT-X-STREAM-INF:BANDWIDTH=1,AUDIO="low"
+backup.m3u8
+#EXT-X-STREAM-INF:BANDWIDTH=2,AUDIO="high"
+high.m3u8
+""")
+    )
+    assert [one.stable_rendition_id for one in playlist.media] == ["edge-0", "edge-1", "own", None] * 3
+    assert [one.stream_info.stable_variant_id for one in playlist.playlists] == ["edge-4", "edge-5", None] * 3
