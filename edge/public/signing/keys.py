@@ -6,12 +6,13 @@
 | EC, P-256 | ES256 |
 | OKP, Ed25519 | EdDSA |
 
-Each key is used with its one algorithm only, whatever the header of a token says.
+Each key is used with its one algorithm only, whatever the header of a token says. Keys for encryption are left out.
 """
 
 import base64
 import binascii
 import pathlib
+import re
 import secrets
 from collections.abc import Mapping
 from typing import Any, NamedTuple
@@ -30,6 +31,9 @@ FIELD = "signing.keys_file"
 KEYS_MAX = 16
 SECRET_BYTES = 32  # minimum for HS256 (RFC 7518 §3.2)
 ALGORITHMS = {"oct": "HS256", "EC": "ES256", "OKP": "EdDSA"}
+_JWE_ALGORITHM = re.compile(
+    r"dir|A\d{3}(GCM|KW|CBC).*|(ECDH-ES|RSA-OAEP|RSA1_5|PBES2).*"
+)  # RFC 7518 §4.1, §5.1
 _HINT = "create a key with `edge keygen --jwks HS256`"
 
 
@@ -101,7 +105,13 @@ def parse_keys(content: bytes, path: str, field: str) -> tuple[Key, ...]:
     listed = found.get("keys") if isinstance(found, dict) else None
     if not isinstance(listed, list) or not 1 <= len(listed) <= KEYS_MAX:
         raise ConfigError(field, f"{path} must contain a list of 1 to {KEYS_MAX} keys", _HINT)
-    keys = tuple(_key(one, f"{path}, key {number}", field) for number, one in enumerate(listed, 1))
+    keys = tuple(
+        _key(one, f"{path}, key {number}", field)
+        for number, one in enumerate(listed, 1)
+        if not _is_for_encryption(one)
+    )
+    if not keys:
+        raise ConfigError(field, f"{path} has only keys for encryption", _HINT)
     named = [key.kid for key in keys if key.kid]
     if len(set(named)) < len(named):
         raise ConfigError(field, f"{path} has two keys with the same kid", "give each key its own")
@@ -130,6 +140,16 @@ def public_part(jwk: Mapping[str, Any]) -> dict[str, Any]:
     if jwk.get("kty") == "oct":
         raise ConfigError("--public", "a symmetric key has no public part", "create an ES256 or EdDSA key")
     return {name: value for name, value in jwk.items() if name not in ("d", "key_ops")}
+
+
+def _is_for_encryption(jwk: Any) -> bool:
+    """Whether a key says so by its use, its operations or its algorithm (RFC 7517 §4.2 to §4.4)."""
+    if not isinstance(jwk, dict):
+        return False
+    operations = jwk.get("key_ops")
+    if isinstance(operations, list) and operations:
+        return "sign" not in operations and "verify" not in operations
+    return jwk.get("use") == "enc" or bool(_JWE_ALGORITHM.fullmatch(str(jwk.get("alg"))))
 
 
 def _key(jwk: Any, where: str, field: str) -> Key:

@@ -164,3 +164,15 @@ def test_symmetric_key_has_no_public_part():
 def test_token_header_has_the_kid(tmp_path):
     signer = Signer(tmp_path)
     assert jwt.get_unverified_header(signer.token(exp=int(time.time())))["kid"] == signer.jwk["kid"]
+
+
+@pytest.mark.parametrize(
+    "mark", [{"use": "enc"}, {"alg": "A128GCM"}, {"alg": "ECDH-ES+A128KW"}, {"key_ops": ["decrypt"]}]
+)
+def test_keys_for_encryption_are_left_out(tmp_path, mark):
+    other, file = {"kty": "oct", "kid": "other", "k": KEY["k"], **mark}, tmp_path / "keys"
+    file.write_bytes(msgspec.json.encode({"keys": [other, KEY]}))
+    assert [key.kid for key in read_keys(str(file))] == [KEY["kid"]]
+    file.write_bytes(msgspec.json.encode({"keys": [other]}))
+    with pytest.raises(ConfigError, match="has only keys for encryption"):
+        read_keys(str(file))
