@@ -3,8 +3,9 @@
 import aiohttp
 import pytest
 from aiohttp import web
+from aiohttp.test_utils import RawTestServer
 
-from edge.http.body import Body, BrokenBodyError
+from edge.http.body import ArrivingBody, Body, BrokenBodyError
 from edge.http.response import Response
 from edge.public.sending import send, to_web_response
 
@@ -30,3 +31,14 @@ async def test_a_body_that_breaks_off_closes_the_connection_and_logs_no_tracebac
         await (await http.get(f"http://127.0.0.1:{runner.addresses[0][1]}/")).read()
     await runner.cleanup()
     assert [one.message for one in caplog.records if one.exc_info] == []
+
+
+@pytest.mark.parametrize("body", [memoryview(b"--media")[2:], ArrivingBody.of(b"media")])
+async def test_aiohttp_takes_size_and_content_from_the_private_fields_of_a_payload(http, body):
+    """Run this before raising the upper bound of aiohttp's version."""
+
+    async def respond(_):
+        return to_web_response(Response(200, {}, body), lambda _: None)
+
+    async with RawTestServer(respond, host="127.0.0.1") as server, http.get(server.make_url("/")) as answer:
+        assert (answer.headers["Content-Length"], await answer.read()) == ("5", b"media")
