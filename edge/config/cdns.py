@@ -89,10 +89,10 @@ class Cdn:
         float, setting("Time after which a health check has failed, seconds.", ge=0.1, le=60)
     ] = 3
     signing: Annotated[
-        Literal["none", "cloudfront", "akamai", "rfc9246"],
+        Literal["none", "cloudfront", "akamai", "rfc9246", "rfc9246-path"],
         setting(
-            "Token that its URLs get: none, a signed policy (cloudfront), EdgeAuth (akamai) or URI signing "
-            "(rfc9246)."
+            "Token that its URLs get: none, a signed policy (cloudfront), EdgeAuth (akamai), or URI signing "
+            "in the query (rfc9246) or in the path (rfc9246-path), where segments get it too."
         ),
     ] = "none"
     signing_key_file: Annotated[

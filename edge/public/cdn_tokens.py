@@ -1,10 +1,11 @@
 """Tokens for URLs at other CDNs. Each allows everything in the folder of a playlist, because players need its segments.
 
-| kind | made by | field of the query |
+| kind | made by | field |
 | --- | --- | --- |
 | `cloudfront` | Amazon CloudFront, custom policy | `Policy`, `Signature`, `Key-Pair-Id` |
 | `akamai` | Akamai EdgeAuth 2.0, with an access list | `hdnts` |
 | `rfc9246` | URI signing | `URISigningPackage` |
+| `rfc9246-path` | URI signing | the same in the folder's path, which players keep for relative URIs |
 """
 
 import base64
@@ -12,6 +13,7 @@ import functools
 import hmac
 import math
 import pathlib
+import re
 from collections.abc import Callable
 from typing import NamedTuple
 from urllib.parse import urlsplit
@@ -30,13 +32,15 @@ from edge.public.signing.keys import read_keys
 from edge.public.signing.token import create_token
 
 AKAMAI_FIELD = "hdnts"
+ISSUER = "edge"  # Traffic Server finds its keys by the claim iss
 EXPIRES_STEP_S = (
     300  # tokens of one folder are the same for so long, because RSA signatures take a millisecond
 )
 CACHED_TOKENS = 4096
 _TO_CLOUDFRONT = str.maketrans("+=/", "-_~")
 # Wildcards and separators in policies and access lists. A viewer's path must not widen what the token allows.
-_SPECIAL = {ord(character): f"%{ord(character):02X}" for character in '*?!~"\\'}
+_SPECIAL = re.compile(r'[*?"\\]')
+_SPECIAL_AT_AKAMAI = re.compile(r'[*?"\\!~&]')
 
 Sign = Callable[[str, int], str]  # folder's URL and Unix time of expiry → fields for the query
 
@@ -46,12 +50,18 @@ class CdnSigner(NamedTuple):
 
     sign: Sign
     ttl_s: int
+    kind: str
 
-    def query(self, url: str, now: float, expires_max: float = math.inf) -> str:
-        """The fields for the query of a URL without one; `now` and `expires_max` are Unix times."""
+    def url(self, url: str, query: str, now: float, expires_max: float = math.inf) -> str:
+        """A URL with a query and a token; `now` and `expires_max` are Unix times."""
         steps = int(now + self.ttl_s) // EXPIRES_STEP_S + 1
-        folder = url[: url.rfind("/") + 1].translate(_SPECIAL)
-        return self.sign(folder, int(min(steps * EXPIRES_STEP_S, expires_max)))
+        folder, _, name = url.rpartition("/")
+        special = _SPECIAL_AT_AKAMAI if self.kind == "akamai" else _SPECIAL
+        folder = special.sub(lambda found: f"%{ord(found[0]):02X}", folder)
+        token = self.sign(f"{folder}/", int(min(steps * EXPIRES_STEP_S, expires_max)))
+        if self.kind == "rfc9246-path" and urlsplit(folder).path:  # the root has no segment for it
+            return f"{folder};{token}/{name}{'?' if query else ''}{query}"
+        return f"{folder}/{name}?{query}{'&' if query else ''}{token}"
 
 
 def create_signer(cdn: Cdn) -> CdnSigner:
@@ -60,8 +70,8 @@ def create_signer(cdn: Cdn) -> CdnSigner:
     Raises:
         ConfigError: the key file cannot be used.
     """
-    create = {"cloudfront": _cloudfront, "akamai": _akamai, "rfc9246": _rfc9246}[cdn.signing]
-    return CdnSigner(functools.lru_cache(maxsize=CACHED_TOKENS)(create(cdn)), cdn.signing_ttl_s)
+    create = {"cloudfront": _cloudfront, "akamai": _akamai}.get(cdn.signing, _rfc9246)
+    return CdnSigner(functools.lru_cache(maxsize=CACHED_TOKENS)(create(cdn)), cdn.signing_ttl_s, cdn.signing)
 
 
 def _cloudfront(cdn: Cdn) -> Sign:
@@ -94,7 +104,7 @@ def _akamai(cdn: Cdn) -> Sign:
         )
 
     def sign(folder: str, expires: int) -> str:
-        token = f"exp={expires}~acl={urlsplit(folder).path.replace('&', '%26')}*"
+        token = f"exp={expires}~acl={urlsplit(folder).path}*"
         return f"{AKAMAI_FIELD}={token}~hmac={hmac.digest(key, token.encode(), 'sha256').hex()}"
 
     return sign
@@ -107,7 +117,8 @@ def _rfc9246(cdn: Cdn) -> Sign:
         raise ConfigError(_field(cdn), f"{cdn.signing_key_file} has public keys only", hint)
 
     def sign(folder: str, expires: int) -> str:
-        claims = {"exp": expires, "cdniv": 1, "cdniuc": claim_for_prefix(folder)}
+        # No `cdnistt`: a CDN that renews tokens would let viewers play after their own token has expired.
+        claims = {"iss": ISSUER, "exp": expires, "cdniv": 1, "cdniuc": claim_for_prefix(folder)}
         return f"{TOKEN_FIELD}={create_token(claims, keys[0])}"
 
     return sign

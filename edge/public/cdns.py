@@ -173,6 +173,6 @@ class CdnRedirects:
     def _url(self, cdn: Cdn, path: str, query: str, allowed_until: float) -> str:
         url, query = cdn.url.rstrip("/") + path, _OWN_FIELDS.sub("", query)
         if signer := self._signers().get(cdn.name):
-            query = f"{_TOKEN.sub('', query)}&{signer.query(url, time.time(), allowed_until)}"
+            return signer.url(url, _TOKEN.sub("", query).lstrip("&"), time.time(), allowed_until)
         query = query.lstrip("&")
         return f"{url}?{query}" if query else url

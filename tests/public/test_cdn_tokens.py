@@ -22,9 +22,13 @@ EXPIRES = 1_700_007_300  # after `signing_ttl_s`, rounded up to five minutes
 
 
 def query(path, kind, url=URL, **fields):
+    return signed(path, kind, url, **fields).partition("?")[2]
+
+
+def signed(path, kind, url=URL, **fields):
     signing = {"signing": kind, "signing_key_file": str(path), "signing_ttl_s": 7200}
     cdn = Cdn(name="backup", url="https://cdn.example.com", **signing, **fields)
-    return create_signer(cdn).query(url, NOW)
+    return create_signer(cdn).url(url, "", NOW)
 
 
 def test_cloudfront_gets_a_signed_policy_for_the_folder(tmp_path):
@@ -58,11 +62,28 @@ def test_akamai_gets_the_token_that_its_own_library_creates(tmp_path):
 def test_uri_signing_uses_the_token_of_nodes(tmp_path):
     (tmp_path / "key").write_text(json.dumps({"keys": [new_key("HS256")]}))
     name, _, token = query(tmp_path / "key", "rfc9246").partition("=")
-    grant = verify_token(token, read_keys(str(tmp_path / "key")), SigningConfig(leeway_s=0))
+    grant = verify_token(
+        token, read_keys(str(tmp_path / "key")), SigningConfig(leeway_s=0, issuers=("edge",))
+    )
     assert name == "URISigningPackage"
     assert grant.expires == EXPIRES
     assert grant.container.allows("https://cdn.example.com/live/a/v720/7.m4s")
     assert not grant.container.allows("https://cdn.example.com/live/b/main.m3u8")
+
+
+@pytest.mark.parametrize("folder", ["~tv", "a!b", "a*", "a&b"])
+def test_url_has_the_spelling_that_its_token_allows(tmp_path, folder):
+    url = f"https://cdn.example.com/{folder}/main.m3u8"
+    (tmp_path / "key").write_text("52a1")
+    path, _, token = (
+        signed(tmp_path / "key", "akamai", url).removeprefix("https://cdn.example.com").partition("?")
+    )
+    assert f"~acl={path.removesuffix('main.m3u8')}*~" in token
+    (tmp_path / "key").write_text(json.dumps({"keys": [new_key("HS256")]}))
+    uri, _, token = signed(tmp_path / "key", "rfc9246", url).partition("?URISigningPackage=")
+    grant = verify_token(token, read_keys(str(tmp_path / "key")), SigningConfig())
+    assert grant.container.allows(uri)
+    assert grant.container.allows(uri.replace("%7E", "~"))  # the normal form, which a CDN compares
 
 
 @pytest.mark.parametrize("folder", ["*", "a~acl=", "a!"])
