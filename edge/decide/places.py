@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator
 from ipaddress import IPv4Network, IPv6Network
 
+from edge.config.country_codes import COUNTRIES
 from edge.decide.columns import (
     check_comment,
     cut_comment,
@@ -12,7 +13,6 @@ from edge.decide.columns import (
     is_tab_separated,
     split_columns,
 )
-from edge.decide.country_codes import COUNTRIES
 from edge.decide.networks import PrefixTable, parse_network
 from edge.decide.routing.query import Place
 from edge.decide.sites import Sites
