@@ -10,7 +10,8 @@ import re
 from typing import NamedTuple
 from urllib.parse import parse_qs, quote, unquote
 
-from edge.http.keys import BadTargetError
+from edge.config import TOKEN_FIELD
+from edge.http.keys import BadTargetError, normal_path
 
 ROUTE_PATH = "/v1/route"
 NODE_MARK, TOKEN_MARK = "edge-node=", "edge-token="
@@ -29,7 +30,25 @@ SEALED = (
 _ROUTED = f"{ROUTE_PATH}/"
 _ROUTE = re.compile(f"{ROUTE_PATH}(?:/{NODE_MARK}({NODE_NAME})(?=/))?")
 _TOKEN = re.compile(f"/{TOKEN_MARK}" + r"\.".join(f"({one})" for one in TOKEN_FIELDS.values()) + "/")
-_ANY_TOKEN = re.compile(f"/{TOKEN_MARK}[^/]*")
+# A token as a parameter of the path (RFC 9246 §2). Such a request is redirected to the same token in the query.
+TOKEN_PARAMETER = f";{TOKEN_FIELD}="
+# For a raw path, and for nginx's with a query. After two slashes or a backslash, the redirect could name another host.
+WITH_TOKEN_PARAMETER = (
+    r"^(?![^?]*(?://|\x5c))(?!/;[^/?;]*+(?!/))(?P<edge_before>(?:/[^/?]+)*?)/?"
+    f"{TOKEN_PARAMETER}(?P<edge_parameter>[A-Za-z0-9_.=-]*+)"
+    r"(?P<edge_after>(?:[/;][^?]*)?)(?:[?]|$)"
+)
+TOKEN_REDIRECT = {"Access-Control-Allow-Origin": "*", "Cache-Control": "no-store"}  # its header fields
+_WITH_TOKEN_PARAMETER = re.compile(WITH_TOKEN_PARAMETER)
+_ANY_TOKEN = re.compile(f"/{TOKEN_MARK}[^/]*|{TOKEN_PARAMETER}[^/;]*")
+
+
+class TokenParameterError(BadTargetError):
+    """The path of a request has a token as a parameter. `location` is relative, and has it in the query."""
+
+    def __init__(self, location: str) -> None:
+        super().__init__(307, "the token belongs in the query")
+        self.location = location
 
 
 class PathToken(NamedTuple):
@@ -80,6 +99,21 @@ def path_to_sign(raw_path: str, raw_query: str) -> str:
         if raw_path.startswith(_ROUTED) and (found := _ROUTE.match(raw_path))
         else raw_path
     )
+
+
+def token_parameter_error(path: str, query: str) -> BadTargetError:
+    """What to answer for a raw path with `TOKEN_PARAMETER`. Like any relative URI, it keeps the prefix of a proxy.
+
+    Raises:
+        BadTargetError: the path is invalid.
+    """
+    normal_path(path)
+    if not (found := _WITH_TOKEN_PARAMETER.match(path)):
+        return BadTargetError(400, f"the path has a malformed parameter {TOKEN_FIELD}")
+    before, token, after = found.groups()
+    root = "../" * (path.count("/") - 1) or "./"
+    fields = f"{query}{'&' if query else ''}{TOKEN_FIELD}={token}"
+    return TokenParameterError(f"{root}{(before + after).removeprefix('/')}?{fields}")
 
 
 def split_marks(path: str) -> Marks | None:

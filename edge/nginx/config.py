@@ -40,6 +40,7 @@ from edge.nginx import (
     routes,
     services,
     status,
+    token_parameter,
 )
 from edge.nginx.access_log import LOG_FORMAT, MORE_FORMAT
 from edge.nginx.shared_folder import SharedFolder
@@ -302,6 +303,7 @@ def _public_server(config: Config, folder: SharedFolder, sizing: NginxSizing) ->
         "if ($request_method = OPTIONS) { return 418; }",
         'if ($request_method !~ "^(GET|HEAD)$") { return 419; }',
         f"if ($http_{_variable(PEER_HEADER)}) {{ return 419; }}",
+        *token_parameter.server_directives(config),
         f"if (-f {folder.flags}/{flags.PURGING}) {{ set $edge_purging 1; }}",
         f"if (-f {folder.flags}/{flags.CAPPED}) {{ set $edge_capped 1; }}",
         *routes.server_directives(),

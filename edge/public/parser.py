@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from edge.http.cmcd import cmcd_argument, session_id
 from edge.http.fields import joined_field
 from edge.http.keys import BadTargetError, object_query
-from edge.http.marks import ROUTE_PATH, split_marks
+from edge.http.marks import ROUTE_PATH, TOKEN_PARAMETER, split_marks, token_parameter_error
 from edge.http.request import READ_METHODS, Client, Forwarded, Request, client_name
 from edge.http.services import ServiceIndex
 from edge.public.front import Forwarding
@@ -75,6 +75,8 @@ class RequestParser:
         """As `parse`, from the parts of a request."""
         if not (query.isascii() or is_utf8(query)):
             raise BadTargetError(400, NOT_UTF8)
+        if TOKEN_PARAMETER in raw_path:
+            raise token_parameter_error(raw_path, query)
         marks = split_marks(raw_path) if method in READ_METHODS else None
         path, key, is_published = self._services.locate(
             headers.get("Host", ""),

@@ -20,7 +20,7 @@ from edge.cache.cache import EdgeCache
 from edge.http import cors, ranges
 from edge.http.body import Body
 from edge.http.keys import BadTargetError, Kind
-from edge.http.marks import ROUTE_PATH, without_tokens
+from edge.http.marks import ROUTE_PATH, TOKEN_REDIRECT, TokenParameterError, without_tokens
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.request import READ_METHODS, STEERING_PREFIX, Client, Request, client_name
 from edge.http.response import Response, Vary, text_response
@@ -95,7 +95,10 @@ class PublicServer:
         try:
             request = self._parser.parse(received, address)
         except BadTargetError as error:
-            refusal = self._refuse(error.status, str(error))
+            if isinstance(error, TokenParameterError):
+                refusal = text_response(error.status, "", {"Location": error.location, **TOKEN_REDIRECT})
+            else:
+                refusal = self._refuse(error.status, str(error))
             if features.request_log:
                 self._log(self._parser.without_target(received, address), refusal, len(refusal.body))
             return self._finish(to_web_response(refusal, lambda _: None))

@@ -61,6 +61,7 @@ async def test_each_request_of_a_viewer_has_one_line_without_its_token(zone, sig
         "route": (f"/v1/route?path={MAIN}&{TOKEN_FIELD}={token}", {}),
         "routed": (f"/v1/route{path}", {}),
         "bad mark": (f"/live/edge-token={token}/7.m4s", {}),
+        "token as parameter": (f"{SEGMENT};{TOKEN_FIELD}={token}", {}),
         "token as name": (f"/free/{token}", {"Edge_Peer": "x"}),
         'a "quoted" \\ näme': ("/free/%22%0A%FF", {}),
     }
