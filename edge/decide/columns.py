@@ -8,7 +8,8 @@ from edge.model import ConfigError
 
 _QUOTED = re.compile(r'(?<![^\s,;|])"(?:[^"]|"")*"')  # a quote begins only where a value does
 _WORD = re.compile(r'"((?:[^"]|"")*)"(?!\S)|(\S+)')
-_SINGLE_TABS = re.compile(r"[^\t]+(\t[^\t]+)+")  # columns that are aligned by hand have several
+_SINGLE_TABS = re.compile(r"\S+(\t\S+)+")  # columns that are aligned by hand have several
+_BY_HAND = re.compile(r"^ |\t | \t| $|#|^\S*\d ")  # the last: a blank after a prefix
 _INVISIBLE = dict.fromkeys(map(ord, "\u200b\u200e\u200f\u2060\ufeff"))
 _QUOTE_HINT = 'put a name with blanks, separators or # between two ", e.g. "Airtel #2"'
 
@@ -31,23 +32,28 @@ def find_separator(content: str, preferred: str = "") -> str:
 
 
 def has_single_tabs(content: str) -> bool:
-    """Whether a line has a value before and after each tab, as a spreadsheet writes a full row."""
+    """Whether single tabs separate all words of a line."""
     return bool(_SINGLE_TABS.fullmatch(content.strip()))
 
 
-def is_tab_separated(contents: Sequence[str]) -> bool:
-    """Whether each tab in these lines ends a column, so that values may be empty or have blanks.
+def is_tab_separated(lines: Sequence[str]) -> bool:
+    """Whether each tab in these lines ends a column, as from a spreadsheet, so that values may be empty or have blanks.
 
     Tabs that only align columns differ in number, or bring the second values of all lines to one position.
     """
-    counts = {content.count("\t") for content in contents}
-    if len(counts) > 1 or counts <= {0, 1} or not any(map(has_single_tabs, contents)):
+    if len(lines) < 2 or len({line.count("\t") for line in lines}) > 1 or lines[0].count("\t") < 2:
         return False
-    if any(len(content.partition("\t")[0].split()) > 1 for content in contents):
+    has_names = len(lines) > 2 and all(cell.strip().isalpha() for cell in lines[0].split("\t"))
+    rows = lines[1:] if has_names else lines
+    if (
+        any(map(_BY_HAND.search, rows))
+        or lines[0].startswith("\t")
+        or not any(all(line.split("\t")) for line in lines)
+    ):
         return False
-    if not any(re.match(r"\S+\t\t+\S", content) for content in contents):
+    if not any(re.match(r"\S+\t\t+\S", line) for line in lines):
         return True
-    starts = (re.match(r"\s*\S*\s*", content.expandtabs()) for content in contents)
+    starts = (re.match(r"\S*\s*", line.expandtabs()) for line in lines)
     return len({start.end() for start in starts if start}) > 1
 
 

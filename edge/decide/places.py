@@ -112,7 +112,7 @@ def parse_places(text: str, where: str) -> PlacesTable:
         if country and country.upper() not in COUNTRIES:
             hint = "use the two letters of ISO 3166-1, e.g. IN or GB"
             not_a_code = not_a_code or ConfigError(position, f"{country!r} is not a country's code", hint)
-            if len(country) <= 2:
+            if len(country) <= 2 or not values.keys() & {"zone", "isp", "region"}:
                 raise not_a_code
             country = ""
         if not table.add(network, place, country.upper()):
@@ -121,7 +121,7 @@ def parse_places(text: str, where: str) -> PlacesTable:
             raise ConfigError(
                 position, f"more than {NETWORKS_MAX:,} networks", "merge networks of the same place"
             )
-    if not_a_code and (table.countries or not any(map(any, table.positions))):
+    if not_a_code and table.countries:
         raise not_a_code
     table.warn(not_a_code)  # a column with only names of countries is a note, as in files for version 0.2
     if not table:
@@ -132,13 +132,15 @@ def parse_places(text: str, where: str) -> PlacesTable:
 def _rows(text: str, where: str, table: PlacesTable) -> Iterator[tuple[str, dict[str, str]]]:
     """The position of each line with a network, and its values by column. `table` gets the warnings."""
     lines = text.splitlines()
-    contents = [content for line in lines if (content := cut_comment(line)[0]).strip()]
-    names, preferred, is_first = _COLUMNS, "\t" if is_tab_separated(contents) else "", True
+    filled = [line for line in lines if cut_comment(line)[0].strip()]
+    has_cells = is_tab_separated(filled)
+    names, preferred, is_first = _COLUMNS, "\t" if has_cells else "", True
     other_order: ConfigError | None = None
     for number, line in enumerate(lines, 1):
         position, (content, comment) = f"{where}:{number}", cut_comment(line)
-        separator = find_separator(content, preferred)
-        columns = split_columns(content, separator, position)
+        row = content if has_cells and names[0] != "prefix" else content.strip()  # a cell may be empty
+        separator = find_separator(row, preferred)
+        columns = split_columns(row, separator, position)
         if not any(columns) or content.strip().strip('"').startswith("sep="):  # the latter is for Excel
             other_order = other_order or (_other_order(comment, position) if is_first else None)
             continue
@@ -146,10 +148,8 @@ def _rows(text: str, where: str, table: PlacesTable) -> Iterator[tuple[str, dict
             table.warn(check_comment(content, comment, separator, position))
         if is_first:
             is_first = False
-            if not separator and _is_tab_header(content):
-                separator, columns = "\t", split_columns(content, "\t", position)
             if header := _header(columns):
-                names, preferred = header, separator
+                names, preferred = header, "\t" if has_single_tabs(content) else separator
                 _check_header(names, position, table)
                 continue
             table.warn(other_order)
@@ -161,14 +161,6 @@ def _header(columns: list[str]) -> tuple[str, ...]:
     """The names of the columns, if a line has them."""
     names = tuple("prefix" if name.lower() in _PREFIX_NAMES else name.lower() for name in columns)
     return names if "prefix" in names else ()
-
-
-def _is_tab_header(content: str) -> bool:
-    """Whether single tabs, and only they, separate the names of the columns."""
-    cells = [cell.lower().split() for cell in content.split("\t")]
-    known = {*_COLUMNS, *_PREFIX_NAMES}
-    is_mixed = any(len(words) > 1 and set(words) <= known for words in cells)
-    return has_single_tabs(content) and not is_mixed and any([name] in cells for name in _PREFIX_NAMES)
 
 
 def _check_header(names: tuple[str, ...], position: str, table: PlacesTable) -> None:
