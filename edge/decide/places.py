@@ -24,7 +24,7 @@ WARNINGS_MAX = 10
 _COLUMNS: tuple[str, ...] = ("prefix", "zone", "isp", "region", "country")
 _PREFIX_NAMES = ("prefix", "network", "cidr")
 _SIMILAR_NAMES = {  # of columns that are ignored, but were probably meant as these
-    "zone": re.compile(r"zone|city|town|location|\b(site|pop)\b"),
+    "zone": re.compile(r"(?<![a-z])(zone|city|town|location|(site|pop)(?![a-z]))"),
     "isp": re.compile(r"\bisps?(\b|_)|provider|carrier|operator"),
     "region": re.compile("region"),
     "country": re.compile("countr"),

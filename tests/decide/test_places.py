@@ -103,6 +103,7 @@ def test_names_in_csv_may_have_blanks():
         ("10.0.0.0/8 pune #7", Place("pune")),
         ("10.0.0.0/8,pune,a;b", Place("pune", "", "a;b")),
         ("isp;prefix\nJio, Ltd;10.0.0.0/8", Place("", "", "Jio, Ltd")),
+        ("prefix,isp,capacity,timezone\n10.0.0.0/8,jio,10,IST", Place("", "", "jio")),
         ("10.0.0.0/8 | pune | jio", Place("pune", "", "jio")),
         ("10.0.0.0/8\tnavi mumbai\tjio\n11.0.0.0/8\tpune\t", Place("navi mumbai", "", "jio")),
         ("10.0.0.0/8\t\tjio\n11.0.0.0/8\tpune\tjio", Place("", "", "jio")),
