@@ -127,7 +127,7 @@ class Node:
 
             observer = self._tracing or NO_OBSERVER
             serving = self.serving = Serving(
-                Surroundings(config, self.gossip, peer_tls, observer, self._on_event)
+                Surroundings(config, self.gossip, self._tls, peer_tls, observer, self._on_event)
             )
             self.cache, self.backend, self.traffic = serving.cache, serving.backend, serving.traffic
             self.services, self.cdns = serving.services, serving.cdns

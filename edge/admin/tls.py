@@ -47,7 +47,7 @@ class AdminTls:
         files.add((self._ca.file,), self._read_ca)
 
     def _read_server(self) -> None:
-        context, expires_s = read_certificate(self._cert, self._key)
+        context, expires_s, _ = read_certificate(self._cert, self._key)
         if self._clients.file:
             check_readable(self._clients)
             try:

@@ -10,6 +10,7 @@ from edge.config import Config
 from edge.decide.sites import Sites
 from edge.http_client import ClientTls
 from edge.model import ConfigError
+from edge.net.log_file import check_path
 from edge.net.tls import PublicTls
 from edge.node.build import create_services, create_verifiers
 from edge.node.cdn_requests import read_purge_token
@@ -19,6 +20,7 @@ from edge.node.files import read_ring
 from edge.node.identity import read_key_file
 from edge.public.geo import Locator
 from edge.public.proxies import Proxies
+from edge.public.restrictions import PlaceGuard
 
 log = logging.getLogger(__name__)
 
@@ -38,17 +40,21 @@ def check_files(config: Config) -> Checked:
     """
     Proxies(config.routing)
     Authorizer(config.admin)
-    PublicTls(config.public, ClientTls())
+    tls = PublicTls(config.public, ClientTls())
     read_ring(config)
     _check_identity(config)
+    if config.log.access_path:
+        check_path(config.log.access_path, "log.access_path")
     parse_handlers(config.node.event_handlers)
     cdns = Cdns(lambda _: None)
-    services = create_services(config, create_verifiers(config), cdns)
+    services = create_services(config, create_verifiers(config), cdns, tls)
     for cdn in cdns.configured:
         read_purge_token(cdn)  # a node reads it only for a purge
     node = config.node
     zones, regions, providers = ((name,) if name else () for name in (node.zone, node.region, node.isp))
-    for warning in Locator(config.routing).warnings(Sites(zones, regions, providers), is_whole_cluster=False):
+    locator = Locator(config.routing)
+    PlaceGuard(locator, services.protection.restricted).warn_if_blind()
+    for warning in locator.warnings(Sites(zones, regions, providers), is_whole_cluster=False):
         log.warning("%s", warning)
     return Checked(len(services.table.services), len(cdns.configured))
 

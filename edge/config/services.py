@@ -17,6 +17,7 @@ from typing import Annotated, Literal, NamedTuple
 from edge.config.country_codes import COUNTRIES
 from edge.config.origin_headers import is_reserved
 from edge.config.origins import OriginServer, parse_origins
+from edge.config.response_headers import parse_response_headers
 from edge.config.tables import Place, convert_table, read_tables
 from edge.config.values import FieldType, fields_of, setting
 from edge.model import ConfigError, is_http_url
@@ -33,6 +34,12 @@ ITEMS = {
         "/live/",
     ),  # copied into nginx's configuration
     "forward_headers": (re.compile(r"[A-Za-z0-9-]+"), "name of a header field", "X-Playback-Session-Id"),
+    "cors_sites": (  # also copied there
+        re.compile(r"[a-z][a-z0-9-]{0,31}://(\*\.)?[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63}){0,8}(:[0-9]{1,5})?"),
+        "site: a scheme and a host in lower case, without a path",
+        "https://www.example.com",
+    ),
+    "ignore_cookies": (re.compile(r"\*|[\w!#$%&'+.^`|~-]+\*?", re.ASCII), "name of a cookie", "AWSALB*"),
 }
 _DELIVERY_DIRECTIVES = frozenset({"_HLS_msn", "_HLS_part", "_HLS_skip"})  # low-latency HLS needs them
 
@@ -169,6 +176,50 @@ class Service:
             examples=["198.51.100.0/24"],
         ),
     ] = ()
+    cors_sites: Annotated[
+        tuple[str, ...],
+        setting(
+            "Sites whose pages may read its objects, also with cookies, e.g. https://www.example.com or "
+            "https://*.example.com. Default: all, without cookies.",
+            max_length=32,
+            examples=["https://www.example.com"],
+        ),
+    ] = ()
+    response_headers: Annotated[
+        tuple[str, ...],
+        setting(
+            "Header fields that viewers get with its objects, each `Name: value`. They replace those of the "
+            "origin; an empty value removes one.",
+            max_length=16,
+            examples=["Timing-Allow-Origin: *"],
+        ),
+    ] = ()
+    ignore_cookies: Annotated[
+        tuple[str, ...],
+        setting(
+            "Cookies of the origin that are dropped, so that its responses can be stored, such as those of a load "
+            "balancer. A name may end with *.",
+            max_length=16,
+            examples=["AWSALB*"],
+        ),
+    ] = ()
+    tls_cert_file: Annotated[
+        str,
+        setting(
+            "Certificate for its hosts, PEM, with its intermediates. Reloaded when it changes. Default: "
+            "public.tls_cert_file, which is required in any case.",
+            max_length=1024,
+            examples=["/etc/edge/live/tls.crt"],
+        ),
+    ] = ""
+    tls_key_file: Annotated[
+        str,
+        setting(
+            "Key of that certificate, PEM without a password.",
+            max_length=1024,
+            examples=["/etc/edge/live/tls.key"],
+        ),
+    ] = ""
     steering: Annotated[
         bool, setting("Whether its playlists get content steering, if steering.enabled (true or false).")
     ] = True
@@ -246,6 +297,11 @@ class ServiceTable:
         pairs = [(prefix, one) for one in self.services for prefix in one.prefixes]
         object.__setattr__(self, "_by_name", {one.name: one for one in self.services})
         object.__setattr__(self, "_by_prefix", tuple(sorted(pairs, key=order)))
+
+    @property
+    def certificate_owners(self) -> dict[str, str]:
+        """By host, as services give it: the name of one that has a certificate for it."""
+        return {host: one.name for one in self.services if one.tls_cert_file for host in one.hosts}
 
     def named(self, name: str) -> Service | None:
         """The service with this name."""
@@ -347,6 +403,8 @@ def _check(service: Service, earlier: list[Service], place: Place) -> None:
         except ConfigError as error:
             raise ConfigError(place("origins"), error.problem, error.hint) from None
     _check_places(service, place)
+    _check_certificate(service, earlier, place)
+    _check_headers(service, place)
     if service.ttl_min_s > service.ttl_max_s:
         raise ConfigError(place("ttl_min_s"), "is above ttl_max_s", "make it the smaller one")
     for other in earlier:
@@ -355,6 +413,29 @@ def _check(service: Service, earlier: list[Service], place: Place) -> None:
         if same := sorted(set(service.prefixes) & set(other.prefixes)):
             problem = f"{other.name} has the same hosts and the path {same[0]}"
             raise ConfigError(place("paths"), problem, "change one of them")
+
+
+def _check_certificate(service: Service, earlier: list[Service], place: Place) -> None:
+    if not (service.tls_cert_file or service.tls_key_file):
+        return
+    for name in ("tls_cert_file", "tls_key_file", "hosts"):
+        if not getattr(service, name):
+            raise ConfigError(
+                place(name), "is not set", "a certificate needs tls_cert_file, tls_key_file and hosts"
+            )
+    for other in earlier:
+        same = sorted(set(service.hosts) & set(other.hosts))
+        if same and other.tls_cert_file not in ("", service.tls_cert_file):
+            problem = f"{other.name} has another certificate for {same[0]}"
+            raise ConfigError(place("tls_cert_file"), problem, "use the same file in both")
+
+
+def _check_headers(service: Service, place: Place) -> None:
+    parse_response_headers(service.response_headers, place("response_headers"))
+    for site in service.cors_sites:
+        if site.endswith(":443" if site.startswith("https:") else ":80"):
+            hint = f"use {site.rpartition(':')[0]}, as browsers do"
+            raise ConfigError(place("cors_sites"), f"{site} has the default port", hint)
 
 
 def _check_places(service: Service, place: Place) -> None:

@@ -67,18 +67,21 @@ class PrefixTable(Generic[Value]):
 
 
 def parse_network(text: str, where: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
-    """Parse a network or a single address.
+    """Parse a network or a single address; as IPv4 if it is IPv4-mapped, as `parse_address` does.
 
     Raises:
         ConfigError: `text` is neither; the error names `where`.
     """
     try:
-        return ipaddress.ip_network(text)
+        network = ipaddress.ip_network(text)
     except ValueError as error:
         hint = "use e.g. 10.0.0.0/8 or 2001:db8::/32"
         if "host bits" in str(error):
             hint = f"use {ipaddress.ip_network(text, strict=False)} or a longer prefix"
         raise ConfigError(where, f"{text!r} is not a network", hint) from None
+    if isinstance(network, ipaddress.IPv6Network) and (mapped := network.network_address.ipv4_mapped):
+        return ipaddress.IPv4Network((mapped, network.prefixlen - 96))
+    return network
 
 
 def parse_networks(texts: tuple[str, ...], field: str) -> PrefixTable[bool]:

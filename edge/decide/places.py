@@ -103,7 +103,7 @@ def parse_places(text: str, where: str) -> PlacesTable:
     table, known = PlacesTable(), dict[tuple[str, ...], Place]()
     not_a_code: ConfigError | None = None
     for position, values in _rows(text, where, table):
-        network = _network(values.get("prefix", ""), position)
+        network = parse_network(values.get("prefix", ""), position)
         key = tuple(values.get(name, "") for name in ("zone", "isp", "region"))
         if not (place := known.get(key)):  # share equal places to save memory
             place = known[key] = _place(key, position)
@@ -200,14 +200,6 @@ def _check_columns(columns: list[str], names: tuple[str, ...], position: str) ->
         raise ConfigError(position, "has the columns of a geofeed (RFC 8805)", hint)
     if len(last := _value(columns[4] if len(columns) > 4 else "")) > 2:
         raise ConfigError(position, f"{last!r} is not a country's code", f"{_HINT}; {_BLANKS_HINT}")
-
-
-def _network(text: str, position: str) -> IPv4Network | IPv6Network:
-    """A network; as IPv4 if it is IPv4-mapped, because that is how viewers' addresses are looked up."""
-    network = parse_network(text, position)
-    if isinstance(network, IPv6Network) and (mapped := network.network_address.ipv4_mapped):
-        return IPv4Network((mapped, network.prefixlen - 96))
-    return network
 
 
 def _place(names: tuple[str, ...], position: str) -> Place:

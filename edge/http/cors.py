@@ -1,10 +1,12 @@
-"""CORS: pages of all sites may read responses.
+"""CORS: pages of all sites may read responses, unless a service lists some in `cors_sites`.
 
-Browsers refuse `*` for requests with credentials. So a service that forwards Origin lets its origin name the site.
+Browsers refuse `*` for requests with credentials. These work for listed sites, and for those that the origin of a
+service that forwards Origin names.
 """
 
 import re
 from collections.abc import Mapping
+from functools import lru_cache
 
 from edge.http.fields import joined_field
 from edge.http.request import Forwarded
@@ -30,6 +32,8 @@ PREFLIGHT = CORS | {
 }
 HEADER_NAMES = r"[\w!#$%&'*+.^`|~-]+(?: *, *[\w!#$%&'*+.^`|~-]+)*"  # a list of them; nginx uses it as well
 _HEADER_NAMES = re.compile(HEADER_NAMES, re.ASCII)
+REFERRING_SITE = "[a-z][a-z0-9-]*://[^/?#]+"  # the beginning of a Referer
+_REFERRING_SITE = re.compile(REFERRING_SITE)
 
 
 def preflight_fields(headers: Mapping[str, str]) -> dict[str, str]:
@@ -42,3 +46,30 @@ def credentials_fields(forwarded: Forwarded) -> dict[str, str]:
     """The fields that allow credentials for the site of a viewer; none if the origin does not learn the site."""
     site = forwarded.get("Origin")
     return {ALLOW_ORIGIN: site, ALLOW_CREDENTIALS: "true"} if site else {}
+
+
+def site_pattern(site: str) -> str:
+    """A regular expression for an entry of `cors_sites`."""
+    return site.replace(".", r"\.").replace("*", "[a-z0-9.-]+")
+
+
+def restrict(fields: dict[str, str], request: Mapping[str, str], sites: tuple[str, ...]) -> None:
+    """Change the fields of a response so that only pages of these sites may read it.
+
+    After a redirect to another host, such as a node, browsers send `Origin: null`. Then the Referer names the site.
+    """
+    origin = page = request.get("Origin", "")
+    if origin == "null" and (found := _REFERRING_SITE.match(request.get("Referer", ""))):
+        page = found[0]
+    if _any_of(sites).fullmatch(page):
+        fields |= {ALLOW_ORIGIN: origin, ALLOW_CREDENTIALS: "true"}
+    else:
+        fields.pop(ALLOW_ORIGIN, None)
+        fields.pop(ALLOW_CREDENTIALS, None)
+    if "origin" not in (vary := fields.get("Vary", "")).lower().replace(",", " ").split():
+        fields["Vary"] = f"{vary}, Origin" if vary else "Origin"
+
+
+@lru_cache(maxsize=256)
+def _any_of(sites: tuple[str, ...]) -> re.Pattern[str]:
+    return re.compile("|".join(map(site_pattern, sites)))

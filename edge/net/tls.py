@@ -1,16 +1,21 @@
 """TLS of the public port and between nodes. Certificates are reloaded when their files change.
 
-Each new connection uses the latest certificate; existing connections continue.
+Each new connection uses the latest certificate of the service whose host it names, or else that of section public;
+existing connections continue.
 """
 
 import pathlib
 import ssl
+from functools import partial
 from typing import NamedTuple
 
 from edge.config import PublicConfig
+from edge.config.services import ServiceTable
 from edge.http_client import ClientTls
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
+
+DEFAULT_CERTIFICATE = "_default"  # among the names of services
 
 
 class NamedFile(NamedTuple):
@@ -20,11 +25,15 @@ class NamedFile(NamedTuple):
     field: str
 
 
+Pair = tuple[str, str]  # the files of a certificate and its key
+
+
 class ServerCertificate(NamedTuple):
     """A certificate with its key."""
 
     context: ssl.SSLContext
     expires_s: float  # seconds since 1970
+    pem: bytes  # both files
 
 
 class PublicTls:
@@ -45,27 +54,75 @@ class PublicTls:
         self._peers = peers
         peers.name = config.tls_peer_name or None
         self.files = FileWatcher()
-        self._latest: ssl.SSLContext | None = None
+        self._latest: ServerCertificate | None = None
+        self._of_services: dict[Pair, ServerCertificate] = {}  # of all services so far
+        self._prepared: dict[str, Pair] = {}  # by name of the service
+        self._in_use: dict[str, Pair] = {}
+        self._owners: dict[str, str] = {}  # `ServiceTable.certificate_owners`
         self.server: ssl.SSLContext | None = None  # for the listening socket
-        self.expires_s: float | None = None  # of the certificate; seconds since 1970
         self.files.add((self._cert.file, self._key.file), self._read_certificate)
         self.files.add((self._ca.file,), self._read_ca)
         if config.tls_cert_file:
             self.server = server_context()
             self.server.sni_callback = self._select_certificate
 
+    @property
+    def expires_s(self) -> float | None:
+        """When the first of the certificates expires, seconds since 1970; None without any."""
+        return min((one.expires_s for one in self._by_name().values()), default=None)
+
+    def copies(self) -> dict[str, bytes]:
+        """All certificates with their keys, by name of the service; nothing if no service has one."""
+        return {name: one.pem for name, one in self._by_name().items()} if self._in_use else {}
+
+    def prepare(self, table: ServiceTable) -> None:
+        """Read the certificates of services that will be used.
+
+        Raises:
+            ConfigError: one cannot be used, or the port has no TLS.
+        """
+        self._prepared = _pairs(table)
+        for name, pair in self._prepared.items():
+            if self.server is None:
+                problem = f"is not set, but service {name} has a certificate"
+                raise ConfigError(self._cert.field, problem, "name the one for other hosts and for nodes")
+            if pair not in self._of_services:
+                self.files.add(pair, partial(self._read_of_service, name, pair))
+            elif pair not in self._in_use.values():
+                self._read_of_service(name, pair)
+
+    def use(self, table: ServiceTable) -> None:
+        """These services are the current ones."""
+        self._in_use, self._owners = _pairs(table), table.certificate_owners
+
+    def _by_name(self) -> dict[str, ServerCertificate]:
+        own = {name: self._of_services[pair] for name, pair in self._in_use.items()}
+        return own | ({DEFAULT_CERTIFICATE: self._latest} if self._latest else {})
+
     def _read_certificate(self) -> None:
-        self._latest, self.expires_s = read_certificate(self._cert, self._key)
+        self._latest = read_certificate(self._cert, self._key)
+
+    def _read_of_service(self, name: str, pair: Pair) -> None:
+        if pair in (*self._prepared.values(), *self._in_use.values()):  # else its files may be gone
+            fields = (f"services.{name}.tls_cert_file", f"services.{name}.tls_key_file")
+            self._of_services[pair] = read_certificate(*map(NamedFile, pair, fields))
 
     def _read_ca(self) -> None:
         self._peers.context = client_context(self._ca)
 
     def _select_certificate(
-        self, connection: ssl.SSLObject, _name: str | None, _context: ssl.SSLContext
+        self, connection: ssl.SSLObject, name: str | None, _context: ssl.SSLContext
     ) -> None:
-        """Let a handshake use the latest certificate, whatever server name the client asked for."""
-        if self._latest:
-            connection.context = self._latest
+        """Let a handshake use the latest certificate for the server name that the client has asked for."""
+        labels = (name or "").lower().split(".")
+        hosts = (".".join(labels), *(".".join(("*", *labels[first:])) for first in range(1, len(labels))))
+        owner = next((self._owners[host] for host in hosts if host in self._owners), "")
+        if found := self._of_services[self._in_use[owner]] if owner else self._latest:
+            connection.context = found.context
+
+
+def _pairs(table: ServiceTable) -> dict[str, Pair]:
+    return {one.name: (one.tls_cert_file, one.tls_key_file) for one in table.services if one.tls_cert_file}
 
 
 def server_context() -> ssl.SSLContext:
@@ -89,15 +146,22 @@ def read_certificate(cert: NamedFile, key: NamedFile) -> ServerCertificate:
     check_readable(key)
     context = server_context()
     try:
+        pem = _contents(cert, key)
         context.load_cert_chain(cert.file, key.file, password=_no_password)
-        data = pathlib.Path(cert.file).read_bytes()
-        expires_s = x509.load_pem_x509_certificate(data).not_valid_after_utc.timestamp()
+        if _contents(cert, key) != pem:
+            raise ValueError("they are being changed")
+        expires_s = x509.load_pem_x509_certificate(pem).not_valid_after_utc.timestamp()
     except (ssl.SSLError, OSError, ValueError) as error:
         hint = f"use PEM files: the certificate with its intermediates here, its key without a password in {key.field}"
         raise ConfigError(
             cert.field, f"{cert.file} and {key.file} do not make a pair: {error_reason(error)}", hint
         ) from None
-    return ServerCertificate(context, expires_s)
+    return ServerCertificate(context, expires_s, pem)
+
+
+def _contents(cert: NamedFile, key: NamedFile) -> bytes:
+    """Certificate and key, as one file of PEM."""
+    return b"\n".join(pathlib.Path(name).read_bytes() for name in dict.fromkeys((cert.file, key.file)))
 
 
 def client_context(ca: NamedFile) -> ssl.SSLContext:

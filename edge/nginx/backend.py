@@ -28,6 +28,7 @@ from edge.nginx.auth_request import AUTHORIZE_PATH
 from edge.nginx.cache_files import volume_usage
 from edge.nginx.cache_index import EVERYTHING, NginxCacheIndex
 from edge.nginx.cache_state import NginxCacheState
+from edge.nginx.certificates import CertificateFiles
 from edge.nginx.fill_responder import FillResponder
 from edge.nginx.heartbeat import Heartbeat, neighbour_url
 from edge.nginx.large_files import LargeFiles
@@ -39,6 +40,7 @@ from edge.nginx.scanner import Scanner
 from edge.nginx.services import ServicesFile
 from edge.nginx.shared_folder import SharedFolder, open_folder, touch_alive_file
 from edge.nginx.status import StubStatus
+from edge.nginx.stored_headers import StoredHeaders
 from edge.nginx.strain import StrainMeter
 from edge.nginx.workers.grants import Grants
 from edge.nginx.workers.messages import State
@@ -81,6 +83,7 @@ class NginxBackend:
         revocations: Revocations,
         guard: "TokenGuard | None",  # None: no path needs a token
         places: PlaceGuard,
+        certificates: Callable[[], Mapping[str, bytes]],  # `PublicTls.copies`
         log_lines: dict[str, int],  # gets the workers' counts for the access log
     ) -> None:
         config, clock, public = node_config.nginx, time.monotonic, node_config.public
@@ -108,6 +111,10 @@ class NginxBackend:
         self._revoked = RevokedFiles(self._folder, revocations, self._flags)
         self._heartbeat = Heartbeat(self._folder, lambda: neighbour_url(gossip.view()))
         self.services = ServicesFile(self._folder)
+        self._certificates, self._certificate_files = certificates, CertificateFiles(self._folder)
+        self._stored_headers = StoredHeaders(
+            self._folder, self._purger, lambda: self.services.protection.table
+        )
         self.secrets = seals.SecretsFile(self._folder)
         self._written_secrets: object = ()  # unlike any, so that flags of earlier processes are removed
         self.status = StubStatus(node_config)
@@ -179,6 +186,7 @@ class NginxBackend:
         await self._cache.start()
         self._prefetcher.start()
         self.workers.start()
+        self._stored_headers.update()
         if missed_purges:
             log.warning(
                 "%s is emptied, because it may have missed purges: %s", self._folder.cache, missed_purges
@@ -211,6 +219,7 @@ class NginxBackend:
         if self._lock_fd < 0:  # at start, nginx has the services of the last run
             return
         self.workers.inform()
+        self._stored_headers.update()
         for prefix in protection.closed_since(former):
             self._purger.start(Purge("prefix", prefix))
 
@@ -385,6 +394,9 @@ class NginxBackend:
             self._flags.set(flags.PURGING, self._is_bypassed)
             self._flags.set(flags.CAPPED, self._audience.zone_cap_kbps is not None)
             self._flags.set(flags.CACHED_ONLY, False)
+            self._certificate_files.write(self._certificates())  # before the services that need them
+            if status.is_up and status.services == self.services.version:
+                self._certificate_files.remove_unused()
             for file, version in ((self.services, status.services), (self.secrets, status.secrets)):
                 file.write(now)
                 if status.is_up:

@@ -28,6 +28,8 @@ from edge.model import Address
 from edge.net.machine import read_machine
 from edge.nginx import (
     auth_request,
+    certificates,
+    cors,
     flags,
     headers,
     heartbeat,
@@ -124,6 +126,7 @@ def _http(config: Config, folder: SharedFolder, sizing: NginxSizing) -> list[str
         *(f"{name}_temp_path {folder.root}/{name}-temp;" for name in temporary),
         *_log_formats(config),
         "access_log off;",
+        *_default_certificate(config),
         *_cache(config, folder),
         "map_hash_bucket_size 320;",  # for the longest host names
         "map_hash_max_size 8192;",
@@ -250,7 +253,7 @@ def _viewer_header_maps(node_name: str) -> list[str]:
             ["default $upstream_http_age;", 'HIT "";', 'STALE "";', 'UPDATING "";'],
         ),
         *_block(
-            "map $edge_forwards_origin:$http_origin $edge_site", ['default "*";', '"~^1:." $http_origin;']
+            "map $edge_may_use_credentials:$http_origin $edge_site", ['default "*";', '"~^1:." $http_origin;']
         ),
         *_block("map $edge_site $edge_credentials", ["default true;", '"*" "";']),
         *_block(
@@ -269,6 +272,7 @@ def _viewer_header_maps(node_name: str) -> list[str]:
 
 def _public_server(config: Config, folder: SharedFolder, sizing: NginxSizing) -> list[str]:
     logged = [*_access_logs(folder, sizing.workers), *_cached(config)]
+    logged += cors.location_directives() if config.cache.services_file else []
     ranges = {"Range": "$http_range", "If-Range": "$http_if_range"}  # used for large objects only
     objects = [*logged, "proxy_cache_background_update on;", *_to_worker(config, _fill() | ranges)]
     reload_timeout_s = int(max(BLOCKING_TIMEOUT_S, config.cache.fill_timeout_s))
@@ -285,7 +289,7 @@ def _public_server(config: Config, folder: SharedFolder, sizing: NginxSizing) ->
     # Not counted: a request for a manifest does not make a viewer.
     manifests = [_LEAVE, *_cached(config), _ONE_PACKET, *_SMALL_BUFFERS, *_to_worker(config, _fill())]
     return [
-        *_listen(config),
+        *_listen(config, folder),
         "server_name _;",
         *(_access_logs(folder, sizing.workers, "uncounted") if config.log.access_path else ()),
         "gunzip on;",  # the node compresses playlists once, and few viewers do not accept that
@@ -454,7 +458,7 @@ def _signed_locations(
     ]
 
 
-def _listen(config: Config) -> list[str]:
+def _listen(config: Config, folder: SharedFolder) -> list[str]:
     """The public port; with TLS and HTTP/2 if there is a certificate, which nginx reads again at each reload."""
     public = config.public
     addresses = _addresses(public.bind, "public.bind")
@@ -470,8 +474,7 @@ def _listen(config: Config) -> list[str]:
             for one, options in ports
         ),
         modules.by_version("", "http2 on;"),
-        f"ssl_certificate {public.tls_cert_file};",
-        f"ssl_certificate_key {public.tls_key_file};",
+        certificates.server_directive(folder),
         "ssl_protocols TLSv1.2 TLSv1.3;",
         f"ssl_session_cache shared:edge-tls:{max(10, config.node.capacity // _TLS_SESSIONS_PER_MIB)}m;",
         "ssl_session_timeout 1h;",
@@ -479,6 +482,11 @@ def _listen(config: Config) -> list[str]:
         *(["ssl_conf_command Options KTLS;"] if config.nginx.kernel_tls else []),
         *http3.listen_directives(config, addresses),
     ]
+
+
+def _default_certificate(config: Config) -> list[str]:
+    cert, key = config.public.tls_cert_file, config.public.tls_key_file
+    return [f"ssl_certificate {cert};", f"ssl_certificate_key {key};"] if cert else []
 
 
 def _addresses(bind: str, field: str) -> list[Address]:

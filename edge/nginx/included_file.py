@@ -15,6 +15,18 @@ def include(path: Path) -> str:
     return f"include {path.with_suffix('')}.con[f];"  # unlike a name, a pattern may match nothing
 
 
+def replace_file(path: Path, content: bytes) -> None:
+    """Write a file that only this user may read. nginx never sees half of it.
+
+    Raises:
+        OSError: the folder is not writable.
+    """
+    new = path.with_suffix(".new")
+    with open(new, "wb", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
+        file.write(content)
+    new.replace(path)
+
+
 class IncludedFile:
     """One such file. It has a version, which nginx's status repeats.
 
@@ -47,10 +59,7 @@ class IncludedFile:
         """
         if self._text == self._written or not (self.version or self._path.exists()):
             return
-        new = self._path.with_suffix(".new")
-        with open(new, "w", encoding="utf-8", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
-            file.write(self._text)
-        new.replace(self._path)  # nginx never reads half a file
+        replace_file(self._path, self._text.encode())
         self._written, self._warn_at = self._text, now + _RELOAD_MAX_S
 
     def warn_if_unread(self, version: str, now: float) -> None:

@@ -9,24 +9,30 @@ If a variable has several maps, nginx uses the last one. So these replace those 
 
 import hashlib
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 
 from edge.config.protection import GuardedPaths, Protection, Requirement
 from edge.config.services import QueryRule, ServiceTable
+from edge.nginx import certificates, cors
 from edge.nginx.included_file import IncludedFile, include
 from edge.nginx.keys import query_map
+from edge.nginx.maps import map_lines
 from edge.nginx.shared_folder import SharedFolder
 
 NO_SERVICE = "-"  # in nginx's log, for requests that belong to none of the services
 _ALL = "all"  # the query rule without services
 _HOST_MAX = 253
-_RESERVED = frozenset({"default", "hostnames", "include", "volatile"})  # nginx's own words in maps
 
 
 def http_directives(folder: SharedFolder) -> list[str]:
     """The directives in the `http` block: the maps without services, and the file, which may be missing."""
-    variables = ("services", "service", "scope", "signed", "restricted", "forwards_origin")
-    return [*(f'map "" $edge_{name} {{ default ""; }}' for name in variables), include(folder.services)]
+    variables = ("services", "service", "scope", "signed", "restricted", "may_use_credentials")
+    return [
+        *(f'map "" $edge_{name} {{ default ""; }}' for name in variables),
+        *cors.http_directives(),
+        certificates.HTTP_DIRECTIVE,
+        include(folder.services),
+    ]
 
 
 class ServicesFile(IncludedFile):
@@ -68,9 +74,9 @@ def _service_maps(table: ServiceTable) -> Iterator[str]:
         if len(host) <= _HOST_MAX:
             by_host[host] = f"$edge_service_{numbers[names]}"
     # $host has no port, but can differ from the Host field, by which this process selects the service.
-    yield from _map("$http_host", "$edge_service", "$edge_service_of_name", by_host, "hostnames;")
-    yield from _map("$edge_host_name", "$edge_service_of_name", "$edge_service_0", by_host, "hostnames;")
-    yield from _map(
+    yield from map_lines("$http_host", "$edge_service", "$edge_service_of_name", by_host, "hostnames;")
+    yield from map_lines("$edge_host_name", "$edge_service_of_name", "$edge_service_0", by_host, "hostnames;")
+    yield from map_lines(
         "$http_host",
         "$edge_host_name",
         "",
@@ -86,7 +92,7 @@ def _service_maps(table: ServiceTable) -> Iterator[str]:
         for path, service in candidates:
             by_path.setdefault(f"~^{re.escape(path)}", service.name)
         everything = by_path.pop("~^/", NO_SERVICE)
-        yield from _map("$uri", f"$edge_service_{number}", everything, inside | by_path)
+        yield from map_lines("$uri", f"$edge_service_{number}", everything, inside | by_path)
 
 
 def _patterns(host: str) -> Iterator[str]:
@@ -101,19 +107,23 @@ def _rule_maps(table: ServiceTable) -> Iterator[str]:
     """What follows from `$edge_service`."""
     services = table.services
     scopes = {one.name: one.scope for one in services if one.hosts}
-    yield from _map("$edge_service", "$edge_scope", "", scopes)
+    yield from map_lines("$edge_service", "$edge_scope", "", scopes)
     by_value = {value: one for one in services for value in (one.name, f"@{one.name}")}
     with_origin = [
-        value for value, one in by_value.items() if "Origin" in map(str.title, one.forward_headers)
+        value
+        for value, one in by_value.items()
+        if one.cors_sites or "Origin" in map(str.title, one.forward_headers)
     ]
-    yield from _map("$edge_service", "$edge_forwards_origin", "", dict.fromkeys(with_origin, "1"))
+    yield from map_lines("$edge_service", "$edge_may_use_credentials", "", dict.fromkeys(with_origin, "1"))
+    yield from cors.service_maps(table)
+    yield from certificates.service_maps(table)
     rules = [_ALL, *sorted({one.query for one in services} - {_ALL})]
     for number, rule in enumerate(rules):
         yield from query_map(f"edge_query_{number}", QueryRule.parse(rule))
     queries = {
         value: f"$edge_query_{rules.index(one.query)}" for value, one in by_value.items() if one.query != _ALL
     }
-    yield from _map("$edge_service", "$edge_query", "$edge_query_0", queries)
+    yield from map_lines("$edge_service", "$edge_query", "$edge_query_0", queries)
 
 
 def _protection_maps(protection: Protection) -> Iterator[str]:
@@ -136,28 +146,12 @@ def _guard_maps(
             continue
         if min(values.values()) != value:
             paths = {f"~^(?:/@{name})?{_literal(prefix)}": one for prefix, one in values.items()}
-            yield from _map("$uri", f"{variable}_{number}", value, paths)
+            yield from map_lines("$uri", f"{variable}_{number}", value, paths)
             value = f"{variable}_{number}"
         by_service |= dict.fromkeys((name, f"@{name}") if name else (NO_SERVICE,), value)
-    yield from _map("$edge_service", variable, "", by_service)
+    yield from map_lines("$edge_service", variable, "", by_service)
 
 
 def _literal(path: str) -> str:
     """A regular expression for a decoded path, without characters that are special to nginx."""
     return re.sub("[^A-Za-z0-9/_-]", lambda match: rf"\x{ord(match[0]):02x}", path)
-
-
-def _map(
-    source: str, target: str, default: str, values: Mapping[str, str], option: str = ""
-) -> Iterator[str]:
-    yield f"map {source} {target} {{"
-    if option:
-        yield f"    {option}"
-    yield f'    default "{default}";'
-    for value, result in values.items():
-        yield f'    "{_escape(value)}" "{result}";'
-    yield "}"
-
-
-def _escape(value: str) -> str:
-    return rf"\{value}" if value in _RESERVED else value

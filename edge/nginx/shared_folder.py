@@ -75,6 +75,21 @@ class SharedFolder(NamedTuple):
         """The part of nginx's configuration with the secrets of seals."""
         return self.root / "secrets.conf"
 
+    @property
+    def certificates(self) -> Path:
+        """The folder with copies of the services' certificates and keys."""
+        return self.root / "certificates"
+
+    @property
+    def certificates_conf(self) -> Path:
+        """The part of nginx's configuration that makes it use them."""
+        return self.root / "certificates.conf"
+
+    @property
+    def response_headers(self) -> Path:
+        """The file that says with which `response_headers` nginx has stored objects."""
+        return self.root / "response-headers.json"
+
     def cache_file(self, name: str) -> Path:
         """The path of a cache file (levels=1:2)."""
         return self.cache / name[-1] / name[-3:-1] / name

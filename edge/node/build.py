@@ -25,6 +25,7 @@ from edge.http_client import ClientTls
 from edge.model import Address, GossipEvent
 from edge.net import log_file
 from edge.net.machine import memory_limit_bytes
+from edge.net.tls import PublicTls
 from edge.nginx.backend import NginxBackend
 from edge.nginx.prefetch import as_local
 from edge.node.cdns import Cdns
@@ -68,6 +69,7 @@ class Surroundings:
 
     config: Config
     gossip: GossipNode
+    tls: PublicTls  # of the public port
     peer_tls: ClientTls  # how the certificates of other nodes are verified
     observer: Observer
     on_event: Callable[[GossipEvent], None]  # called for each change that operators should see
@@ -198,6 +200,7 @@ class Serving:
 
     def _update_services(self) -> None:
         self.cache.update_services(self.services.table)
+        self._node.tls.use(self.services.table)
         self.places.update(self.services.protection.restricted)
         self.places.warn_if_blind()
         if self.front:
@@ -211,6 +214,7 @@ class Serving:
             self._node.config,
             verifiers,
             self.cdns,
+            self._node.tls,
             lambda table: origin_changes.change_table(table, settings.origins, changes()),
         )
 
@@ -262,6 +266,7 @@ class Serving:
             revocations=self.revocations,
             guard=self.signing,
             places=self.places,
+            certificates=self._node.tls.copies,
             log_lines=self.log_lines,
         )
 
@@ -270,17 +275,24 @@ def create_services(
     config: Config,
     verifiers: "Verifiers | None",
     cdns: Cdns,
+    tls: PublicTls,
     overlay: Callable[[ServiceTable], ServiceTable] = lambda table: table,
 ) -> Services:
-    """Read the services file and the files that it names. `verifiers` and `cdns` get their parts of it.
+    """Read the services file and the files that it names. `verifiers`, `cdns` and `tls` get their parts of it.
 
     Raises:
         ConfigError: a file cannot be used.
     """
+
+    def check(table: ServiceTable) -> None:
+        tls.prepare(table)
+        if verifiers:
+            verifiers.prepare(table)
+
     return Services(
         config.cache.services_file,
         partial(Protection.of, config),
-        check=verifiers.prepare if verifiers else lambda _: None,
+        check=check,
         read_also=cdns.read,
         overlay=overlay,
     )

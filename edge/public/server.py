@@ -35,6 +35,7 @@ from edge.public.redirects import Routes
 from edge.public.request_log import Entry, RequestLog, cache_result
 from edge.public.restrictions import PlaceGuard
 from edge.public.sending import send, to_web_response
+from edge.public.service_headers import set_service_headers
 from edge.public.sessions import Sessions
 from edge.public.steering import SteeringApi
 from edge.state.revocations import Holder
@@ -171,6 +172,8 @@ class PublicServer:
                 await self._compressor.compress(self._accepted_encodings(request), response)
         if is_for_viewer and features.caps:
             features.caps.apply(request, response)
+        if is_for_viewer:
+            set_service_headers(request, response)
         if token and request.client is Client.VIEWER:  # a cache in front sets the cookie itself
             token.add_cookie(request, response)
             response.holder = token.grant.holder
@@ -313,9 +316,10 @@ class PublicServer:
 
 
 def _allow_credentials(request: Request, response: Response) -> Response:
-    """Let a page with credentials pass a preflight or follow a redirect. Only the origin can let it read anything."""
-    if request.forwarded and response.status in (204, 302):
-        response.headers |= cors.credentials_fields(request.forwarded)
+    """Let a page with credentials pass a preflight or follow a redirect. That does not let it read any object."""
+    site = {"Origin": request.headers.get("Origin")} if request.key.service.cors_sites else request.forwarded
+    if site and response.status in (204, 302):
+        response.headers |= cors.credentials_fields(site)
         if response.reuse:
             response.reuse.vary |= Vary.FIELDS
     return response

@@ -47,7 +47,7 @@ data:
     seen="" watch=""
 
     # For a subshell, which it replaces.
-    sums() { exec cksum "$conf" "$folder/services.conf" "$folder/secrets.conf" "$folder/elsewhere.conf" "$@" 2>/dev/null; }
+    sums() { exec cksum "$conf" "$folder/services.conf" "$folder/secrets.conf" "$folder/certificates.conf" "$folder/elsewhere.conf" "$@" 2>/dev/null; }
 
     # A sed script that adapts CONF to this nginx, by the comments at the end of lines (edge/nginx/modules.py).
     edits_for_build() {
@@ -405,7 +405,7 @@ spec:
       annotations:
         kubectl.kubernetes.io/default-container: edge
         # Changed settings restart the pods, one after another.
-        checksum/config: 227d20c40b46bb276db27522350737ede064b7d15a165f7916066cd4f3b7078a
+        checksum/config: df240487f3227653cf879d8a7b02b721baeb72f705b91355f5f2cd068d87f0a6
     spec:
       dnsPolicy: ClusterFirst
       topologySpreadConstraints:

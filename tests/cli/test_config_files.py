@@ -27,6 +27,7 @@ OTHER_SETTINGS = {
     "identity.signatures": "verify",
     "signing.authority": "https://video.example.com",
     "services.name": "live",
+    "services.hosts": ["video.example.com"],
     "services.signing": True,
     "cdns.name": "backup",
     "cdns.url": "https://cdn.example.com",
@@ -43,7 +44,9 @@ def valid_contents(folder):
     create_identity_file(str(folder / "identity"), "")
     write_database(folder / "database", {"10.0.0.0/8": country("IN")})
     tls = {"tls_cert_file": cert, "tls_key_file": key, "tls_ca_file": cert}
-    return {f"{port}.{name}": content for port in ("public", "admin") for name, content in tls.items()} | {
+    return {
+        f"{port}.{name}": content for port in ("public", "admin", "services") for name, content in tls.items()
+    } | {
         "admin.tls_client_ca_file": cert,
         "admin.token_file": b"a-long-token-of-the-admin",
         "admin.tokens_file": b"read grafana a-long-token-of-grafana",

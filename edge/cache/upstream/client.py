@@ -20,6 +20,7 @@ from yarl import URL
 from edge.cache.lifetime import is_playlist
 from edge.cache.settings import CacheSettings
 from edge.cache.shared_limit import Claim, SharedLimit
+from edge.cache.upstream.cookies import drop_cookies
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
 from edge.http.body import LARGE_BYTES, PIECE_BYTES, ArrivingBody
 from edge.http.keys import MEDIA, SLICE_BYTES, Kind
@@ -104,6 +105,7 @@ class UpstreamClient:
                 _check_status(response, fetch, is_node=PEER_HEADER in fields)
                 body = await self._receive(response, fetch, release)
         received = UpstreamResponse(response.status, CIMultiDict(response.headers), body, delay_s)
+        drop_cookies(received.headers, fetch.key.service.ignore_cookies)
         return _as_whole(received, fetch, self.settings.object_max_bytes)
 
     async def _take_slot(self, fetch: Fetch, url: URL, release: ExitStack) -> None:

@@ -97,6 +97,7 @@ class Viewer:
             group += (self.shard,)
         if Vary.FIELDS in vary:
             group += (preferred_languages(headers.get("Accept-Language", "")), *request.forwarded.items())
+            group += (headers.get("Origin") if request.key.service.cors_sites else "",)
         return vary, group
 
     async def own_response(
