@@ -32,11 +32,20 @@ class CacheConfig:
         tuple[str, ...],
         setting(
             "Several origins instead of origin, comma-separated: http(s)://host:port;priority=1;weight=2. "
-            "The lowest priority that works is used.",
+            "The lowest priority that works is used. Add ;bucket=NAME for a private S3 bucket.",
             max_length=16,
             examples=["http://10.0.0.8:80;priority=1,http://10.0.0.9:80;priority=2"],
         ),
     ] = ()
+    s3_keys_file: Annotated[
+        str,
+        setting(
+            "File with the keys for origins that are buckets, as lines AWS_ACCESS_KEY_ID=… and "
+            "AWS_SECRET_ACCESS_KEY=…. Reloaded when it changes. Default: these environment variables.",
+            max_length=1024,
+            examples=["/etc/edge/s3-keys"],
+        ),
+    ] = ""
     services_file: Annotated[
         str,
         setting(

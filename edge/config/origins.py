@@ -1,7 +1,7 @@
 """Section `origin`: health checks of the origins. The origins themselves are in section `cache`.
 
 `cache.origin` is the URL of a single origin. `cache.origins` lists several, each as
-`http(s)://host:port;priority=1;weight=2`.
+`http(s)://host:port;priority=1;weight=2`. With `;bucket=NAME`, it is a private S3 bucket.
 """
 
 import re
@@ -18,6 +18,7 @@ ORIGIN_URL = r"^https?://[^/\s]+/?$"
 PRIORITY_MAX = 100
 WEIGHT_MAX = 1000
 _EXAMPLE = "use http(s)://host:port;priority=1;weight=2"
+_BUCKET = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]")
 
 
 class OriginServer(NamedTuple):
@@ -26,6 +27,7 @@ class OriginServer(NamedTuple):
     url: str  # http(s)://host:port, without a trailing slash
     priority: int = 1  # origins with a higher number are used only if all others fail
     weight: int = 1  # share of the paths, relative to origins of the same priority; 0: it is drained
+    bucket: str = ""  # name of the S3 bucket, whose requests are signed; empty: it is no bucket
 
     @property
     def name(self) -> str:
@@ -88,8 +90,16 @@ def _parse_origin(entry: str, where: str) -> OriginServer:
     if not (re.match(ORIGIN_URL, url) and is_http_url(url)):
         raise ConfigError(where, *explain_url(url, "the URL of an origin", _EXAMPLE))
     values: dict[str, int] = {}
+    bucket = ""
     for option in options:
         name, _, value = option.partition("=")
+        if name == "bucket":
+            if bucket:
+                raise ConfigError(where, "bucket is given twice", "remove one of them")
+            if not _BUCKET.fullmatch(bucket := value):
+                hint = "use e.g. bucket=media; a service can add a folder (origin_path)"
+                raise ConfigError(where, f"{value!r} is not the name of a bucket", hint)
+            continue
         maximum = {"priority": PRIORITY_MAX, "weight": WEIGHT_MAX}.get(name)
         if maximum is None:
             raise ConfigError(where, f"{option!r} is not an option", _EXAMPLE)
@@ -101,4 +111,8 @@ def _parse_origin(entry: str, where: str) -> OriginServer:
                 where, f"{option!r} is out of range", f"use a {name} from {minimum} to {maximum}"
             )
         values[name] = int(value)
-    return OriginServer(url.rstrip("/"), **values)
+    if bucket and "@" in url:
+        raise ConfigError(
+            where, "is a bucket, but has a user or a password", "put the keys into s3_keys_file"
+        )
+    return OriginServer(url.rstrip("/"), values.get("priority", 1), values.get("weight", 1), bucket)

@@ -110,6 +110,15 @@ class Service:
             examples=["/etc/edge/headers.txt"],
         ),
     ] = ""
+    s3_keys_file: Annotated[
+        str,
+        setting(
+            "File with the keys for its origins that are buckets. Reloaded when it changes. Default: "
+            "cache.s3_keys_file.",
+            max_length=1024,
+            examples=["/etc/edge/s3-keys"],
+        ),
+    ] = ""
     query: Annotated[
         str,
         setting(

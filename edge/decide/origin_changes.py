@@ -2,6 +2,7 @@
 
 Each change is a durable event of kind OVERRIDE. Its key names service and origin: `origins/live/http://b:8080`, with an
 empty name for those of section `cache`. A change counts more than the configuration, until it is reset.
+Only the configuration can make an origin a bucket, so an added one never gets signed requests.
 """
 
 from collections.abc import Iterable, Sequence
@@ -92,7 +93,7 @@ def change_origins(
         if change is None or change.action == "reset":
             changed.append(server)
         elif change.action != "remove":
-            changed.append(change.used_server._replace(url=server.url))
+            changed.append(change.used_server._replace(url=server.url, bucket=server.bucket))
     added = [change for _, change in sorted(by_url.items()) if change.action in ("add", "drain")]
     changed += [change.used_server for change in added]
     changed = changed[:ORIGINS_MAX]
@@ -127,4 +128,5 @@ def change_table(
 
 
 def _format(server: OriginServer) -> str:
-    return f"{server.url};priority={server.priority};weight={server.weight}"
+    bucket = f";bucket={server.bucket}" if server.bucket else ""
+    return f"{server.url};priority={server.priority};weight={server.weight}{bucket}"

@@ -134,6 +134,7 @@ def _services_files(sources: MetricSources) -> dict[str, FileWatcher]:
     return {
         "services": sources.serving.services.files,
         "origin_headers": sources.serving.services.header_files,
+        "s3_keys": sources.serving.services.key_files,
         "cdn_keys": sources.serving.cdns.key_files,
     }
 

@@ -31,6 +31,7 @@ from edge.nginx.prefetch import as_local
 from edge.node.cdns import Cdns
 from edge.node.memory import in_flight_bytes
 from edge.node.operator_changes import stored_changes
+from edge.node.s3_keys import s3_key_files
 from edge.node.services import Services
 from edge.public.audience import Audience
 from edge.public.caps import CapEnforcer
@@ -222,7 +223,7 @@ class Serving:
         config, observer = self._node.config, self._node.observer
         settings = replace(settings, in_flight_bytes=in_flight_bytes(config.cache, memory_limit_bytes()))
         client = UpstreamClient(config.node.name, settings, time.monotonic, observer.client_traces())
-        origins = Origins(client, self._index, rng, headers_of=self.services.origin_headers)
+        origins = Origins(client, self._index, rng, self.services.origin_headers, self.services.bucket_keys)
         # Before the cache exists: it would take the first services for a change, and purge the disk.
         self._index.update(self.services.table)
         sources = self.fill_sources
@@ -295,6 +296,7 @@ def create_services(
         check=check,
         read_also=cdns.read,
         overlay=overlay,
+        s3_key_files=partial(s3_key_files, config.cache),
     )
 
 

@@ -68,7 +68,7 @@ class OriginRegistry:
             raise ConfigError(
                 action, f"{url} is the only origin of {_describe(service)}", "add another one first"
             )
-        _, priority, weight = known.get(url, OriginServer(url))
+        _, priority, weight, _ = known.get(url, OriginServer(url))
         server = OriginServer(url, fields.get("priority", priority), fields.get("weight", max(1, weight)))
         return self.changes.add(OriginChange(service, server, action))
 

@@ -13,8 +13,11 @@ from typing import Any
 import aiohttp
 from yarl import URL
 
-from edge.cache.upstream.origin import Origins
+from edge.cache.upstream.bucket import ERROR_MAX_BYTES, object_name
+from edge.cache.upstream.fetch import MISSING, UpstreamError
+from edge.cache.upstream.origin import Origin, Origins
 from edge.config import OriginConfig
+from edge.config.origins import OriginServer
 from edge.decide.origins import OriginPool, OriginState
 from edge.http_client import create_client
 from edge.model import GossipEvent, UrgentEvent
@@ -98,20 +101,33 @@ class OriginMonitor:
     async def _check(
         self, http: aiohttp.ClientSession, state: OriginState, service: str, pool: OriginPool
     ) -> None:
-        url = URL(state.server.url + self._config.check_path, encoded=True)
         while True:
             origin = self._upstreams.by_service.get(service) or self._upstreams.by_service[""]
-            tls_name = origin.tls.name if url.scheme == "https" else None
-            headers = {"User-Agent": "edge", **origin.fields}
             try:
-                async with http.get(
-                    url, allow_redirects=False, headers=headers, server_hostname=tls_name
-                ) as response:
-                    is_healthy = response.status in _HEALTHY
-            except (aiohttp.ClientError, TimeoutError):
+                is_healthy = await self._is_healthy(http, origin, state.server)
+            except (aiohttp.ClientError, TimeoutError, UpstreamError):
                 is_healthy = False
             pool.on_check(state, is_healthy, time.monotonic())
             await asyncio.sleep(self._config.check_s * random.uniform(1 - _JITTER, 1 + _JITTER))
+
+    async def _is_healthy(self, http: aiohttp.ClientSession, origin: Origin, server: OriginServer) -> bool:
+        """Send one check. A bucket has no health page, so it passes if it accepts the keys."""
+        path, bucket = self._config.check_path, origin.bucket_at(server)
+        url, headers = URL(server.url + path, encoded=True), {"User-Agent": "edge", **origin.fields}
+        if bucket:
+            url, headers = bucket.request(object_name(path) or "healthz", headers)
+        tls_name = origin.tls.name if url.scheme == "https" else None
+        async with http.get(
+            url, allow_redirects=False, headers=headers, server_hostname=tls_name
+        ) as response:
+            if bucket is None:
+                return response.status in _HEALTHY
+            try:
+                body = await response.content.readexactly(ERROR_MAX_BYTES)
+            except asyncio.IncompleteReadError as shorter:
+                body = shorter.partial
+            bucket.check(response.status, body)
+            return response.status in _HEALTHY or response.status in MISSING
 
     def _origin_status(self, state: OriginState, pool: OriginPool, now: float) -> dict[str, Any]:
         is_up = pool.is_up(state)

@@ -6,12 +6,14 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
+from edge.cache.upstream.bucket import BucketKeys
 from edge.cache.upstream.origin import OriginHeaders
 from edge.config.origin_headers import parse_origin_headers
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable, parse_services
 from edge.net.file_watcher import CHECK_EVERY_S, FileWatcher
 from edge.net.text_files import read_text
+from edge.node.s3_keys import watch_s3_keys
 
 log = logging.getLogger(__name__)
 
@@ -22,7 +24,7 @@ Reader = Callable[[str, str, ServiceTable], None]
 class Services:
     """The current services. Their file is read again when it changes; a wrong one is logged, and the old services stay.
 
-    The same holds for the files with header fields that services name.
+    The same holds for the files with header fields that services name, and for those with the keys for buckets.
 
     Args:
         file: TOML file with `[[services]]`; empty: there are none.
@@ -30,6 +32,7 @@ class Services:
         check: raises a ConfigError if new services cannot be used.
         read_also: reads the other tables of the file.
         overlay: applies the changes of operators (`edge.node.origin_registry`).
+        s3_key_files: see `edge.node.s3_keys.s3_key_files`.
 
     Raises:
         ConfigError: a file cannot be read, or a service is invalid.
@@ -43,6 +46,7 @@ class Services:
         check: Callable[[ServiceTable], None] = lambda _: None,
         read_also: Reader = lambda *_: None,
         overlay: Callable[[ServiceTable], ServiceTable] = lambda table: table,
+        s3_key_files: Callable[[ServiceTable], dict[str, str]] = lambda _: {},
     ) -> None:
         self._latest = protect(ServiceTable())  # of the file as it was last read, in another thread
         self._protect, self._check, self._read_also, self._overlay = protect, check, read_also, overlay
@@ -50,6 +54,8 @@ class Services:
         self.header_files = FileWatcher()
         self._file = file
         self._origin_headers: dict[str, OriginHeaders] = {}  # by path of their file
+        self.key_files, self._s3_key_files = FileWatcher(), s3_key_files
+        self._s3_keys = watch_s3_keys(s3_key_files(ServiceTable()), {}, self.key_files)  # by file
         self._subscribers: list[Callable[[], None]] = []
         self._asked = asyncio.Event()
         self.files.add([file], self._read)
@@ -69,6 +75,11 @@ class Services:
         service = self.table.named(name)
         return self._origin_headers.get(service.origin_headers_file if service else "", OriginHeaders())
 
+    def bucket_keys(self, name: str) -> BucketKeys:
+        """The keys for the buckets of the service with this name; "" is section `cache`."""
+        file = self._s3_key_files(self.table).get(name)
+        return BucketKeys() if file is None else self._s3_keys.get(file, BucketKeys())
+
     async def run(self) -> None:
         """Read the files again when they change, until cancelled."""
         while True:
@@ -77,7 +88,7 @@ class Services:
                     await self._asked.wait()
             read_all = self._asked.is_set()
             self._asked.clear()
-            for files in (self.files, self.header_files):
+            for files in (self.files, self.header_files, self.key_files):
                 await asyncio.to_thread(files.reload_all if read_all else files.reload_changed)
             self.refresh()
 
@@ -96,10 +107,14 @@ class Services:
         for file in {one.origin_headers_file: None for one in table.services if one.origin_headers_file}:
             headers[file] = self._origin_headers.get(file, OriginHeaders())
             files.add([file], partial(_read_headers, headers[file], file))
+        key_files = FileWatcher()
+        key_files.reloads, key_files.failures = self.key_files.reloads, self.key_files.failures
+        keys = watch_s3_keys(self._s3_key_files(table), self._s3_keys, key_files)
         self._read_also(text, self._file, table)  # last, so that all of the file is used or nothing
         for warning in protection.warnings():
             log.warning("%s", warning)
         self.header_files, self._origin_headers = files, headers
+        self.key_files, self._s3_keys = key_files, keys
         self._latest = protection
 
     def refresh(self) -> None:

@@ -242,8 +242,8 @@ def test_origins_with_priority_and_weight():
     text = '[cache]\norigins = ["http://a:80/", "https://u:p@b ; weight=2 ;priority=3"]'
     cache = load(Source.toml(text, "edge.toml"), NAME).cache
     first, second = parse_origins(cache.origin, cache.origins)
-    assert first == ("http://a:80", 1, 1)
-    assert second == ("https://u:p@b", 3, 2)
+    assert first == ("http://a:80", 1, 1, "")
+    assert second == ("https://u:p@b", 3, 2, "")
     assert second.name == "https://b"  # without the password
     assert parse_origins("http://a:80/", ()) == (first,)
 

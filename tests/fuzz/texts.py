@@ -5,6 +5,7 @@ import msgspec
 from edge.admin.tokens import TOKEN_MIN, parse_tokens
 from edge.config import Config, RoutingConfig, SigningConfig, Source, load
 from edge.config.origin_headers import parse_origin_headers
+from edge.config.s3_keys import parse_s3_keys
 from edge.config.services import parse_services
 from edge.decide import announced as schedule
 from edge.decide import cdn_changes, origin_changes, override, scheduled
@@ -78,9 +79,9 @@ def config(data):
 
 
 def services(data):
-    """A file with services, or one with header fields for their origins."""
+    """A file with services, or one with header fields or keys for their origins."""
     text = data.decode(errors="replace")
-    for read in (parse_services, parse_origin_headers):
+    for read in (parse_services, parse_origin_headers, parse_s3_keys):
         try:
             read(text, "file")
         except ConfigError as error:

@@ -12,7 +12,9 @@ SERVICES = """
 [[services]]
 name = "live"
 paths = ["/live/"]
+origins = ["http://127.0.0.1:1;bucket=media"]
 origin_headers_file = "{0}/headers"
+s3_keys_file = "{0}/s3"
 signing = true
 signing_keys_file = "{0}/live.json"
 
@@ -28,6 +30,7 @@ FILES = {  # by content
     "gossip_keys": "ring",
     "networks": "networks",
     "origin_headers": "headers",
+    "s3_keys": "s3",
     "services": "services.toml",
     "signing_keys": "keys.json",
     "tls": "pune.crt",
@@ -48,6 +51,7 @@ async def node(running, tmp_path, monkeypatch):
         "ring": base64.b64encode(bytes(range(32))).decode(),
         "networks": "10.0.0.0/8 pune\n",
         "headers": "X-Key: one\n",
+        "s3": "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=secret\n",
         "services.toml": SERVICES.format(tmp_path),
     }.items():
         (tmp_path / name).write_text(text)

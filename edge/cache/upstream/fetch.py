@@ -34,6 +34,7 @@ class Failure(StrEnum):
     STATUS_503 = "status_503"
     STATUS_504 = "status_504"
     STATUS_5XX = "status_5xx"
+    BUCKET_REFUSED = "bucket_refused"  # because of the keys, the region, the clock or the bucket's name
     # Responses that cannot be used
     NOT_YET = "not_yet"  # 503 for a blocking reload: the playlist has not advanced (RFC 8216bis §6.2.5.2)
     TOO_LARGE = "too_large"
@@ -79,7 +80,13 @@ class Failure(StrEnum):
 
 
 _REPEATABLE = {Failure.BROKEN, Failure.CONNECT, *(Failure(f"status_{one}") for one in (500, 502, 503, 504))}
-_OTHER_FAULTS = {Failure.TIMEOUT, Failure.SLOW, Failure.STATUS_429, Failure.STATUS_5XX}
+_OTHER_FAULTS = {
+    Failure.TIMEOUT,
+    Failure.SLOW,
+    Failure.STATUS_429,
+    Failure.STATUS_5XX,
+    Failure.BUCKET_REFUSED,
+}
 _STATUSES = {
     Failure.STATUS_429: 429,
     Failure.THIN_LINK: 503,

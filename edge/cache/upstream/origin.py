@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from yarl import URL
 
+from edge.cache.upstream.bucket import VIEWER_FIELDS, Bucket, BucketKeys, missing_object, object_name
 from edge.cache.upstream.client import UpstreamClient, parse_url
 from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, UpstreamResponse
 from edge.config.origins import OriginServer
@@ -39,11 +40,15 @@ class OriginHeaders:
 class Origin:
     """The origins of one service, and its rules for requests to them."""
 
-    def __init__(self, service: Service, pool: OriginPool, headers: OriginHeaders, shared: "Origins") -> None:
+    def __init__(
+        self, service: Service, pool: OriginPool, headers: OriginHeaders, keys: BucketKeys, shared: "Origins"
+    ) -> None:
         self.service = service
         self.pool = pool
         self.tls = ClientTls(name=service.origin_host.partition(":")[0] or None)
         self._headers = headers
+        self._keys = keys
+        self._buckets: dict[str, Bucket] = {}  # by URL
         self._shared = shared
         urls = [state.server.url for state in pool.states]
         urls += [f"{url.partition(':')[0]}://{service.origin_host}" for url in urls if service.origin_host]
@@ -59,6 +64,12 @@ class Origin:
         """The header fields of the service, for fills and health checks."""
         host = {"Host": self.service.origin_host} if self.service.origin_host else {}
         return {**self._headers.fields, **host}
+
+    def bucket_at(self, server: OriginServer) -> Bucket | None:
+        """The bucket that one of the origins is; None if it is none."""
+        if server.bucket and server.url not in self._buckets:
+            self._buckets[server.url] = Bucket(server, self.service.origin_host, self._keys)
+        return self._buckets[server.url] if server.bucket else None
 
     async def fetch(self, fetch: Fetch) -> UpstreamResponse:
         """Ask an origin. If it fails, ask again or ask another one; also if it lacks an expected segment.
@@ -99,26 +110,21 @@ class Origin:
         return failure.is_unconnected or (may_help and self._failovers.take(0.0))
 
     async def _request(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> UpstreamResponse:
-        """Ask one origin, follow its redirects if the service says so, and record how it went."""
-        service, shared = self.service, self._shared
+        """Ask one origin, and record how it went."""
+        shared, bucket = self._shared, self.bucket_at(state.server)
+        name = self._object_name(fetch) if bucket else ""
+        if name is None:
+            return missing_object()
         started_at = asyncio.get_running_loop().time()
         # Give up early only if the failover is possible: reserve its token.
         is_reserved = has_other and not fetch.key.is_blocking_reload and self._failovers.take(0.0)
         patience_s = shared.settings.failover_after_s + fetch.origin_hold_s if is_reserved else math.inf
         self.pool.on_request(state, shared.clock())
         try:
-            target = service.origin_path + fetch.key.target.removeprefix(service.scope)
-            url = asked = parse_url(state.server.url + target)
-            for _ in range(REDIRECTS_MAX + 1):
-                request = self._build_request(fetch, url, asked)
-                response = await shared.client.get(fetch, *request, started_at + patience_s)
-                location = response.headers.get("Location") if response.status in _REDIRECTS else None
-                if location is None or service.redirects != "follow":
-                    break
-                url = self._redirect_target(location, url, asked)
-                shared.services.counters_of(service).redirects += 1
+            if bucket:
+                response = await self._get_object(fetch, bucket, name, started_at + patience_s)
             else:
-                raise UpstreamError(Failure.TOO_MANY_REDIRECTS)
+                response = await self._get(fetch, state.server, started_at + patience_s)
         except (UpstreamError, asyncio.CancelledError) as error:
             self._record(state, error, fetch.deadline - started_at)
             raise
@@ -132,7 +138,33 @@ class Origin:
             )
         else:
             self._record(state, None)
-        return self._for_viewers(response, url, asked)
+        return response
+
+    async def _get(self, fetch: Fetch, server: OriginServer, slow_at: float) -> UpstreamResponse:
+        """The response of an origin, or the one that its redirects lead to if the service follows them."""
+        service, shared = self.service, self._shared
+        target = service.origin_path + fetch.key.target.removeprefix(service.scope)
+        url = asked = parse_url(server.url + target)
+        for _ in range(REDIRECTS_MAX + 1):
+            response = await shared.client.get(fetch, *self._build_request(fetch, url, asked), slow_at)
+            location = response.headers.get("Location") if response.status in _REDIRECTS else None
+            if location is None or service.redirects != "follow":
+                return self._for_viewers(response, url, asked)
+            url = self._redirect_target(location, url, asked)
+            shared.services.counters_of(service).redirects += 1
+        raise UpstreamError(Failure.TOO_MANY_REDIRECTS)
+
+    def _object_name(self, fetch: Fetch) -> str | None:
+        """The name of the object in a bucket; None if the path names none below `origin_path`."""
+        path = fetch.key.path.removeprefix(self.service.scope)
+        return object_name(self.service.origin_path + path) if path.startswith("/") else None
+
+    async def _get_object(self, fetch: Fetch, bucket: Bucket, name: str, slow_at: float) -> UpstreamResponse:
+        """The response of a bucket. Each attempt has its own signature, with the current keys."""
+        of_viewer = {field: value for field, value in fetch.viewer_fields.items() if field in VIEWER_FIELDS}
+        url, fields = bucket.request(name, of_viewer | self.fields)
+        response = await self._shared.client.get(fetch, url, fields, self.tls, slow_at)
+        return self._for_viewers(bucket.for_viewers(response), url, url)
 
     def _build_request(self, fetch: Fetch, url: URL, asked: URL) -> tuple[URL, dict[str, str], ClientTls]:
         """URL, fields and TLS settings of a request. Redirects may lead to other hosts, which get no credentials."""
@@ -200,6 +232,7 @@ class Origins:
         services: have the counters.
         rng: jitter of retries.
         headers_of: the fields for the origins of the service with a name.
+        keys_of: the keys for its buckets.
     """
 
     def __init__(
@@ -208,14 +241,15 @@ class Origins:
         services: ServiceIndex,
         rng: random.Random,
         headers_of: Callable[[str], OriginHeaders] = lambda _: OriginHeaders(),
+        keys_of: Callable[[str], BucketKeys] = lambda _: BucketKeys(),
     ) -> None:
         self.client, self.services, self.rng = client, services, rng
         settings, self.clock = client.settings, client.clock
         self.settings = settings
         self.configured = settings.origins or (OriginServer(settings.origin.rstrip("/")),)
-        self._headers_of = headers_of
+        self._headers_of, self._keys_of = headers_of, keys_of
         pool = OriginPool(self.configured, settings.origin_rules, rng)
-        self.by_service = {"": Origin(DEFAULT_SERVICE, pool, OriginHeaders(), self)}  # by name
+        self.by_service = {"": Origin(DEFAULT_SERVICE, pool, OriginHeaders(), keys_of(""), self)}  # by name
 
     @property
     def pools(self) -> dict[str, OriginPool]:
@@ -233,7 +267,8 @@ class Origins:
                 servers = service_origins(service, ())
                 pool = OriginPool(servers, self.settings.origin_rules, self.rng)
                 pool.set_servers(servers, known.pool.states if known else ())
-            self.by_service[service.name] = Origin(service, pool, self._headers_of(service.name), self)
+            headers, keys = self._headers_of(service.name), self._keys_of(service.name)
+            self.by_service[service.name] = Origin(service, pool, headers, keys, self)
 
 
 def viewer_location(location: str, url: URL) -> str:
