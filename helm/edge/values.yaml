@@ -48,7 +48,7 @@ origin:
   url: ""
   # -- Several origins with the same content, in place of `url`. Each has a `url`, and optionally a `priority` (default 1; the
   # lowest one with a healthy origin is used) and a `weight` (default 1; its share among origins of the same priority).
-  # `config.origin` has the settings of the health checks.
+  # With `bucket`, it is a private S3 bucket of that name. `config.origin` has the settings of the health checks.
   servers: []
 
 # -- Services with hosts, paths, origins and rules of their own, each with the fields of `[[services]]`. Changes apply

@@ -3,6 +3,7 @@
 import pytest
 
 from edge.config.cdns import parse_cdns
+from edge.config.origins import OriginServer, parse_origins
 from edge.config.services import parse_services
 from helm.render import example, mounts, render, values_of
 
@@ -38,3 +39,18 @@ def test_the_file_is_in_a_mounted_folder():
     assert mounts(made.edge)["config"] == (folder, True)
     assert name in made.one("ConfigMap", "node")["data"]
     assert not any("subPath" in one for one in made.edge["volumeMounts"])
+
+
+def test_bucket_gets_its_keys_from_a_secret_and_fills_go_through_a_shield():
+    made = render(
+        {
+            "origin": {"servers": [{"url": "https://s3.example.com", "bucket": "match-video"}]},
+            "config": {"cache": {"s3_keys_file": "/etc/edge/s3/keys", "shield_zone": "mumbai"}},
+            "extraVolumes": [{"name": "s3", "secret": {"secretName": "s3-keys"}}],
+            "extraVolumeMounts": [{"name": "s3", "mountPath": "/etc/edge/s3", "readOnly": True}],
+        }
+    )
+    cache = made.config().cache
+    assert parse_origins("", cache.origins) == (OriginServer("https://s3.example.com", bucket="match-video"),)
+    assert (cache.s3_keys_file, cache.shield_zone) == ("/etc/edge/s3/keys", "mumbai")
+    assert mounts(made.edge)["s3"] == ("/etc/edge/s3", True)

@@ -283,7 +283,9 @@ http://{{ include "edge.fullname" . }}-origin:{{ .Values.demo.origin.port }}
 {{- define "edge.origins" -}}
 {{- $found := list -}}
 {{- range .Values.origin.servers -}}
-  {{- $found = append $found (printf "%s;priority=%d;weight=%d" .url (int (.priority | default 1)) (int (.weight | default 1))) -}}
+  {{- $entry := printf "%s;priority=%d;weight=%d" .url (int (.priority | default 1)) (int (.weight | default 1)) -}}
+  {{- with .bucket -}}{{- $entry = printf "%s;bucket=%s" $entry . -}}{{- end -}}
+  {{- $found = append $found $entry -}}
 {{- end -}}
 {{ join "," $found }}
 {{- end -}}
