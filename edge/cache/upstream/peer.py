@@ -99,9 +99,10 @@ class Peers:
             source.peer_url, -math.inf
         )
         server = source.url if is_skipped else source.peer_url
+        asked_at = self._clock()
         try:
             response = await self._client.get(fetch, parse_url(server + fetch.key.target), fields, self._tls)
-            response = self._accept(fetch, response)
+            response = self._accept(fetch, response, asked_at)
         except UpstreamError as error:
             if error.failure.is_unconnected and not is_skipped:
                 self._skipped_until.put(server, self._clock() + _SKIP_S)
@@ -120,8 +121,11 @@ class Peers:
             self._services.counters_of(fetch.key.service).origin_errors += 1
         return response
 
-    def _accept(self, fetch: Fetch, response: UpstreamResponse) -> UpstreamResponse:
+    def _accept(self, fetch: Fetch, response: UpstreamResponse, asked_at: float) -> UpstreamResponse:
         """The response with its exact age.
+
+        That age was true at some time since `asked_at`. For purges the earliest one counts, or else a copy from
+        shortly before a purge would seem newer by the time that it took to arrive.
 
         Raises:
             UpstreamError: it is not that of a member for this object, or is older than a purge.
@@ -134,7 +138,7 @@ class Peers:
             failure = Failure.OTHER_SERVICE
         elif age_s is None:
             failure = Failure.STRANGER
-        elif self._purges.purged_since(key.target, parse_tags(headers).valid, self._clock() - age_s):
+        elif self._purges.purged_since(key.target, parse_tags(headers).valid, asked_at - age_s):
             failure = Failure.PURGED
         else:
             return replace(response, age_s=age_s)
