@@ -14,7 +14,7 @@ import pytest
 from cache.fake_origin import SEGMENT, PretendOrigin
 from certificates import Authority
 from cluster import Cluster
-from edge.decide.source_health import SourceHealth
+from edge.decide.source_health import ShieldHealth, SourceHealth
 from edge.net.lag import LagMeter
 from edge.node.publishing import LoadPublisher
 from nginx.site import worker_task
@@ -114,6 +114,7 @@ def _without_hedging_and_lag(request, monkeypatch):
     """In real time, nodes in this process neither hedge nor measure lag. Both are tested in virtual time."""
     if request.node.get_closest_marker("integration"):
         monkeypatch.setattr(SourceHealth, "patience_s", PATIENCE_S)
+        monkeypatch.setattr(ShieldHealth, "patience_s", PATIENCE_S)
         monkeypatch.setattr(LagMeter, "run", lambda _: asyncio.Event().wait())
 
 

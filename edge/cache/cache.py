@@ -152,7 +152,8 @@ class EdgeCache:
         from_peer, value = request.client is Client.PEER, request.headers.get("CDN-Loop", "")
         cdn_loop = CdnLoop.of(value if value.isascii() and value.isprintable() else "", from_peer=from_peer)
         expected = self.live.expected(key) or (peer.expected_by(request.headers) if from_peer else None)
-        return Fetch(key, request.forwarded, cdn_loop, bytes_needed(request), expected)
+        reload_s = self.live.reload_s(key.target) if key.is_blocking_reload else math.inf
+        return Fetch(key, request.forwarded, cdn_loop, bytes_needed(request), expected, reload_s=reload_s)
 
     def _refusal(self, request: Request, fetch: Fetch) -> Response | None:
         """The response to a request for which this node must not start a fill."""

@@ -32,6 +32,8 @@ class CacheCounters:
     held: int = 0  # fills that waited for a segment that the origin did not have yet
     held_in_vain: int = 0  # of those: the segment did not appear in time
     peer_fills: int = 0  # fills that another node answered
+    shield_fills: int = 0  # of those: the node is in the shield zone, and this one is not
+    shield_bypasses: int = 0  # fills that the origin answered although another zone is the shield
     peer_requests: int = 0  # requests of other nodes; they are part of `requests`
     fills_overtaken: int = 0  # fills that a purge made outdated
     purges: int = 0

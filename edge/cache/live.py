@@ -27,6 +27,7 @@ _LAG_MAX_S = 60.0  # of one origin behind another
 _STALLED_FACTOR = 1.5  # target durations without a new segment, after which an encoder may have restarted
 _WATCHED_S = 15.0  # after the last request for a segment
 _MPD_SEGMENT_S = 2.0  # if an MPD does not say how long its segments are
+_RELOAD_S = 6.0  # of a blocking reload, until the playlist is known
 _ENDED = math.inf
 _NAME_MAX = 128  # characters; a longer name is not split
 # The last number of a name, or the one before suffixes like those of seg-7-v1-a1.
@@ -56,6 +57,8 @@ class _Edge(NamedTuple):
     expected: tuple[str, ...]  # keys of its last and next segments and parts
     # Keys of its last part and the next one; empty unless they are whole files.
     parts: tuple[str, str] = ("", "")
+    segment_s: float = 0.0  # target duration
+    part_s: float = 0.0  # of the longest of its last parts
 
 
 class LiveStreams:
@@ -120,7 +123,11 @@ class LiveStreams:
                 self._listed_by.put(key, path)
         is_whole = bool(parts) and not parts[-1].byte_range
         newest_parts = (listed[len(parts) - 1], hinted[0] if hinted else "") if is_whole else ("", "")
-        self._edges.put(path, _Edge("" if parts or hinted else listed[-1], tuple(listings), newest_parts))
+        newest, part_s = (
+            "" if parts or hinted else listed[-1],
+            max((one.duration_s for one in parts), default=0.0),
+        )
+        self._edges.put(path, _Edge(newest, tuple(listings), newest_parts, segment_s, part_s))
         for key in (listed[-1], *(key_of(one.uri) for one in playlist.init_sections[-1:])):
             self._target_s.put(_folder_of(key), segment_s)
         if last.byte_range:
@@ -195,6 +202,11 @@ class LiveStreams:
     def is_growing(self, target: str) -> bool:
         """Whether an encoder adds segments to this file, or did so."""
         return target in self._growing
+
+    def reload_s(self, target: str) -> float:
+        """How long a blocking reload takes, seconds, if it asks for the next part or segment."""
+        edge = self._edges.get(without_directives(target), _Edge("", ()))
+        return (edge.part_s if "_HLS_part=" in target else 0.0) or edge.segment_s or _RELOAD_S
 
     def target_s(self, path: str) -> float:
         """The target duration, seconds, of the live playlist whose media are in the folder of a path; 0 if unknown."""

@@ -116,6 +116,15 @@ class CacheConfig:
             "zone (true or false). false: always ask the origin."
         ),
     ] = True
+    shield_zone: Annotated[
+        str,
+        setting(
+            "Zone through which all other zones fetch, so that the origin gets one request for the whole "
+            "cluster. While it fails or is slow, they ask the origin. Default: none.",
+            max_length=63,
+            examples=["mumbai"],
+        ),
+    ] = ""
     hot_rate: Annotated[
         float,
         setting(

@@ -147,6 +147,8 @@ def _check_origins(config: Config) -> None:
     parse_origins(cache.origin, cache.origins)
     if cache.origins and cache.origin != DEFAULT_ORIGIN:
         raise ConfigError(ORIGINS, "is set together with cache.origin", "move that origin into the list")
+    if cache.shield_zone and not cache.peer_fill:
+        raise ConfigError("cache.shield_zone", "is set, but cache.peer_fill is false", "remove one of them")
 
 
 def _check_signing(config: Config) -> None:

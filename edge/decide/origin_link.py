@@ -24,6 +24,7 @@ WITHDRAWN_MAX = 1024  # playlists
 _LATE_FOR_S = 30.0  # after the last late segment
 _CONGESTED_S = 10.0  # after the last slow one
 _RELAPSE_S = 30.0  # trouble so soon after an attempt means that it came too early
+_DIRECT_S = 30.0  # after the origin has sent a segment faster than another zone
 _IDLE_S = 60.0  # without live segments, nothing is known about the link
 _SIMILAR = 0.7  # renditions of different streams whose bitrates have this ratio change together
 _BACKOFF_MAX = 16
@@ -74,6 +75,7 @@ class OriginLink:
         self._races, self._race_at, self._racing = _Backoff(dwell_s), -math.inf, 0
         self._probes, self._probe_at = _Backoff(dwell_s), math.inf
         self._restores = _Backoff(2 * dwell_s)
+        self._direct_until = -math.inf
         self._largest_bytes = 0  # since the last probe
         self._late: dict[str, Segment] = {}  # since the last withdrawal, by playlist
         self._late_since: Segment | None = None  # the first of them
@@ -87,6 +89,10 @@ class OriginLink:
     def is_congested(self, now: float) -> bool:
         """Whether second requests for slow objects would only add to the delay."""
         return self.is_short(now) or (not self.prefers_detour and now - self._slow_at < _CONGESTED_S)
+
+    def prefers_origin(self, now: float) -> bool:
+        """Whether media come faster from the origin than through the shield zone."""
+        return now < self._direct_until
 
     def on_segment(self, size_bytes: int, now: float) -> None:
         """A live segment begins to arrive."""
@@ -129,6 +135,7 @@ class OriginLink:
             self._probes.on_trouble(now)
             self._probe_at = now + self._probes.pause_s
         self.prefers_detour = from_origin
+        self._direct_until = -math.inf if from_origin else now + _DIRECT_S
 
     def begin_probe(self, size_bytes: int, now: float) -> bool:
         """Whether to test the link with a segment that has taken the detour. A small one would prove nothing."""

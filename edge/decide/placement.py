@@ -8,12 +8,15 @@ others are not alive.
 A popular path has further owners, the next nodes by rendezvous hashing. The other nodes are spread evenly over all
 owners; the further owners ask the first one, so the origin gets no more requests than before.
 
+With a shield zone, the owners of all other zones ask the owner there before the origin, so that the origin gets one
+request for the whole cluster.
+
 If the origin gives a node nothing, the next nodes of its zone request the object for it.
 
 Loops are impossible. Within a zone a node first asks nodes that rank before it for the path, and the order is the same
 on all nodes, whatever members and request rates each of them knows. The names of the nodes that a request has passed,
-or that could not help, are in CDN-Loop (RFC 8586); after two of them, or one of another zone, only the origin is
-asked.
+or that could not help, are in CDN-Loop (RFC 8586); after one of another zone, only the origin is asked, and after
+two of this zone only the shield and the origin.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -34,9 +37,10 @@ _HELPERS_MAX = 2  # nodes of the zone to ask after the origin
 class Order(Enum):
     """Whom to ask before the origin, besides the owner."""
 
-    USUAL = "nobody"
+    USUAL = "the shield, if there is one"
     COPIES_FIRST = "further nodes of the zone, for what they have cached"  # the origin fails
     DETOUR = "the owners in other zones"  # the link to the origin is thin
+    DIRECT = "nobody, not even the shield"  # the link to the shield is thin
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,13 +52,20 @@ class FillSource:
     peer_url: str = ""  # to be tried before `url`, which some nodes do not reach; empty: none
     cached_only: bool = False  # the node must answer from its cache, and ask no other
     is_extra: bool = False  # asked only as far as the budget for second requests allows
+    is_shield: bool = False  # it is in the shield zone, and the node that asks is not
 
 
 ORIGIN = FillSource()
 
 
 def fill_sources(
-    view: ClusterView, path: str, hops: Sequence[str], *, order: Order = Order.USUAL, replicas: int = 1
+    view: ClusterView,
+    path: str,
+    hops: Sequence[str],
+    *,
+    order: Order = Order.USUAL,
+    replicas: int = 1,
+    shield_zone: str = "",
 ) -> Iterator[FillSource]:
     """Yield the sources to try for an object, in order. The origin is always one of them.
 
@@ -66,28 +77,39 @@ def fill_sources(
         hops: names of the nodes that the request has passed; they are not asked.
         order: whom to ask before the origin.
         replicas: number of owners in the zone; at most half of its nodes and `REPLICAS_MAX`.
+        shield_zone: the zone that fetches for all others; empty: none.
     """
     me = view.node(view.self_name)
     zone = me.member.zone if me else ""
-    if me is None or len(hops) >= HOPS_MAX or not _all_in_zone(zone, hops, view):
+    if me is None or not _all_in_zone(zone, hops, view):
         yield ORIGIN
         return
-    in_zone = rank_nodes(path, _candidates(view, hops, zone, near=True))
+    is_in_shield = shield_zone != "" and zone == shield_zone
+    is_shielded = shield_zone not in ("", zone) and order is not Order.DIRECT
+    if len(hops) >= HOPS_MAX:
+        yield from _shield_owner(view, path, shield_zone) if is_shielded else ()
+        yield ORIGIN
+        return
+    near = _shield_nodes(view, hops, zone) if is_in_shield else _candidates(view, hops, zone, near=True)
+    in_zone = rank_nodes(path, near)
     owners = _owners_to_ask(me, in_zone, replicas if not hops else 1)
     yield from (_source(node) for node in owners)
     others = [node for node in in_zone if node is not me and node not in owners]
     if order is Order.COPIES_FIRST:
         yield from (_source(node, cached_only=True) for node in others[:_CACHED_SOURCES_MAX])
-    # The owner asks the origin, then the owner in another zone. Other nodes ask the next owner before the origin.
-    is_origin_first = not owners and order is not Order.DETOUR
+    shield = _shield_owner(view, path, shield_zone) if is_shielded else []
+    yield from shield
+    successor = [_source(others.pop(0))] if owners and others and others[0] is in_zone[1] else []
+    # The owner asks the origin, then the owner in another zone. Other nodes ask that one and the next owner before the
+    # origin, except if there is a shield: other zones have nothing that did not come through it.
+    is_origin_first = (not owners or is_in_shield or bool(shield)) and order is not Order.DETOUR
     if is_origin_first:
-        yield ORIGIN
+        yield from (*successor, ORIGIN)
     elsewhere = _owners_of_zones(rank_nodes(path, _candidates(view, hops, zone, near=False)))
+    elsewhere = [node for node in elsewhere if not (shield and node.member.zone == shield_zone)]
     yield from (_source(node) for node in elsewhere[: _DETOURS_MAX if order is Order.DETOUR else 1])
-    if owners and others and others[0] is in_zone[1]:
-        yield _source(others.pop(0))
     if not is_origin_first:
-        yield ORIGIN
+        yield from (*successor, ORIGIN)
     yield from (replace(_source(node), is_extra=True) for node in others[:_HELPERS_MAX])
 
 
@@ -122,6 +144,22 @@ def _owners_to_ask(me: NodeView, in_zone: Sequence[NodeView], replicas: int) -> 
         return [first]
     assigned = owners[in_zone.index(me) % len(owners)] if me in in_zone else first
     return [first] if assigned is first else [assigned, first]
+
+
+def _shield_owner(view: ClusterView, path: str, zone: str) -> list[FillSource]:
+    """The owner of a path in the shield zone, for a node of another zone; empty if no node there is usable."""
+    ranked = rank_nodes(path, _shield_nodes(view, (), zone))
+    return [replace(_source(node), is_shield=True) for node in ranked[:1]]
+
+
+def _shield_nodes(view: ClusterView, hops: Sequence[str], zone: str) -> list[NodeView]:
+    """As `_candidates`, for the shield zone. Its nodes need no capacity, so that they can be kept free of viewers."""
+    return [
+        node
+        for node in view.nodes
+        if node.member.zone == zone and node.serves and not is_last_resort(node)
+        if node.name == view.self_name or node.name not in hops
+    ]
 
 
 def _owners_of_zones(ranked: Sequence[NodeView]) -> list[NodeView]:

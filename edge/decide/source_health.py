@@ -7,6 +7,7 @@ when it returns.
 
 import random
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from edge.config import OriginConfig
 from edge.decide.circuit_breaker import CircuitBreaker
@@ -15,8 +16,72 @@ from edge.state.token_bucket import TokenBucket
 ORIGIN = ""  # name of the origin; the others are names of nodes
 PATIENCE_MIN_S, PATIENCE_MAX_S = 0.25, 2.0
 _PATIENCE_FIRST_S = 1.0  # while nothing has been measured
+_SHIELD_PATIENCE_MIN_S = 0.5  # its misses take longer than its hits, which may be most of its answers
+_HELD_TRIAL_AFTER_S = 10.0  # a held request takes longer to tell that the shield is still slow
 _HEDGES_BURST = 32.0
 _SOURCES_MAX = 1024
+
+
+@dataclass(slots=True)
+class _Delay:
+    """The time to an answer, smoothed."""
+
+    mean_s: float | None = None
+    deviation_s: float = 0.0
+
+    @property
+    def patience_s(self) -> float:
+        if self.mean_s is None:
+            return _PATIENCE_FIRST_S
+        return min(PATIENCE_MAX_S, max(PATIENCE_MIN_S, self.mean_s + 4 * self.deviation_s))
+
+    def add(self, took_s: float) -> None:
+        if self.mean_s is None:
+            self.mean_s, self.deviation_s = took_s, took_s / 2
+        else:
+            self.deviation_s += (abs(self.mean_s - took_s) - self.deviation_s) / 4
+            self.mean_s += (took_s - self.mean_s) / 8
+
+
+class ShieldHealth:
+    """A circuit breaker for the whole shield zone, whose nodes share one link.
+
+    It opens at the first slow answer. Finding out for each node that it is slow would use up the players' buffers.
+
+    Args:
+        config: for how long the shield is paused.
+        rng: for the jitter of pauses.
+    """
+
+    def __init__(self, config: OriginConfig, rng: random.Random) -> None:
+        self._config, self._rng = config, rng
+        self._breaker, self._delay = CircuitBreaker(), _Delay()
+
+    @property
+    def patience_s(self) -> float:
+        """How long to wait for the shield before the next source is asked as well."""
+        return max(_SHIELD_PATIENCE_MIN_S, self._delay.patience_s)
+
+    def admit(self, now: float, *, is_held: bool) -> bool:
+        """Whether a request goes to the shield. After a pause one tries it, preferably one that is not held."""
+        paused_until = self._breaker.paused_until
+        is_early = is_held and paused_until is not None and now < paused_until + _HELD_TRIAL_AFTER_S
+        if is_early or not self._breaker.may_try(now):
+            return False
+        self._breaker.on_request(now)
+        return True
+
+    def on_answer(self, took_s: float | None) -> None:
+        """The shield answered after `took_s`; None if it may have held the request."""
+        self._breaker.on_success()
+        if took_s is not None:
+            self._delay.add(took_s)
+
+    def on_overtaken(self, now: float) -> None:
+        """A source that was asked later has answered first."""
+        self._breaker.on_abort()
+        if self._breaker.may_try(now):
+            self._breaker.pause(now, self._config, self._rng)
 
 
 class SourceHealth:
@@ -34,15 +99,13 @@ class SourceHealth:
         self._rng = rng
         self._breakers: dict[str, CircuitBreaker] = {}  # of sources that failed since they last answered
         self._hedges = TokenBucket(0.0, _HEDGES_BURST, now=0.0)  # grows with each fill, and not with time
-        self._delay_s: float | None = None  # smoothed time to an answer
-        self._deviation_s = 0.0
+        self._delay = _Delay()
+        self.shield = ShieldHealth(config, rng)
 
     @property
     def patience_s(self) -> float:
         """How long to wait for a source before another one is asked as well. Few answers take so long (RFC 6298)."""
-        if self._delay_s is None:
-            return _PATIENCE_FIRST_S
-        return min(PATIENCE_MAX_S, max(PATIENCE_MIN_S, self._delay_s + 4 * self._deviation_s))
+        return self._delay.patience_s
 
     def may_hedge(self) -> bool:
         """Whether the budget allows to ask another source because the first is slow."""
@@ -68,11 +131,7 @@ class SourceHealth:
         """
         self._hedges.add(self._hedged_share)
         self._breakers.pop(source, None)
-        if self._delay_s is None:
-            self._delay_s, self._deviation_s = took_s, took_s / 2
-        else:
-            self._deviation_s += (abs(self._delay_s - took_s) - self._deviation_s) / 4
-            self._delay_s += (took_s - self._delay_s) / 8
+        self._delay.add(took_s)
         for name in worse:
             self._breaker(name).record_failure(now, self._config, self._rng)
 

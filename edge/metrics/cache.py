@@ -91,6 +91,8 @@ def fill_metrics(cache: EdgeCache) -> Iterator[Metric]:
         "fills_overtaken", "Fills purged before they ended; their responses were sent but not stored."
     )
     yield total("peer_fills", "Fills from other nodes.")
+    yield total("shield_fills", "Fills from the shield zone, at nodes of other zones.")
+    yield total("shield_bypasses", "Fills from the origin although another zone is the shield.")
     yield total("peer_errors", "Failed fills from other nodes; the next source was tried.")
 
 

@@ -100,7 +100,7 @@ class Serving:
             config.node.name, config.node.cluster, gossip.keys, view, lambda: gossip.wall_s(time.monotonic())
         )
         self.popularity = Popularity(view, config.prewarm.prefer)
-        self.fill_sources = FillSources(view, self.popularity, config.cache.hot_rate)
+        self.fill_sources = FillSources(view, self.popularity, settings.hot_rate, settings.shield_zone)
         self.cache = self._create_cache(settings, rng)
         node_urls = NodeUrls(view, config.steering.server, config.signing.authority)
         self.signing = self._create_guard(verifiers, node_urls) if verifiers else None
@@ -227,7 +227,13 @@ class Serving:
         # Before the cache exists: it would take the first services for a change, and purge the disk.
         self._index.update(self.services.table)
         sources = self.fill_sources
-        cluster = Cluster(sources, self.peer_auth.header_for, self._node.peer_tls, sources.is_remote)
+        cluster = Cluster(
+            sources,
+            self.peer_auth.header_for,
+            self._node.peer_tls,
+            sources.is_remote,
+            is_shielded=config.cache.shield_zone not in ("", config.node.zone),
+        )
         return EdgeCache(
             origins, cluster if config.cache.peer_fill else None, observer=observer, monsoon=config.monsoon
         )

@@ -78,6 +78,7 @@ class FillSources:
         view: the current state of the cluster.
         popularity: request rates in the zone; without it no object has more than one owner there.
         hot_rate: an object gets one more owner in the zone for each `hot_rate` requests per second.
+        shield_zone: the zone that fetches for all others; empty: none.
         clock: seconds, monotonic.
     """
 
@@ -86,8 +87,10 @@ class FillSources:
         view: Callable[[], ClusterView],
         popularity: Popularity | None = None,
         hot_rate: float = math.inf,
+        shield_zone: str = "",
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
+        self._shield_zone = shield_zone
         self._current_view = view
         self._cached_view: tuple[float, ClusterView] | None = None  # with the time at which it expires
         self._clock = clock
@@ -119,12 +122,17 @@ class FillSources:
             copies += int(self._popularity.stream_rate(path, self._clock()) / self._hot_rate)
         asked = set()
         for source in fill_sources(
-            without_failing(self._view(), failing), path, hops, order=order, replicas=copies
+            without_failing(self._view(), failing),
+            path,
+            hops,
+            order=order,
+            replicas=copies,
+            shield_zone=self._shield_zone,
         ):
             asked.add(source.node)
             yield source
         if failing:  # they may still be better than nothing
-            for source in fill_sources(self._view(), path, hops):
+            for source in fill_sources(self._view(), path, hops, shield_zone=self._shield_zone):
                 if source.node not in asked:
                     yield replace(source, is_extra=True)
 

@@ -73,6 +73,12 @@ class NodeView:
         return min(1.0, 2 * (1 - self.link.doubt)) * delivered
 
     @property
+    def serves(self) -> bool:
+        """Whether it answers requests for objects: as `takes_viewers`, but its capacity may be 0."""
+        healthy = self.load is None or self.load.value.health > 0
+        return self.alive and healthy and not self.quarantined and bool(self.member.public)
+
+    @property
     def takes_viewers(self) -> bool:
         """Whether it may get new viewers: alive, healthy, not quarantined, and with capacity and a public URL."""
         healthy = self.load is None or (self.load.value.health > 0 and self.load.value.capacity > 0)

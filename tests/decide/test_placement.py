@@ -142,6 +142,49 @@ def test_sources_are_different_nodes_that_the_request_has_not_passed(zones, hops
     assert not any(source.url.endswith("/") for source in sources)
 
 
+def shielded(me, *hops, replaced=(), **how):
+    """The sources of the first path if delhi is the shield."""
+    sources = fill_sources(cluster(me, CLUSTER, *replaced), PATHS[0], hops, shield_zone="delhi", **how)
+    return [source.node or "origin" for source in sources]
+
+
+def ranked(zone):
+    return sorted(
+        (name for name in CLUSTER if CLUSTER[name] == zone), key=lambda name: -score(PATHS[0], name)
+    )
+
+
+def test_order_of_sources_with_a_shield():
+    pune, delhi, mumbai = ranked("pune"), ranked("delhi"), ranked("mumbai")
+    assert shielded(pune[0])[:3] == [delhi[0], "origin", mumbai[0]]
+    assert shielded(pune[2])[:4] == [pune[0], delhi[0], pune[1], "origin"]
+    assert shielded(pune[0], pune[3], pune[1]) == [delhi[0], "origin"]  # through a further owner
+    assert shielded(pune[0], order=Order.DETOUR)[:3] == [delhi[0], mumbai[0], "origin"]
+    assert shielded(pune[0], order=Order.DIRECT)[0] == "origin"
+    assert shielded(delhi[0])[0] == "origin"
+    assert shielded(delhi[2])[:3] == [delhi[0], delhi[1], "origin"]
+
+
+def test_draining_node_of_the_shield_is_passed_over_but_not_one_without_capacity():
+    pune, delhi = ranked("pune"), ranked("delhi")
+    for asker in (pune[0], delhi[2]):
+        assert shielded(asker, replaced=[node(delhi[0], zone="delhi", health=0)])[0] == delhi[1]
+        assert shielded(asker, replaced=[node(delhi[0], zone="delhi", capacity=0)])[0] == delhi[0]
+
+
+@given(st.dictionaries(st.sampled_from(sorted(CLUSTER)), st.sampled_from(ZONES)), st.sampled_from(Order))
+def test_request_leaves_its_zone_once_whatever_shield_each_node_has(shields, order):
+    def follow(me, hops):
+        assert me not in hops
+        assert len(hops) <= 3
+        for source in fill_sources(cluster(me), PATHS[0], hops, order=order, shield_zone=shields.get(me, "")):
+            if source.node and not source.cached_only:
+                assert {CLUSTER[hop] for hop in hops} <= {CLUSTER[me]}
+                follow(source.node, (*hops, me))
+
+    follow(ranked("pune")[-1], ())
+
+
 def first_source(me, path, replicas=1, zones=ZONE_OF_12):
     return next(fill_sources(cluster(me, zones), path, (), replicas=replicas)).node or "origin"
 

@@ -155,6 +155,22 @@ def test_purges_go_both_ways_during_a_rolling_update(released, versions, tmp_pat
             assert list(map(operator.ne, after[1], bodies(updated))) == [False, False, False, True, False]
 
 
+def test_released_node_can_be_the_shield(released, versions):
+    """It knows no shield, but asks only the origin for a node of another zone."""
+    flags = ("--cache-origin", versions, "--node-zone")
+    with (
+        node("old", *flags, "west", code=released) as old,
+        node("new", *flags, "north", "--cache-shield-zone", "west", seeds=old.gossip) as new,
+    ):
+        paths = (f"/{number}.mp4" for number in itertools.count())
+
+        def share_a_fill():
+            path = next(paths)
+            return ask(new.public, path).body == ask(old.public, path).body
+
+        until(share_a_fill, "the shield is not used")
+
+
 def test_recorded_datagrams_of_a_released_node_are_understood():
     """`two_nodes` of the release sent them from the first node to the second."""
     second, first = two_nodes.build("second", 7710), Address("127.0.0.1", 7700)

@@ -161,6 +161,7 @@ class Fetch:
     deadline: float = math.inf  # the event loop's time until which a response has to begin, with all attempts
     is_prefetch: bool = False  # no viewer has asked for the object yet
     claim: Claim | None = None  # that of its fill; None: it is part of no fill
+    reload_s: float = math.inf  # how long it usually takes if it is a blocking reload
 
     @property
     def viewer_fields(self) -> dict[str, str]:
@@ -185,6 +186,11 @@ class Fetch:
         """The same for other nodes, which also wait for the next segment."""
         is_next = self.expected and self.expected.listing is Listing.NEXT
         return self.expected.segment_s / 2 if self.expected and is_next else self.origin_hold_s
+
+    @property
+    def shield_hold_s(self) -> float:
+        """The same for the shield. A blocking reload is limited, because the origin can be asked instead."""
+        return self.reload_s if self.key.is_blocking_reload else self.node_hold_s
 
     @property
     def left_s(self) -> float:

@@ -71,6 +71,10 @@ class OriginLinks:
         """Whether media come faster by way of another zone."""
         return service in self._links and self._links[service].state.prefers_detour
 
+    def prefers_origin(self, service: str) -> bool:
+        """Whether media come faster from the origin than through the shield zone."""
+        return service in self._links and self._links[service].state.prefers_origin(time.monotonic())
+
     def is_congested(self, service: str) -> bool:
         """Whether second requests for slow objects would only add to the delay."""
         return service in self._links and self._links[service].state.is_congested(time.monotonic())

@@ -39,7 +39,9 @@ class Remedies:
         if key.kind is not Kind.PLAYLIST and self.links.prefers_detour(key.service.name):
             return Order.DETOUR
         policy = self._in_outage if self._has_outage(key) else self._usual
-        return Order.USUAL if policy.cross_zone_fills else Order.COPIES_FIRST
+        if not policy.cross_zone_fills:
+            return Order.COPIES_FIRST
+        return Order.DIRECT if self.links.prefers_origin(key.service.name) else Order.USUAL
 
     def spares_origin(self, key: CacheKey) -> bool:
         """Whether an object must not be fetched from the origin before a viewer requests it."""

@@ -41,6 +41,7 @@ class Cluster(NamedTuple):
     ]  # the value of the field that authenticates this node to the one with a name
     tls: ClientTls
     is_remote: Callable[[str], bool] = lambda _: False  # whether the node with a name is in another zone
+    is_shielded: bool = False  # whether another zone is the shield
 
 
 @dataclass(slots=True, eq=False)
@@ -53,6 +54,7 @@ class _Attempt:
     health: SourceHealth
     # Done once the source itself waits for this fill. The next one is asked then, but this one may still answer first.
     circular: asyncio.Future[None]
+    is_held: bool  # whether the source may delay its response on purpose
     running: bool = True  # until its result was used
     failure: Failure | None = None
 
@@ -143,30 +145,41 @@ class Sources:
 
     def _ask_next(self, fetch: Fetch, origin: Origin, attempts: list[_Attempt]) -> Iterator[float]:
         """Ask one more source at each step, and yield for how long to wait for it."""
-        assert self._cluster
         assert self._peers
         key, health, for_peers = fetch.key, self._health_of(fetch), fetch
-        failing, patience_s = health.failing(self._clock()), health.patience_s + fetch.node_hold_s
+        patience_s = health.patience_s + fetch.node_hold_s
         if self._remedies.links.is_congested(key.service.name):
             patience_s += _CONGESTED_PATIENCE_S
         is_hedge = False  # whether the next source is asked because the last one is slow
-        target, order = without_directives(key.target), self._remedies.order(key)
-        for source in self._cluster.choose(target, fetch.cdn_loop.caches, failing, fetch.only_from, order):
+        for source in self._choose(fetch, health):
             if fetch.left_s <= 0 or _is_not_yet(attempts):
                 return
             if source.is_extra and not (is_hedge or self._is_cut_off(health) or health.may_hedge()):
                 return
             request = self._peers.fetch(for_peers, source) if source.node else origin.fetch(fetch)
             health.on_request(source.node, self._clock())
-            attempt = _Attempt(source, self._clock(), asyncio.create_task(request), health, asyncio.Future())
+            task, is_held = asyncio.create_task(request), fetch.node_hold_s > 0
+            attempt = _Attempt(source, self._clock(), task, health, asyncio.Future(), is_held)
             attempts.append(attempt)
             self._attempts.setdefault(key.target, []).append(attempt)
             if not source.cached_only:  # the next nodes neither ask this source, nor wait for it
                 name = source.node or self.origins.client.name
                 for_peers = replace(for_peers, cdn_loop=for_peers.cdn_loop.after(name))
-            yield patience_s
+            yield health.shield.patience_s + fetch.shield_hold_s if source.is_shield else patience_s
             if is_hedge := attempt.running and not attempt.circular.done():
                 patience_s *= 2  # the origin itself may be slow
+
+    def _choose(self, fetch: Fetch, health: SourceHealth) -> Iterator[FillSource]:
+        """The sources in order. While the shield is paused, it is the last one."""
+        assert self._cluster
+        target, order = without_directives(fetch.key.target), self._remedies.order(fetch.key)
+        failing, last = health.failing(self._clock()), []
+        for source in self._cluster.choose(target, fetch.cdn_loop.caches, failing, fetch.only_from, order):
+            if source.is_shield and not health.shield.admit(self._clock(), is_held=fetch.shield_hold_s > 0):
+                last.append(replace(source, is_extra=True))
+            else:
+                yield source
+        yield from last
 
     def _follow(
         self, fetch: Fetch, origin: Origin, turn: ExitStack, node: str, response: UpstreamResponse
@@ -206,13 +219,15 @@ class Sources:
         if self._is_cut_off(self._health_of(fetch)):
             return False
         *earlier, last = fetch.cdn_loop.caches or [""]
-        is_detour = self._remedies.order(fetch.key) is Order.DETOUR
-        if is_detour and self._cluster and self._cluster.is_remote(last):  # this zone needs help itself
+        is_remote = self._cluster is not None and self._cluster.is_remote(last)
+        if is_remote and self._remedies.order(fetch.key) is Order.DETOUR:  # this zone needs help itself
             return False
         for attempt in self._attempts.get(fetch.key.target, ()):
             node = attempt.source.node
             # If two nodes wait for each other, both may detect it, and the one with the greater name goes on.
             waits = node in earlier or node == last < self.origins.client.name
+            # Another zone asks if the shield has failed it, or if it takes this zone for the shield.
+            waits |= is_remote and attempt.source.is_shield
             if node and waits and not attempt.circular.done():
                 attempt.circular.set_result(None)
         return True
@@ -273,12 +288,24 @@ class Sources:
         for one in worse:
             if one.running and one.source.node:
                 self._counters.peer_failed(Failure.SLOW.value)
+        self._judge_shield(attempt, worse)
         names = {one.source.node for one in worse}
         health.on_answer(attempt.source.node, now - attempt.started_at, names, now)
         if failing := names & health.failing(now):  # nobody waits for these any longer
             for other in [one for fill in self._attempts.values() for one in fill if one not in attempts]:
                 if other.running and other.health is health and other.source.node in failing:
                     other.give_up()
+
+    def _judge_shield(self, attempt: _Attempt, worse: Sequence[_Attempt]) -> None:
+        """Count whether the shield has delivered, and pause it if another source has overtaken it."""
+        assert self._cluster
+        now, shield = self._clock(), attempt.health.shield
+        self._counters.shield_bypasses += self._cluster.is_shielded and attempt.source.node == ORIGIN
+        if attempt.source.is_shield:
+            self._counters.shield_fills += 1
+            shield.on_answer(None if attempt.is_held else now - attempt.started_at)
+        elif any(one.running and one.source.is_shield for one in worse):
+            shield.on_overtaken(now)
 
 
 def _is_not_yet(attempts: Sequence[_Attempt]) -> bool:
