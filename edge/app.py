@@ -50,7 +50,6 @@ from edge.node.identity import create_identity
 from edge.node.keyring import KeyringManager
 from edge.node.listeners import bind_sockets, create_member, public_address
 from edge.node.load_visits import LoadVisitor
-from edge.node.member_queries import MemberQueries
 from edge.node.monsoon import MonsoonRunner
 from edge.node.operator_changes import OperatorChanges
 from edge.node.order_store import OrderStore
@@ -134,8 +133,7 @@ class Node:
             self._viewer_connections = self._create_viewer_connections()
             self._origins = OriginMonitor(self.cache.origins, config.origin, self._on_event)
             self.events = self._create_events()
-            self._queries = MemberQueries(self.gossip.view, serving.peer_auth, self._admin.peers)
-            self.revoker = Revoker(serving.revocations, self.events, self._queries)
+            self.revoker = Revoker(serving.revocations, self.events, serving.queries)
             self._event_handlers = EventHandlers(config.node.event_handlers, self.events)
             self._origin_registry = OriginRegistry(
                 self.gossip, self.events, self.services, self.cache.origins.configured, self._origins.status
@@ -240,7 +238,6 @@ class Node:
             admin=self._admin,
             events=self.events,
             store=self.store,
-            queries=self._queries,
             event_handlers=self._event_handlers,
             keys=self._keys,
             tasks=self._tasks,
@@ -364,7 +361,7 @@ class Node:
 
     async def _open_admin_port(self, stack: AsyncExitStack) -> None:
         name, serving = self.config.node.name, self.serving
-        shared = SharedTokens(self.gossip.view, self._queries, serving.token_addresses, serving.revocations)
+        shared = SharedTokens(self.gossip.view, serving.queries, serving.token_addresses, serving.revocations)
         sources = AdminSources(
             view=self._view,
             metrics=lambda: exposition(self._collector),
@@ -378,7 +375,7 @@ class Node:
             keys=self._keys,
             origins=self._origin_registry,
             cdns=self._cdn_registry,
-            revocations=RevocationsApi(self.revoker, shared, serving.peer_auth),
+            revocations=RevocationsApi(self.revoker, shared),
             play=PlayRelay(local_url(self.config, public_address(self.config, self._sockets)), name),
             sessions=self.serving.sessions,
             services=lambda: services_json(name, self.cache.services, self.cache.origins.pools),

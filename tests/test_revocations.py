@@ -37,6 +37,7 @@ def start(running, tmp_path, signer):
             signing__keys_file=str(signer.file),
             signing__required_prefixes="/live/",
             signing__authority=HOST,
+            admin__advertise="http://127.0.0.1:1",  # as on separate hosts, nodes cannot reach this port
             **settings,
         )
 
@@ -52,8 +53,12 @@ def status(http, signer):
     return status
 
 
+def admin_of(node):
+    return f"http://{node.config.admin.bind}"
+
+
 async def revoke(http, node, expected=202, **fields):
-    async with http.post(f"{node.member.admin}/v1/revocations", json=fields) as answer:
+    async with http.post(f"{admin_of(node)}/v1/revocations", json=fields) as answer:
         assert answer.status == expected, await answer.text()
         return await answer.json() if expected == 202 else await answer.text()
 
@@ -129,7 +134,7 @@ async def test_wrong_or_too_many_change_nothing_and_no_token_is_repeated(start, 
     assert "at most 1 ids" in await revoke(http, pune, 503, subscribers=["a", "b"])
     assert pune.serving.revocations.entries == {}
     await revoke(http, pune, tokens=[token])
-    audit = (await fetch(http, f"{pune.member.admin}/v1/audit")).body.decode()
+    audit = (await fetch(http, f"{admin_of(pune)}/v1/audit")).body.decode()
     assert token_id(token) in audit
     assert token[:50] not in audit + text
 
@@ -149,7 +154,7 @@ async def test_commands(start, signer, tmp_path):
     pune = await start("pune")
 
     async def edge(*arguments):
-        return await run_edge(*arguments, "--admin", pune.member.admin)
+        return await run_edge(*arguments, "--admin", admin_of(pune))
 
     (tmp_path / "names").write_bytes("alice\r\n\r\nbjörn \r\n".encode("utf-16"))
     done = await edge("revoke", "subscriber", "--from", str(tmp_path / "names"), "--for", "2h")
@@ -167,6 +172,6 @@ async def test_long_list_waits_for_the_rate_limit(start, tmp_path):
     pune = await start("pune", admin__writes_burst="1", admin__writes_per_s="2")
     (tmp_path / "names").write_text("".join(f"{number}\n" for number in range(1001)))
     done = await run_edge(
-        "revoke", "subscriber", "--from", str(tmp_path / "names"), "--admin", pune.member.admin
+        "revoke", "subscriber", "--from", str(tmp_path / "names"), "--admin", admin_of(pune)
     )
     assert (done.exit_code, pune.serving.revocations.revoked) == (0, 1001)

@@ -35,8 +35,6 @@ from edge.node.keyring import KeyringManager
 from edge.node.monsoon import MonsoonRunner
 from edge.node.origin_registry import OriginRegistry
 from edge.node.prewarm import Prewarmer
-from edge.node.revocations import TABLE_PATH
-from edge.node.shared_tokens import USE_PATH
 from edge.public.parser import NOT_UTF8, is_utf8
 from edge.public.redirects import BadRouteRequestError, Routes
 from edge.public.sessions import Sessions
@@ -141,8 +139,6 @@ class AdminApi:
             ("/v1/events/stream", self._stream_events),
             (PLAY_PATH + "/{path:.+}", self._play),
             (SYNC, sources.sync),
-            (TABLE_PATH, sources.revocations.table_for_node),
-            (USE_PATH, sources.revocations.use_for_node),
         ):
             app.router.add_get(path, get, allow_head=False)
         for path, accept in (

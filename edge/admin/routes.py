@@ -11,8 +11,7 @@ from msgspec import Meta, Struct
 from edge.admin import requests, responses
 from edge.admin.tokens import Role
 from edge.gossip.bulk import PATH as SYNC
-from edge.node.revocations import TABLE_PATH
-from edge.node.shared_tokens import MANY_ADDRESSES, USE_PATH
+from edge.node.shared_tokens import MANY_ADDRESSES
 
 JSON, TEXT, STREAM, BINARY = "application/json", "text/plain", "text/event-stream", "application/octet-stream"
 PAGE, MEDIA = "text/html", "*/*"
@@ -76,18 +75,6 @@ RULES: dict[tuple[str, str], Rule] = {
         role=None,
         content_type=BINARY,
         errors=(401, 421, 503),
-    ),
-    ("GET", TABLE_PATH): Rule(
-        summary="All revocations, for other nodes; the request must be signed with a gossip key.",
-        role=None,
-        response=responses.Object,
-        errors=(401,),
-    ),
-    ("GET", USE_PATH): Rule(
-        summary="From where tokens are used at this node, for other nodes; signed in the same way.",
-        role=None,
-        response=responses.Object,
-        errors=(401,),
     ),
     ("GET", "/v1/openapi.json"): Rule(summary="This document.", role=None, response=responses.Object),
     ("GET", "/v1/members"): Rule(summary="Members of the cluster.", response=responses.Members),

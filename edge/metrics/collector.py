@@ -26,7 +26,6 @@ from edge.node.cdn_purges import CdnPurges
 from edge.node.event_handlers import EventHandlers
 from edge.node.events import DurableEvents
 from edge.node.keyring import KeyringManager
-from edge.node.member_queries import MemberQueries
 from edge.node.monsoon import MonsoonRunner
 from edge.node.order_store import OrderStore
 from edge.node.prewarm import Prewarmer
@@ -58,7 +57,6 @@ class MetricSources:
     admin: AdminPort
     events: DurableEvents
     store: OrderStore
-    queries: MemberQueries
     event_handlers: EventHandlers
     keys: KeyringManager
     tasks: TaskSupervisor
@@ -116,7 +114,7 @@ class NodeCollector(Collector):
         yield from viewers.steering_metrics(serving.steering)
         if serving.signing:
             yield from viewers.signing_metrics(serving.signing)
-        yield from viewers.revocation_metrics(serving.revocations, serving.traffic, sources.queries)
+        yield from viewers.revocation_metrics(serving.revocations, serving.traffic, serving.queries)
         yield from viewers.access_metrics(serving.places.refused, serving.log_lines)
         yield from operations.event_metrics(sources.events, sources.event_handlers)
         yield from operations.order_metrics(node, sources.store)

@@ -29,6 +29,7 @@ from edge.net.tls import PublicTls
 from edge.nginx.backend import NginxBackend
 from edge.nginx.prefetch import as_local
 from edge.node.cdns import Cdns
+from edge.node.member_queries import MemberQueries
 from edge.node.memory import in_flight_bytes
 from edge.node.operator_changes import stored_changes
 from edge.node.s3_keys import s3_key_files
@@ -99,6 +100,7 @@ class Serving:
         self.peer_auth = PeerAuth(
             config.node.name, config.node.cluster, gossip.keys, view, lambda: gossip.wall_s(time.monotonic())
         )
+        self.queries = MemberQueries(view, self.peer_auth, node.peer_tls)
         self.popularity = Popularity(view, config.prewarm.prefer)
         self.fill_sources = FillSources(view, self.popularity, settings.hot_rate, settings.shield_zone)
         self.cache = self._create_cache(settings, rng)
@@ -173,6 +175,7 @@ class Serving:
             steering=self.steering,
             on_media=self.audience.quality.on_request,
             purge=purge,
+            answer_node=self.queries.answer,
             request_log=self.request_log,
             observer=self._node.observer,
         )

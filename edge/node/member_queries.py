@@ -1,84 +1,114 @@
-"""Questions to the admin ports of other members. The cluster's keys authenticate each question and its answer."""
+"""Questions that nodes ask each other at their public ports, which they must reach in any case, for fills.
+
+The cluster's keys authenticate each question and its answer.
+"""
 
 import asyncio
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from typing import TypeVar
 
 import aiohttp
 import msgspec
+from yarl import URL
 
+from edge.http.request import QUESTION_PREFIX, Request
+from edge.http.response import NO_STORE, Response, text_response
 from edge.http_client import ClientTls, create_client
 from edge.model import PROTOCOL_TAG, Member
 from edge.public.peers import PeerAuth
-from edge.state.view import ClusterView
+from edge.state.view import ClusterView, NodeView
 from edge.wire.peer_auth import HEADER
 
 log = logging.getLogger(__name__)
 
 _AT_ONCE = 32
+_CONNECT_S = 1.0
 _ANSWER_MAX_BYTES = 64 * 1024 * 1024
 
 Answer = TypeVar("Answer")
+Handler = Callable[[str], Awaitable[object]]  # from the argument of a question to what is sent as JSON
 
 
 class MemberQueries:
-    """Asks other members.
+    """Asks other members, and answers them.
 
     Args:
         view: the current state of the cluster.
         auth: has the cluster's keys.
-        tls: how the certificates of other admin ports are verified.
+        tls: how the certificates of other nodes are verified.
     """
 
     def __init__(self, view: Callable[[], ClusterView], auth: PeerAuth, tls: ClientTls) -> None:
         self._view, self._auth, self._tls = view, auth, tls
+        self.handlers: dict[str, Handler] = {}  # by name of the question
         self.failures = 0
 
-    @property
-    def knows_others(self) -> bool:
-        """Whether this node knows of another one that runs."""
-        return len(self._view().alive) > 1
-
-    def members(self) -> list[Member]:
-        """The other members that can answer, those that have run for longest first."""
+    def others(self) -> list[NodeView]:
+        """The other members that run: healthy ones first, and of these the oldest."""
         view = self._view()
-        others = (one.member for one in view.alive if one.name != view.self_name)
-        able = (one for one in others if one.admin and PROTOCOL_TAG in one.tags)
-        return sorted(able, key=lambda one: one.incarnation)
+        others = (one for one in view.alive if one.name != view.self_name)
+        return sorted(others, key=lambda one: (not is_serving(one), one.member.incarnation))
 
     async def ask(
-        self, members: Sequence[Member], target: str, kind: type[Answer], timeout_s: float
+        self, nodes: Sequence[NodeView], question: str, argument: str, kind: type[Answer], timeout_s: float
     ) -> dict[str, Answer]:
-        """The answers to a GET request that arrive in time, by name of the member."""
+        """The answers that arrive in time, by name of the member. Earlier versions are not asked."""
         answers: dict[str, Answer] = {}
+        members = [one.member for one in nodes if one.member.public and PROTOCOL_TAG in one.member.tags]
 
         async def ask_one(http: aiohttp.ClientSession, member: Member) -> None:
             try:
-                answers[member.name] = msgspec.json.decode(await self._get(http, member, target), type=kind)
+                async with asyncio.timeout(timeout_s):
+                    body = await self._ask_at_either_url(
+                        http, member, f"{QUESTION_PREFIX}{question}?{argument}"
+                    )
+                answers[member.name] = msgspec.json.decode(body, type=kind)
             except (aiohttp.ClientError, TimeoutError, ValueError, msgspec.DecodeError) as error:
                 self.failures += 1
-                log.info("%s gives no answer at %s: %s", member.name, member.admin, str(error) or "timed out")
+                log.info("%s gives no answer about %s: %s", member.name, question, str(error) or "timed out")
 
-        timeout, connector = aiohttp.ClientTimeout(total=timeout_s), aiohttp.TCPConnector(limit=_AT_ONCE)
-        async with create_client(timeout=timeout, connector=connector, auto_decompress=False) as http:
-            await asyncio.gather(*(ask_one(http, member) for member in members))
+        if members:
+            timeout = aiohttp.ClientTimeout(sock_connect=_CONNECT_S)
+            async with create_client(timeout=timeout, connector=aiohttp.TCPConnector(limit=_AT_ONCE)) as http:
+                await asyncio.gather(*(ask_one(http, member) for member in members))
         return answers
 
-    async def _get(self, http: aiohttp.ClientSession, member: Member, target: str) -> bytes:
-        question = self._auth.header_for(member.name)
+    async def answer(self, request: Request) -> Response:
+        """The response to another node's request below `QUESTION_PREFIX`."""
+        if (handler := self.handlers.get(request.raw_path.removeprefix(QUESTION_PREFIX))) is None:
+            return text_response(404, "this node does not know the question\n")
+        body = msgspec.json.encode(await handler(request.query))
+        proof = self._auth.sign_answer(request.headers[HEADER], f"{request.raw_path}?{request.query}", body)
+        return Response(200, {"Content-Type": "application/json", HEADER: proof, **NO_STORE}, body)
+
+    async def _ask_at_either_url(self, http: aiohttp.ClientSession, member: Member, target: str) -> bytes:
+        if member.peer_url:
+            with suppress(aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError):
+                return await self._get(http, member.name, member.peer_url, target)
+        return await self._get(http, member.name, member.public, target)
+
+    async def _get(self, http: aiohttp.ClientSession, name: str, server: str, target: str) -> bytes:
+        credential, url, body = self._auth.header_for(name), URL(server + target, encoded=True), bytearray()
         async with http.get(
-            member.admin + target,
-            headers={HEADER: question},
+            url,
+            headers={HEADER: credential},
             allow_redirects=False,
             ssl=self._tls.context,
-            server_hostname=self._tls.name if member.admin.startswith("https:") else None,
+            server_hostname=self._tls.name if url.scheme == "https" else None,
         ) as response:
             if response.status != 200:
                 raise ValueError(f"status {response.status}")
-            if response.content_length is None or response.content_length > _ANSWER_MAX_BYTES:
-                raise ValueError("the answer has no length, or is too long")
-            body = await response.read()
-        if not self._auth.is_answer(response.headers.get(HEADER, ""), question, target, body):
+            async for piece in response.content.iter_any():
+                body += piece
+                if len(body) > _ANSWER_MAX_BYTES:
+                    raise ValueError("the answer is too long")
+        if not self._auth.is_answer(response.headers.get(HEADER, ""), credential, target, bytes(body)):
             raise ValueError("the answer is not signed with a key of this cluster")
-        return body
+        return bytes(body)
+
+
+def is_serving(node: NodeView) -> bool:
+    """Whether a member is known to have opened its public port."""
+    return node.load is not None and node.load.value.health > 0

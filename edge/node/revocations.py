@@ -14,9 +14,9 @@ import msgspec
 
 from edge.gossip.events import EventRejectedError
 from edge.gossip.purges import Order
-from edge.model import ConfigError, Member
+from edge.model import ConfigError
 from edge.node.events import DurableEvents
-from edge.node.member_queries import MemberQueries
+from edge.node.member_queries import MemberQueries, is_serving
 from edge.state.revocations import (
     ID_PATTERN,
     REVOCATIONS_MAX,
@@ -29,10 +29,11 @@ from edge.state.revocations import (
     subscriber_id,
     token_id,
 )
+from edge.state.view import NodeView
 
 log = logging.getLogger(__name__)
 
-TABLE_PATH = "/v1/sync/revocations"
+_QUESTION = "revocations"
 CHECK_EVERY_S = 60.0  # for revocations that have ended, and for those that another node has
 PATIENCE_S = 3.0  # at the start, for a first member
 LISTED_MAX = 1000
@@ -66,6 +67,7 @@ class Revoker:
         self._has_gap = asyncio.Event()
         table.on_gap = self._has_gap.set
         self._checks = 0
+        queries.handlers[_QUESTION] = self._table_for
 
     async def order(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Revoke `tokens` or `subscribers` on all nodes, perhaps for `ttl_s`; or `undo` that.
@@ -95,16 +97,16 @@ class Revoker:
             "revocations": [{"id": one, "until": entries[one].until_s} for one in latest],
         }
 
-    def table_for(self, digest: str) -> Table:
-        """The answer to a member whose table has this digest."""
-        return {} if digest == str(self.table.digest) else self.table.entries
-
     async def catch_up(self) -> None:
         """Fetch the revocations of other members, if there are any. A new node must not serve without them."""
         end = time.monotonic() + PATIENCE_S
-        while not self._queries.knows_others and time.monotonic() < end:  # noqa: ASYNC110
+        while time.monotonic() < end:
+            others = self._queries.others()
+            if others and (is_serving(others[0]) or all(one.load for one in others)):
+                break
             await asyncio.sleep(0.02)
-        if not await self._fetch(self._queries.members()[:_ASKED_AT_ONCE]):
+        # Those that start as well would answer only after they have stopped waiting for this node.
+        if not await self._fetch(list(filter(is_serving, self._queries.others()[:_ASKED_AT_ONCE]))):
             self._has_gap.set()
 
     async def run(self) -> None:
@@ -114,7 +116,7 @@ class Revoker:
             with suppress(TimeoutError):
                 async with asyncio.timeout(CHECK_EVERY_S):
                     await self._has_gap.wait()
-            members, has_gap = self._queries.members(), self._has_gap.is_set()
+            members, has_gap = self._queries.others(), self._has_gap.is_set()
             self._has_gap.clear()
             self._checks += 1
             in_turn = members[self._checks % max(1, len(members)) :][:1]
@@ -122,12 +124,14 @@ class Revoker:
                 self._has_gap.set()
                 await asyncio.sleep(_RETRY_S)
 
-    async def _fetch(self, members: list[Member]) -> bool:
+    async def _table_for(self, digest: str) -> Table:
+        """The answer to a member whose table has this digest."""
+        return {} if digest == str(self.table.digest) else self.table.entries
+
+    async def _fetch(self, members: list[NodeView]) -> bool:
         """Merge the tables of some members; return whether any has answered."""
-        if not members:
-            return False
-        target, version = f"{TABLE_PATH}?digest={self.table.digest}", self.table.version
-        tables = await self._queries.ask(members, target, Table, _FETCH_S)
+        version = self.table.version
+        tables = await self._queries.ask(members, _QUESTION, str(self.table.digest), Table, _FETCH_S)
         for table in tables.values():
             now_s = self._events.wall_s()
             for number, (ident, order) in enumerate(table.items(), 1):

@@ -9,10 +9,10 @@ from typing import Any
 from edge.decide.networks import parse_address
 from edge.node.member_queries import MemberQueries
 from edge.state.revocations import Id, Revocations
-from edge.state.token_use import WINDOW_S, Addresses, merge_addresses
+from edge.state.token_use import CANDIDATES_MAX, WINDOW_S, Addresses, merge_addresses
 from edge.state.view import ClusterView
 
-USE_PATH = "/v1/sync/tokens"
+_QUESTION = "tokens"
 MANY_ADDRESSES = 5  # a phone that moves between Wi-Fi and a mobile network, with IPv4 and IPv6, has four
 _ROUND_S = 3.0
 _REUSED_S = 1.0  # the result of a search, because it makes every node work
@@ -39,11 +39,7 @@ class SharedTokens:
         self._lock = asyncio.Lock()
         self._found: dict[str, Addresses] = {}  # by node
         self._found_at = float("-inf")
-
-    async def own_use(self, token_ids: Collection[str]) -> Addresses:
-        """This node's part of a round. It has checksums in place of addresses."""
-        found = await self._local(token_ids)
-        return merge_addresses([{one: map(_checksum, addresses) for one, addresses in found.items()}])
+        queries.handlers[_QUESTION] = self._own_use
 
     async def search(self, addresses_min: int) -> dict[str, Any]:
         """The tokens that were used from at least so many addresses lately, those with the most first."""
@@ -68,12 +64,17 @@ class SharedTokens:
         return {"self": view.self_name, "window_s": WINDOW_S, "tokens": tokens, "missing": missing}
 
     async def _round(self, token_ids: Collection[str]) -> dict[str, Addresses]:
-        target = f"{USE_PATH}?ids={'.'.join(token_ids)}"
+        ids = ".".join(("ids", *token_ids))
         own, others = await asyncio.gather(
-            self.own_use(token_ids),
-            self._queries.ask(self._queries.members(), target, dict[Id, list[str]], _ROUND_S),
+            self._own_use(ids),
+            self._queries.ask(self._queries.others(), _QUESTION, ids, dict[Id, list[str]], _ROUND_S),
         )
         return others | {self._view().self_name: own}
+
+    async def _own_use(self, ids: str) -> Addresses:
+        """This node's part of a round. It has checksums in place of addresses."""
+        found = await self._local(ids.split(".")[1 : CANDIDATES_MAX + 1])
+        return merge_addresses([{one: map(_checksum, addresses) for one, addresses in found.items()}])
 
 
 def _checksum(address: str) -> str:

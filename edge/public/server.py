@@ -4,6 +4,7 @@ GET /v1/route?path=/live/main.m3u8[&zone=Z]   302 to the best node for the viewe
 GET /v1/route/<path>                          a playlist itself; a 302 to the viewer's node for every other object
 GET /v1/steering/…                            the order of nodes, for players (`edge.public.steering`)
 GET /<path>                                   the object
+GET /v1/node/…                                answers to other nodes (`edge.node.member_queries`)
 PURGE /<path>                                 purges the object on every node; needs a token of the admin port
 """
 
@@ -22,7 +23,7 @@ from edge.http.body import Body
 from edge.http.keys import BadTargetError, Kind
 from edge.http.marks import ROUTE_PATH, TOKEN_REDIRECT, TokenParameterError, without_tokens
 from edge.http.observer import NO_OBSERVER, Observer
-from edge.http.request import READ_METHODS, STEERING_PREFIX, Client, Request, client_name
+from edge.http.request import QUESTION_PREFIX, READ_METHODS, STEERING_PREFIX, Client, Request, client_name
 from edge.http.response import Response, Vary, text_response
 from edge.net.connections import SERVER
 from edge.public.caps import CapEnforcer
@@ -50,6 +51,7 @@ PURGE = "PURGE"
 FOR_NODE = "Edge-For-Node"  # marks responses to other nodes, for the log of the cache in front
 
 Purge = Callable[[web.BaseRequest, str], Awaitable[web.StreamResponse]]  # with the path inside the cluster
+AnswerNode = Callable[[Request], Awaitable[Response]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,6 +68,7 @@ class PublicFeatures:
     steering: SteeringApi | None = None
     on_media: Callable[[Request], None] | None = None  # evaluates the CMCD data of a request for a segment
     purge: Purge | None = None  # answers PURGE requests
+    answer_node: AnswerNode | None = None
     request_log: RequestLog | None = None
     observer: Observer = NO_OBSERVER
 
@@ -136,6 +139,8 @@ class PublicServer:
         features, cache = self.features, self._cache
         is_for_viewer = request.client is not Client.PEER  # other nodes get objects as they are stored
         # Phase `route`
+        if not is_for_viewer and features.answer_node and request.raw_path.startswith(QUESTION_PREFIX):
+            return await features.answer_node(request)
         if response := self._route(request):
             return _allow_credentials(request, response)
         # Phase `authorize`

@@ -9,7 +9,7 @@ import math
 from collections.abc import Collection, Iterable, Mapping
 
 WINDOW_S = 60.0  # an address counts for between half of this and all of it
-CANDIDATES_MAX = 256  # tokens in a search
+CANDIDATES_MAX = 200  # tokens in a search; their ids fit into a URL
 ADDRESSES_MAX = 256  # of one token, in a process and in each half of the window
 TOKENS_MAX = 1 << 20
 

@@ -155,9 +155,7 @@ def _revocations_api(bench, events):
     view, table = bench.node.view, events._store.revocations
     auth = PeerAuth("pune", "edge", bench.node.keys, view)
     queries = MemberQueries(view, auth, ClientTls())
-    return RevocationsApi(
-        Revoker(table, events, queries), SharedTokens(view, queries, no_viewers, table), auth
-    )
+    return RevocationsApi(Revoker(table, events, queries), SharedTokens(view, queries, no_viewers, table))
 
 
 def _cache():

@@ -71,7 +71,7 @@ async def test_encoded_paths_and_head_requests_do_not_bypass_the_check(site):
 async def test_public_routes_need_no_token(site):
     assert await status_of(site, "GET", "/elsewhere", {}) == 404
     for (method, path), rule in RULES.items():
-        if rule.role is None and not path.startswith(("/page", "/v1/sync")):
+        if rule.role is None and path not in ("/page", "/v1/sync"):
             assert await status_of(site, method, path, {}) == 200
 
 

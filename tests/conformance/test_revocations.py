@@ -11,7 +11,7 @@ from conformance.paid import MAIN, get, paid_settings, segment_for, stored
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
 from edge.state.revocations import token_id
-from http_client import fetch
+from edge.state.token_use import CANDIDATES_MAX
 from public.signing.signer import Signer
 from wait import until
 
@@ -83,6 +83,8 @@ async def test_token_with_many_addresses_is_listed_and_one_of_a_moving_viewer_is
     path = await segment_for(zone[0], moving)
     for number, address in enumerate(("1.0.0.1", "1.9.0.1", "1.0.0.1", "1.9.0.2")):
         assert (await get(zone[number % 2], path, address)).status == 200
+    for number in range(2 * CANDIDATES_MAX):
+        await get(zone[0], f"{SEGMENT}?{TOKEN_FIELD}={signer.token(sub=number // 2)}", f"1.1.0.{number % 2}")
     for number in range(1, 9):  # one node sees only a single address, and the last but one is refused
         await get(zone[number == 8], paths[number % 2], f"{2 if number == 7 else 1}.0.0.{number}")
 
@@ -95,5 +97,5 @@ async def test_token_with_many_addresses_is_listed_and_one_of_a_moving_viewer_is
     found = await until(listed, every_s=0.2)
     assert found["tokens"] == [{"id": token_id(shared), "addresses": 7, "nodes": 2, "revoked": False}]
     assert found["missing"] == []
-    for target in ("/v1/sync/tokens", "/v1/sync/revocations"):
-        assert (await fetch(zone[0].http, zone[0].node.member.admin + target)).status == 401
+    for target in ("/v1/node/tokens?ids", "/v1/node/revocations?0"):
+        assert (await zone[0].get(target, Edge_Peer="node-1; 0; 0")).status == 404
