@@ -349,3 +349,19 @@ async def test_zones_that_take_each_other_for_the_shield_do_not_wait_for_each_ot
 def test_shield_needs_fills_from_other_nodes():
     with pytest.raises(ConfigError, match=r"cache\.shield_zone.*cache\.peer_fill"):
         load(Source.flags({"node.name": "a", "cache.shield_zone": SHIELD, "cache.peer_fill": "false"}))
+
+
+async def test_new_copy_from_a_slow_origin_is_accepted_right_after_a_purge(running, origin, http):
+    """Otherwise all nodes would ask the origin for a popular object at once."""
+    nodes = await running.start_nodes("a", "b", "c", node__zone="west")
+    await until(lambda: all(one.load for node in nodes for one in node.gossip.view().nodes))
+    await asyncio.sleep(1)
+    release = origin.hold(SEGMENT)
+    for node in nodes:
+        node.cache.purge(Purge("url", SEGMENT))
+    await asyncio.sleep(0.01)
+    viewers = asyncio.gather(*(fetch(http, node.member.public + SEGMENT) for node in nodes))
+    await asyncio.sleep(0.1)
+    release.set()
+    assert [one.status for one in await viewers] == [200] * 3
+    assert sum(node.cache.counters.peer_fills for node in nodes) == 2

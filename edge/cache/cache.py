@@ -196,7 +196,9 @@ class EdgeCache:
         headers = {**stored.headers, "Age": str(int(stored.age_s(now))), "Cache-Status": status}
         if request.client is Client.PEER:
             self.counters.peer_requests += 1
-            headers |= peer.response_fields(request.key.service, stored, now)
+            headers |= peer.response_fields(
+                request.key.service, stored, now, max(0.0, now - request.received_at)
+            )
         body = stored.body
         if isinstance(body, LargeBody):
             body = SlicedBody(self._slices, body, self._fetch_for(request, request.key))

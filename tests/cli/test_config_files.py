@@ -23,7 +23,7 @@ NAMES += [f"{table}.{one.name}" for table, kind in TABLES.items() for one in dat
 FILE_SETTINGS = [name for name in NAMES if name.endswith(("_file", "_files", ".file"))]
 # What the node needs besides to use these files.
 OTHER_SETTINGS = {
-    "cache.origin": "http://127.0.0.1:1",
+    "cache.origins": ["http://127.0.0.1:1;bucket=media"],
     "identity.signatures": "verify",
     "signing.authority": "https://video.example.com",
     "services.name": "live",
@@ -51,6 +51,9 @@ def valid_contents(folder):
         "admin.token_file": b"a-long-token-of-the-admin",
         "admin.tokens_file": b"read grafana a-long-token-of-grafana",
         "gossip.keys_file": base64.b64encode(bytes(range(32))),
+        **dict.fromkeys(
+            ("cache.s3_keys_file", "services.s3_keys_file"), b"AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b"
+        ),
         "identity.file": (folder / "identity").read_bytes(),
         "routing.places_file": b"10.0.0.0/8 pune",
         "routing.geoip_files": (folder / "database").read_bytes(),

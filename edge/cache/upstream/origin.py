@@ -3,7 +3,8 @@
 import asyncio
 import math
 import random
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from string import punctuation
 from urllib.parse import quote
@@ -110,26 +111,57 @@ class Origin:
         return failure.is_unconnected or (may_help and self._failovers.take(0.0))
 
     async def _request(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> UpstreamResponse:
-        """Ask one origin, and record how it went."""
-        shared, bucket = self._shared, self.bucket_at(state.server)
-        name = self._object_name(fetch) if bucket else ""
-        if name is None:
+        """Ask one origin, follow its redirects if the service says so, and record how it went."""
+        service, shared, bucket = self.service, self._shared, self.bucket_at(state.server)
+        if bucket:
+            return await self._request_object(fetch, state, bucket, has_other=has_other)
+        target = service.origin_path + fetch.key.target.removeprefix(service.scope)
+        with self._attempt(fetch, state, has_other=has_other) as slow_at:
+            url = asked = parse_url(state.server.url + target)
+            for _ in range(REDIRECTS_MAX + 1):
+                response = await shared.client.get(fetch, *self._build_request(fetch, url, asked), slow_at)
+                location = response.headers.get("Location") if response.status in _REDIRECTS else None
+                if location is None or service.redirects != "follow":
+                    break
+                url = self._redirect_target(location, url, asked)
+                shared.services.counters_of(service).redirects += 1
+            else:
+                raise UpstreamError(Failure.TOO_MANY_REDIRECTS)
+        self._on_response(fetch, state, response)
+        return self._for_viewers(response, url, asked)
+
+    async def _request_object(
+        self, fetch: Fetch, state: OriginState, bucket: Bucket, *, has_other: bool
+    ) -> UpstreamResponse:
+        """As `_request`, for a bucket. Each attempt has its own signature, with the current keys."""
+        if (name := self._object_name(fetch)) is None:
             return missing_object()
+        of_viewer = {field: value for field, value in fetch.viewer_fields.items() if field in VIEWER_FIELDS}
+        with self._attempt(fetch, state, has_other=has_other) as slow_at:
+            url, fields = bucket.request(name, of_viewer | self.fields)
+            response = bucket.for_viewers(
+                await self._shared.client.get(fetch, url, fields, self.tls, slow_at)
+            )
+        self._on_response(fetch, state, response)
+        return self._for_viewers(response, url, url)
+
+    @contextmanager
+    def _attempt(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> Iterator[float]:
+        """Record a request, and its failure. Gives the event loop's time at which to give it up for another origin."""
         started_at = asyncio.get_running_loop().time()
         # Give up early only if the failover is possible: reserve its token.
         is_reserved = has_other and not fetch.key.is_blocking_reload and self._failovers.take(0.0)
-        patience_s = shared.settings.failover_after_s + fetch.origin_hold_s if is_reserved else math.inf
-        self.pool.on_request(state, shared.clock())
+        patience_s = self._shared.settings.failover_after_s + fetch.origin_hold_s if is_reserved else math.inf
+        self.pool.on_request(state, self._shared.clock())
         try:
-            if bucket:
-                response = await self._get_object(fetch, bucket, name, started_at + patience_s)
-            else:
-                response = await self._get(fetch, state.server, started_at + patience_s)
+            yield started_at + patience_s
         except (UpstreamError, asyncio.CancelledError) as error:
             self._record(state, error, fetch.deadline - started_at)
             raise
         finally:
             self._failovers.add(float(is_reserved))
+
+    def _on_response(self, fetch: Fetch, state: OriginState, response: UpstreamResponse) -> None:
         if not fetch.origin_hold_s:
             state.on_response(response.delay_s)
         if isinstance(response.body, ArrivingBody):  # if nobody needs its rest, the origin is healthy
@@ -138,33 +170,11 @@ class Origin:
             )
         else:
             self._record(state, None)
-        return response
-
-    async def _get(self, fetch: Fetch, server: OriginServer, slow_at: float) -> UpstreamResponse:
-        """The response of an origin, or the one that its redirects lead to if the service follows them."""
-        service, shared = self.service, self._shared
-        target = service.origin_path + fetch.key.target.removeprefix(service.scope)
-        url = asked = parse_url(server.url + target)
-        for _ in range(REDIRECTS_MAX + 1):
-            response = await shared.client.get(fetch, *self._build_request(fetch, url, asked), slow_at)
-            location = response.headers.get("Location") if response.status in _REDIRECTS else None
-            if location is None or service.redirects != "follow":
-                return self._for_viewers(response, url, asked)
-            url = self._redirect_target(location, url, asked)
-            shared.services.counters_of(service).redirects += 1
-        raise UpstreamError(Failure.TOO_MANY_REDIRECTS)
 
     def _object_name(self, fetch: Fetch) -> str | None:
         """The name of the object in a bucket; None if the path names none below `origin_path`."""
         path = fetch.key.path.removeprefix(self.service.scope)
         return object_name(self.service.origin_path + path) if path.startswith("/") else None
-
-    async def _get_object(self, fetch: Fetch, bucket: Bucket, name: str, slow_at: float) -> UpstreamResponse:
-        """The response of a bucket. Each attempt has its own signature, with the current keys."""
-        of_viewer = {field: value for field, value in fetch.viewer_fields.items() if field in VIEWER_FIELDS}
-        url, fields = bucket.request(name, of_viewer | self.fields)
-        response = await self._shared.client.get(fetch, url, fields, self.tls, slow_at)
-        return self._for_viewers(bucket.for_viewers(response), url, url)
 
     def _build_request(self, fetch: Fetch, url: URL, asked: URL) -> tuple[URL, dict[str, str], ClientTls]:
         """URL, fields and TLS settings of a request. Redirects may lead to other hosts, which get no credentials."""

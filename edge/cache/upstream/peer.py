@@ -33,6 +33,7 @@ LISTING_HEADER = "Edge-Listing"  # listing and target duration of an expected se
 UPCOMING_HEADER = "Edge-Soon"  # for versions before 0.3.0: the target duration, if it is not listed yet
 # In responses.
 QUERY_HEADER = "Edge-Query"  # the object is the one with the requested query; earlier versions ignore queries
+HELD_HEADER = "Edge-Held"  # seconds from the request to the moment at which the age was true
 SERVICE_HEADER = "Edge-Service"  # nodes may not know a new service yet, and would then ask another origin
 
 WARN_AFTER_S = 30.0  # without a connection to a node
@@ -124,21 +125,22 @@ class Peers:
     def _accept(self, fetch: Fetch, response: UpstreamResponse, asked_at: float) -> UpstreamResponse:
         """The response with its exact age.
 
-        That age was true at some time since `asked_at`. For purges the earliest one counts, or else a copy from
-        shortly before a purge would seem newer by the time that it took to arrive.
+        For purges, the earliest time at which that age may have been true counts. Or else a copy from shortly before a
+        purge would seem newer by the time that it took to arrive.
 
         Raises:
             UpstreamError: it is not that of a member for this object, or is older than a purge.
         """
         key, headers = fetch.key, response.headers
         age_s = _parse_seconds(headers.get(HEADER, ""))
+        held_s = min(_parse_seconds(headers.get(HELD_HEADER, "")) or 0.0, response.delay_s)
         if "?" in without_directives(key.target) and QUERY_HEADER not in headers:
             failure = Failure.OLD_VERSION
         elif key.service.name and headers.get(SERVICE_HEADER) != key.service.name:
             failure = Failure.OTHER_SERVICE
         elif age_s is None:
             failure = Failure.STRANGER
-        elif self._purges.purged_since(key.target, parse_tags(headers).valid, asked_at - age_s):
+        elif self._purges.purged_since(key.target, parse_tags(headers).valid, asked_at + held_s - age_s):
             failure = Failure.PURGED
         else:
             return replace(response, age_s=age_s)
@@ -171,10 +173,10 @@ def is_stale_copy(response: UpstreamResponse) -> bool:
     return "; detail=" in response.headers.get("Cache-Status", "").rpartition(",")[2]
 
 
-def response_fields(service: Service, stored: StoredResponse, now: float) -> dict[str, str]:
+def response_fields(service: Service, stored: StoredResponse, now: float, held_s: float) -> dict[str, str]:
     """The additional fields of a response to another node; `now` is the cache's clock."""
     life = stored.lifetime
-    fields = {HEADER: f"{stored.age_s(now):.3f}", QUERY_HEADER: "used"}
+    fields = {HEADER: f"{stored.age_s(now):.3f}", HELD_HEADER: f"{held_s:.3f}", QUERY_HEADER: "used"}
     if service.name:
         fields[SERVICE_HEADER] = service.name
     if stored.personal:
