@@ -46,6 +46,7 @@ ORDER = (
         "orders",
         "versions",
         "nginx",
+        "paid",
         "drive",
         "monitoring",
         "keys",

@@ -24,6 +24,7 @@ RULES = {
     "no service": None,
     "hosts": f'hosts = ["{HOST}"]\norigin_path = "/out"\n',
     "follow": 'paths = ["/live/"]\nredirects = "follow"\nquery = "none"\n',
+    "paid": 'allow = ["127.0.0.0/8"]\ncors_sites = ["https://page.example"]\nresponse_headers = ["X-Paid: 1"]\n',
     "forward": 'forward_headers = ["Origin", "X-Playback-Session-Id"]\n',
 }
 PROXIES = {"no proxy": None, "proxy": "", "prefix": "/cdn"}
@@ -77,6 +78,8 @@ def settings_for(folder, signer, signing, rule):
         own = "signing = true\n" if signing == "signed service" else ""
         (folder / "services.toml").write_text(f'[[services]]\nname = "tv"\n{RULES[rule] or ""}{own}')
         settings["cache__services_file"] = str(folder / "services.toml")
+    if rule == "paid":
+        settings["log__access_path"] = str(folder / "access.log")
     return settings
 
 
