@@ -134,6 +134,7 @@ class NginxBackend:
         )
         self.route_cache = RouteCache(self._nginx, self._purger.start)
         self._was_volume_full = False
+        self._knew_services = False  # whether nginx has had the current services since this process started
         self._lock_fd = -1
         self._had_files = self._is_bypassed = False
         self._may_have_missed_purges = False
@@ -171,6 +172,8 @@ class NginxBackend:
         """Why this node cannot serve viewers; empty if it can."""
         if not self.status.is_up:
             return "nginx does not answer"
+        if not self._knew_services and self.services.protection.table.certificate_owners:
+            return "nginx has not read the certificates of the services"
         return "" if self.workers.is_ready else "a worker process is starting"
 
     async def start(self) -> None:
@@ -396,6 +399,7 @@ class NginxBackend:
             self._flags.set(flags.CACHED_ONLY, False)
             self._certificate_files.write(self._certificates())  # before the services that need them
             if status.is_up and status.services == self.services.version:
+                self._knew_services = True
                 self._certificate_files.remove_unused()
             for file, version in ((self.services, status.services), (self.secrets, status.secrets)):
                 file.write(now)

@@ -18,12 +18,14 @@ from edge.http.response import NO_STORE, Response, text_response
 from edge.http_client import ClientTls, create_client
 from edge.model import PROTOCOL_TAG, Member
 from edge.public.peers import PeerAuth
+from edge.state.bounded import BoundedDict
 from edge.state.view import ClusterView, NodeView
 from edge.wire.peer_auth import HEADER
 
 log = logging.getLogger(__name__)
 
 _AT_ONCE = 32
+_SILENT_MAX = 1024
 _CONNECT_S = 1.0
 _ANSWER_MAX_BYTES = 64 * 1024 * 1024
 
@@ -44,6 +46,7 @@ class MemberQueries:
         self._view, self._auth, self._tls = view, auth, tls
         self.handlers: dict[str, Handler] = {}  # by name of the question
         self.failures = 0
+        self._silent = BoundedDict[str, None](_SILENT_MAX)  # members whose last failure is logged
 
     def others(self) -> list[NodeView]:
         """The other members that run: healthy ones first, and of these the oldest."""
@@ -67,7 +70,16 @@ class MemberQueries:
                 answers[member.name] = msgspec.json.decode(body, type=kind)
             except (aiohttp.ClientError, TimeoutError, ValueError, msgspec.DecodeError) as error:
                 self.failures += 1
-                log.info("%s gives no answer about %s: %s", member.name, question, str(error) or "timed out")
+                log.log(
+                    logging.DEBUG if member.name in self._silent else logging.INFO,
+                    "%s gives no answer about %s: %s",
+                    member.name,
+                    question,
+                    str(error) or "timed out",
+                )
+                self._silent.put(member.name, None)
+            else:
+                self._silent.pop(member.name, None)
 
         if members:
             timeout = aiohttp.ClientTimeout(sock_connect=_CONNECT_S)

@@ -15,6 +15,7 @@ import msgspec
 from edge.gossip.events import EventRejectedError
 from edge.gossip.purges import Order
 from edge.model import ConfigError
+from edge.net.backoff import Backoff
 from edge.node.events import DurableEvents
 from edge.node.member_queries import MemberQueries, is_serving
 from edge.state.revocations import (
@@ -39,7 +40,7 @@ PATIENCE_S = 3.0  # at the start, for a first member
 LISTED_MAX = 1000
 _ASKED_AT_ONCE = 3
 _FETCH_S = 3.0
-_RETRY_S = 2.0
+_RETRY_S = 1.0
 _MERGED_AT_ONCE = 1000
 _LEEWAY_MAX_S = 300
 _ID = re.compile(ID_PATTERN)
@@ -66,7 +67,6 @@ class Revoker:
         self.table, self._events, self._queries = table, events, queries
         self._has_gap = asyncio.Event()
         table.on_gap = self._has_gap.set
-        self._checks = 0
         queries.handlers[_QUESTION] = self._table_for
 
     async def order(self, fields: dict[str, Any]) -> dict[str, Any]:
@@ -111,18 +111,20 @@ class Revoker:
 
     async def run(self) -> None:
         """Work until cancelled."""
+        backoff, turn = Backoff(_RETRY_S, CHECK_EVERY_S), 0
         while True:
             self.table.expire(self._events.wall_s())
             with suppress(TimeoutError):
                 async with asyncio.timeout(CHECK_EVERY_S):
                     await self._has_gap.wait()
-            members, has_gap = self._queries.others(), self._has_gap.is_set()
+            members, has_gap, turn = self._queries.others(), self._has_gap.is_set(), turn + 1
             self._has_gap.clear()
-            self._checks += 1
-            in_turn = members[self._checks % max(1, len(members)) :][:1]
-            if not await self._fetch(members[:_ASKED_AT_ONCE] if has_gap else in_turn) and has_gap:
-                self._has_gap.set()
-                await asyncio.sleep(_RETRY_S)
+            asked = members[:_ASKED_AT_ONCE] if has_gap else members[turn % max(1, len(members)) :][:1]
+            if await self._fetch(asked) or not has_gap:
+                backoff.reset()
+                continue
+            self._has_gap.set()
+            await asyncio.sleep(backoff.pause_s() if members else _RETRY_S)
 
     async def _table_for(self, digest: str) -> Table:
         """The answer to a member whose table has this digest."""

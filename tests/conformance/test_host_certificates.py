@@ -1,6 +1,7 @@
 """Each host gets the certificate of its service."""
 
 import asyncio
+import signal
 import ssl
 from datetime import timedelta
 
@@ -13,6 +14,8 @@ from conformance.paid import write_services
 from conformance.zone import started_zone
 from edge.model import ConfigError
 from http_client import fetch, metric_value
+from needs import needs
+from nginx.test_tls import create_site
 from wait import until
 
 
@@ -83,3 +86,19 @@ async def test_service_needs_tls_at_the_port(running, authority, tmp_path):
         ConfigError, match=r"public\.tls_cert_file: is not set, but service live has a certificate"
     ):
         await running.start("pune", cache__services_file=file)
+
+
+@pytest.mark.integration
+@needs("nginx")
+async def test_node_is_ready_only_once_nginx_has_the_certificates(origin, running, http, authority, tmp_path):
+    file = write_services(tmp_path, service("live", "live.tv.test", authority.sign("live", "live.tv.test")))
+    site = create_site(authority, http, tmp_path / "pune", origin.url, cache__services_file=file)
+    await site.start_nginx()
+    try:
+        node = await running.start(site.settings.pop("node__name"), **site.settings)
+        await until(lambda: node.backend.status.is_up and node.backend.workers.is_ready)
+        assert node.backend.trouble == "nginx has not read the certificates of the services"
+        site.nginx.send_signal(signal.SIGHUP)
+        await until(lambda: not node.backend.trouble)
+    finally:
+        await site.stop_nginx()

@@ -44,6 +44,7 @@ def test_the_example_of_a_paid_match(new_namespace, tmp_path):
     routing = {"places_file": "/etc/edge/signing/places.csv", "trusted_proxies": ["127.0.0.1"]}
     changes = {
         "replicas": 2,
+        "demo": {"origin": {"enabled": True}},
         "public": {"tls": {"secretName": "web", "peerName": "edge.example.com", "caKey": "ca.crt"}},
         "config": {"routing": routing},
     }

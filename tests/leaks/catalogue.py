@@ -157,6 +157,8 @@ class ReverseProxy:
     async def __call__(self, request):
         if not request.raw_path.startswith(f"{self._prefix}/"):
             return web.Response(status=404, text="outside of the proxy's prefix")
+        if not self.node_url:
+            return web.Response(status=502, text="the node has not started")
         url = URL(self.node_url + request.raw_path.removeprefix(self._prefix), encoded=True)
         headers = {**request.headers, "X-Forwarded-For": "203.0.113.7", "X-Forwarded-Proto": "http"}
         async with self._http.get(
