@@ -24,7 +24,7 @@ RULES = {
     "no service": None,
     "hosts": f'hosts = ["{HOST}"]\norigin_path = "/out"\n',
     "follow": 'paths = ["/live/"]\nredirects = "follow"\nquery = "none"\n',
-    "paid": 'allow = ["127.0.0.0/8"]\ncors_sites = ["https://page.example"]\nresponse_headers = ["X-Paid: 1"]\n',
+    "paid": 'allow = ["127.0.0.0/8", "203.0.113.7"]\ncors_sites = ["https://page.example"]\n',
     "forward": 'forward_headers = ["Origin", "X-Playback-Session-Id"]\n',
 }
 PROXIES = {"no proxy": None, "proxy": "", "prefix": "/cdn"}
