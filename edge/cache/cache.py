@@ -25,6 +25,7 @@ from edge.cache.upstream.sources import Cluster, Sources
 from edge.config import MonsoonConfig
 from edge.config.services import SCOPE, ServiceTable
 from edge.http.body import BrokenBodyError, ChangedBodyError, LargeBody
+from edge.http.explain import explain_not_stored, reason_not_stored
 from edge.http.keys import MEDIA, CacheKey, is_slice
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.ranges import ByteSpan, UnsatisfiableError, bytes_needed, is_not_modified, requested_range
@@ -146,7 +147,10 @@ class EdgeCache:
         status += f"; fwd-status={outcome.origin_status}"
         status += ("; stored" if outcome.stored else "") + ("; collapsed" if collapsed else "")
         status = f"{outcome.via}, {status}" if outcome.via else status
-        return self._respond(request, outcome.response, status, self._clock())
+        response = self._respond(request, outcome.response, status, self._clock())
+        if not outcome.stored:
+            explain_not_stored(request, response.headers, reason_not_stored(request, outcome.response))
+        return response
 
     def _fetch_for(self, request: Request, key: CacheKey) -> Fetch:
         from_peer, value = request.client is Client.PEER, request.headers.get("CDN-Loop", "")
@@ -201,6 +205,8 @@ class EdgeCache:
             )
         body = stored.body
         if isinstance(body, LargeBody):
+            if not (body.has_ranges or stored.personal):  # only its header is stored
+                explain_not_stored(request, headers, "size")
             body = SlicedBody(self._slices, body, self._fetch_for(request, request.key))
         elif isinstance(body, bytes) and len(body) > _PIECEWISE_BYTES and stored.format is None:
             body = self.bodies.open(stored.key, body)

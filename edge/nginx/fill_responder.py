@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from edge.cache.cache import EdgeCache
 from edge.http.body import LargeBody
+from edge.http.explain import BY_NGINX, explain_not_stored
 from edge.http.keys import Kind, path_of
 from edge.http.request import Request
 from edge.http.response import Response, StoredResponse
@@ -126,6 +127,7 @@ class FillResponder:
         if stored is None or reason:
             if stored or response.is_failure:  # refusals have counters of their own
                 self.not_stored[reason] = self.not_stored.get(reason, 0) + 1
+            explain_not_stored(request, response.headers, BY_NGINX + reason)
             response.headers |= NO_STORE
             await send(response)
             return
