@@ -37,6 +37,7 @@ from edge.node.services import Services
 from edge.public.audience import Audience
 from edge.public.caps import CapEnforcer
 from edge.public.cdns import CdnRedirects
+from edge.public.echo import EchoApi
 from edge.public.editor import Editor
 from edge.public.front import FrontCache
 from edge.public.geo import Locator
@@ -173,6 +174,12 @@ class Serving:
             sessions=self.sessions,
             editor=self._editor,
             steering=self.steering,
+            echo=EchoApi(
+                self._node.config.node.name,
+                lambda: self._node.gossip.wall_s(time.monotonic()),
+                self.proxies.header,
+                self.routes.locator.country_of,
+            ),
             on_media=self.audience.quality.on_request,
             purge=purge,
             answer_node=self.queries.answer,

@@ -3,6 +3,7 @@
 GET /v1/route?path=/live/main.m3u8[&zone=Z]   302 to the best node for the viewer, or JSON (`edge.public.redirects`)
 GET /v1/route/<path>                          a playlist itself; a 302 to the viewer's node for every other object
 GET /v1/steering/…                            the order of nodes, for players (`edge.public.steering`)
+GET /v1/echo                                  how the node sees the caller (`edge.public.echo`)
 GET /<path>                                   the object
 GET /v1/node/…                                answers to other nodes (`edge.node.member_queries`)
 PURGE /<path>                                 purges the object on every node; needs a token of the admin port
@@ -28,6 +29,7 @@ from edge.http.response import Response, Vary, text_response
 from edge.net.connections import SERVER
 from edge.public.caps import CapEnforcer
 from edge.public.compression import PlaylistCompressor
+from edge.public.echo import ECHO_PATH, EchoApi
 from edge.public.editor import Editor
 from edge.public.front import FrontCache
 from edge.public.load_shedding import LoadShedder
@@ -66,6 +68,7 @@ class PublicFeatures:
     sessions: Sessions | None = None
     editor: Editor | None = None
     steering: SteeringApi | None = None
+    echo: EchoApi | None = None
     on_media: Callable[[Request], None] | None = None  # evaluates the CMCD data of a request for a segment
     purge: Purge | None = None  # answers PURGE requests
     answer_node: AnswerNode | None = None
@@ -197,6 +200,8 @@ class PublicServer:
             return Response(204, cors.preflight_fields(request.headers))
         if path == ROUTE_PATH:
             return self.routes.answer(request, features.sessions.place if features.sessions else None)
+        if path == ECHO_PATH and features.echo:
+            return features.echo.answer(request)
         is_routed_object = request.is_routed and request.key.kind is not Kind.PLAYLIST
         if is_routed_object and (response := self.routes.redirect_object(request)):
             return response

@@ -1,0 +1,60 @@
+"""`GET /v1/echo`: what this node makes of the caller's own request, and its time. `edge doctor` reads it."""
+
+from collections.abc import Callable
+
+import msgspec
+
+from edge.http.request import Request
+from edge.http.response import NO_STORE, Response
+
+ECHO_PATH = "/v1/echo"
+_ADDRESS_HEADERS = ("X-Forwarded-For", "Forwarded", "X-Real-IP")
+
+
+class Echo(msgspec.Struct, frozen=True):
+    """The body of the response."""
+
+    node: str
+    time: float  # seconds since 1970
+    address: str  # that counts as the viewer's
+    scheme: str
+    country: str  # of the address; empty if it is unknown
+    from_trusted_proxy: bool
+    ignored_headers: tuple[
+        str, ...
+    ]  # names of those in which a proxy names the viewer, and that do not count
+
+
+class EchoApi:
+    """Answers requests for `ECHO_PATH`.
+
+    Args:
+        name: of this node.
+        wall: seconds since 1970.
+        address_header: the one that counts from trusted proxies.
+        country_of: an address.
+    """
+
+    def __init__(
+        self, name: str, wall: Callable[[], float], address_header: str, country_of: Callable[[str], str]
+    ) -> None:
+        self._name = name
+        self._wall = wall
+        self._address_header = address_header
+        self._country_of = country_of
+
+    def answer(self, request: Request) -> Response:
+        """The response. It has no CORS headers, so that pages cannot use it to locate their visitors."""
+        is_read = request.is_proxied and self._address_header in request.headers
+        echo = Echo(
+            node=self._name,
+            time=round(self._wall(), 3),
+            address=request.address.encode(errors="replace").decode(),
+            scheme=request.scheme,
+            country=self._country_of(request.address),
+            from_trusted_proxy=request.is_proxied,
+            ignored_headers=()
+            if is_read
+            else tuple(one for one in _ADDRESS_HEADERS if one in request.headers),
+        )
+        return Response(200, {"Content-Type": "application/json", **NO_STORE}, msgspec.json.encode(echo))
