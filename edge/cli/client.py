@@ -184,6 +184,22 @@ def open_session(token_file: str | None, timeout: aiohttp.ClientTimeout) -> aioh
     return create_client(timeout=timeout, headers=headers, connector=connector)
 
 
+def viewer_tls_context() -> ssl.SSLContext:
+    """The TLS settings for public ports: the authorities of the system and of --ca, and no client certificate.
+
+    Raises:
+        ConfigError: the file cannot be used.
+    """
+    context = ssl.create_default_context()
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # browsers accept certificates that this refuses
+    if ca := click.get_current_context().meta.get(f"{_META}tls_ca"):
+        try:
+            context.load_verify_locations(ca)
+        except OSError as error:
+            raise ConfigError("--ca", f"{ca}: {error.strerror}", "use a file of PEM certificates") from None
+    return context
+
+
 def _tls_context() -> ssl.SSLContext | bool:
     """The TLS settings from --ca, --cert and --key.
 

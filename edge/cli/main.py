@@ -14,6 +14,7 @@ NAMES = (
     "config",
     "demo",
     "demo-viewers",
+    "doctor",
     "event",
     "events",
     "init",
@@ -86,7 +87,7 @@ def _import_command(name: str) -> click.Command | None:
         from loadtest.extra import import_command
 
         return import_command("loadtest.drive.play_command", "play")
-    return _service_command(name) or _client_command(name) or _token_command(name)
+    return _service_command(name) or _client_command(name) or _viewer_command(name)
 
 
 def _service_command(name: str) -> click.Command | None:
@@ -160,9 +161,11 @@ def _client_command(name: str) -> click.Command | None:
     return command
 
 
-def _token_command(name: str) -> click.Command | None:
-    """Commands for the tokens of viewers."""
+def _viewer_command(name: str) -> click.Command | None:
+    """Commands about viewers and their tokens."""
     match name:
+        case "doctor":
+            from edge.cli.doctor import doctor as command
         case "sign-url":
             from edge.cli.signing import sign_url as command
         case "revoke":

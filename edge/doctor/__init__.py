@@ -1,0 +1,1 @@
+"""`edge doctor`: plays a stream through the cluster, and says what is wrong. It begins in `examine.py`."""

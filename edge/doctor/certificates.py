@@ -1,0 +1,45 @@
+"""Judges the certificates of servers."""
+
+import ssl
+import time
+
+from edge.doctor.report import Report, duration
+from edge.doctor.transport import NoReplyError, Reply
+from edge.doctor.urls import origin_of
+
+SOON_S = 14 * 86_400  # or a quarter of its lifetime, if that is less: some last only for days
+_FILES = "public.tls_cert_file, tls_cert_file of the service, or the certificate of the proxy in front"
+_RENEW = f"Renew it: {_FILES}."
+_WRONG_NAME = ("is for another name", f"Use one that has this host ({_FILES}), or correct public.advertise.")
+_BY_VERIFY_CODE = {  # X509_V_ERR_… of OpenSSL
+    9: ("is not valid yet", "Check the clocks of this machine and of the certificate's issuer."),
+    10: ("has expired", _RENEW),
+    62: _WRONG_NAME,
+    64: _WRONG_NAME,
+}
+
+
+def report_refused(report: Report, url: str, error: NoReplyError) -> None:
+    """Say why a certificate was refused."""
+    untrusted = (
+        f"is not trusted ({error})",
+        f"Put the intermediate certificates after it ({_FILES}). For an authority of your own, pass --ca FILE.",
+    )
+    fault, remedy = _BY_VERIFY_CODE.get(error.verify_code, untrusted)
+    report.add("problem", "certificates", f"The certificate of {origin_of(url)} {fault}.", remedy)
+
+
+def check_expiry(report: Report, reply: Reply) -> None:
+    """Warn of a valid certificate that expires soon."""
+    try:
+        begins, ends = (
+            ssl.cert_time_to_seconds(reply.certificate[name]) for name in ("notBefore", "notAfter")
+        )
+    except (KeyError, ValueError):
+        return
+    origin, left_s = origin_of(reply.url), ends - time.time()
+    if left_s < min(SOON_S, (ends - begins) / 4):
+        text = f"The certificate of {origin} expires in {duration(left_s)}."
+        report.add("warning", "certificates", text, _RENEW, cause=origin)
+    else:
+        report.add("ok", "certificates", "All are trusted, and none expires soon.")

@@ -1,0 +1,109 @@
+"""Runs all checks."""
+
+import asyncio
+import re
+import ssl
+from collections.abc import Awaitable, Mapping
+from dataclasses import dataclass, field, replace
+from urllib.parse import unquote
+
+import aiohttp
+
+from edge.doctor import clocks, proxies
+from edge.doctor.addresses import Addresses
+from edge.doctor.members import AdminError, check_members, fetch_members
+from edge.doctor.nodes import Nodes
+from edge.doctor.playback import Playback
+from edge.doctor.report import Report
+from edge.doctor.transport import open_client
+from edge.doctor.urls import origin_of
+from edge.doctor.viewer import Viewer
+from edge.public.echo import ECHO_PATH
+
+PLAY_MAX_S, ASK_MAX_S = 60.0, 30.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Admin:
+    """An admin port."""
+
+    http: aiohttp.ClientSession
+    url: str
+    is_given: bool  # False: it is the default, which may be closed, or belong to another cluster
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Options:
+    """What to play, and how. For the fields see `Viewer`."""
+
+    url: str  # resolved
+    tls: ssl.SSLContext
+    site: str = ""
+    headers: Mapping[str, str] = field(default_factory=dict)
+
+
+async def examine(options: Options, admin: Admin) -> Report:
+    """Play the stream and ask the nodes. It ends within `PLAY_MAX_S` and `ASK_MAX_S`."""
+    report = Report(_secrets(options))
+    # Players in pages of other sites send no cookies by default.
+    keeps_cookies = options.site in ("", origin_of(options.url))
+    async with (
+        open_client(options.tls, keeps_cookies=keeps_cookies) as http,
+        open_client(options.tls, keeps_cookies=keeps_cookies) as other_http,
+    ):
+        viewer = Viewer(
+            http, report, Addresses(report, options.url), options.url, options.site, options.headers
+        )
+        other, nodes = (
+            replace(viewer, http=other_http, user_agent="edge-doctor (second viewer)"),
+            Nodes(viewer),
+        )
+        await _within(PLAY_MAX_S, report, "Playing", Playback(viewer, nodes).play(other))
+        await _within(ASK_MAX_S, report, "Asking the nodes", _ask_nodes(viewer, nodes, admin))
+    viewer.addresses.summarize()
+    for node in nodes.answers:
+        proxies.check_proxy(report, node)
+    clocks.check_nodes(report, nodes.answers)
+    if viewer.servers and not nodes.answers:
+        text = f"Clocks and proxies were not checked: {ECHO_PATH} does not lead to a node of version 0.3.0 or later."
+        report.add("note", "cluster", text)
+    if viewer.servers and not options.site:
+        report.add("note", "cors", "Not checked. --site plays as a page of your site does.")
+    return report
+
+
+async def _within(limit_s: float, report: Report, name: str, checks: Awaitable[None]) -> None:
+    try:
+        async with asyncio.timeout(limit_s):
+            await checks
+    except TimeoutError:
+        remedy = "Responses are too slow. Check this machine's connection, `edge top` and `edge origins`."
+        report.add("problem", "playback", f"{name} has not ended within {limit_s:.0f} s.", remedy)
+
+
+async def _ask_nodes(viewer: Viewer, nodes: Nodes, admin: Admin) -> None:
+    report = viewer.report
+    await asyncio.gather(*(nodes.behind(url) for url in viewer.servers.values()))
+    try:
+        members = await fetch_members(admin.http, admin.url)
+    except AdminError as error:
+        if admin.is_given:
+            remedy = "Check --admin, --token-file, and --ca, --cert and --key if it needs them."
+            report.add("problem", "cluster", f"The admin port {error}.", remedy)
+        else:
+            report.add(
+                "note", "cluster", f"The default admin port {error}. With --admin, all members are checked."
+            )
+        return
+    if admin.is_given or {one.name for one in members} & {one.echo.node for one in nodes.answers}:
+        await check_members(report, nodes, members)
+    else:
+        text = "The default admin port may be of another cluster. With --admin, all members are checked."
+        report.add("note", "cluster", text)
+
+
+def _secrets(options: Options) -> list[str]:
+    """The values in the query, in parameters of the path and in the headers."""
+    values = [one.partition("=")[2] for one in re.split("[?&;]", options.url)[1:]]
+    values += [part for value in options.headers.values() for part in re.split(r"[ ;=]", value)]
+    return [*values, *map(unquote, values)]

@@ -1,0 +1,86 @@
+"""Checks the members that the admin port lists."""
+
+import asyncio
+from collections import Counter
+
+import aiohttp
+import msgspec
+
+from edge.doctor.nodes import Nodes
+from edge.doctor.report import Report
+from edge.doctor.transport import ERRORS, read_body
+from edge.doctor.urls import resolve, shown
+
+MEMBERS_MAX = 64  # that are asked, all at once
+
+
+class Member(msgspec.Struct):
+    """What is read of a member in `GET /v1/view`."""
+
+    name: str
+    status: str
+    public: str
+
+
+class _View(msgspec.Struct):
+    members: list[Member]
+
+
+class AdminError(Exception):
+    """The admin port gives no list of members; the message says what it does."""
+
+
+async def fetch_members(http: aiohttp.ClientSession, admin: str) -> list[Member]:
+    """The members that have not left.
+
+    Raises:
+        AdminError: the admin port does not list them.
+    """
+    try:
+        async with http.get(f"{admin.rstrip('/')}/v1/view", allow_redirects=False) as response:
+            if response.status != 200:
+                raise AdminError(f"answers {response.status}")
+            view = msgspec.json.decode(await read_body(response), type=_View)
+    except aiohttp.ClientConnectorCertificateError:
+        raise AdminError("has a certificate that is not trusted") from None
+    except (msgspec.DecodeError, RecursionError):
+        raise AdminError("sends no list of members") from None
+    except ERRORS:
+        raise AdminError("does not answer") from None
+    return [one for one in view.members if one.status != "left"]
+
+
+async def check_members(report: Report, nodes: Nodes, members: list[Member]) -> None:
+    """Check that all members are alive, and that their public URLs lead to them."""
+    alive = [one for one in members if one.status == "alive"]
+    for one in members:
+        if one.status != "alive":
+            text = f"{report.quote(one.name)} is {report.quote(one.status)}."
+            report.add(
+                "warning", "cluster", text, "`edge events` says since when. Check that it runs, and its log."
+            )
+    uses = Counter(one.public for one in members)
+    asked = alive[:MEMBERS_MAX]
+    await asyncio.gather(
+        *(_check_member(report, nodes, one, is_shared=uses[one.public] > 1) for one in asked)
+    )
+    report.add("ok", "cluster", f"All members are alive ({len(alive)}).")
+    if len(asked) < len(alive):
+        report.add("note", "cluster", f"Only the first {len(asked)} members were asked.")
+
+
+async def _check_member(report: Report, nodes: Nodes, member: Member, *, is_shared: bool) -> None:
+    name, remedy = report.quote(member.name), "Set its public.advertise to a URL at which viewers reach it."
+    try:
+        base = resolve("", member.public).rstrip("/")
+    except ValueError:
+        report.add("warning", "addresses", f"{name} has no public URL, so no viewer is sent there.", remedy)
+        return
+    found = await nodes.ask(base, f"public.advertise of {name}")
+    if found is None:
+        if status := nodes.status_at(base):
+            text = f"{shown(base)}, the public URL of {name}, answers {status}, and not as a node of this version does."
+            report.add("warning", "addresses", text, f"{remedy} Proxies in front must pass /v1/.")
+    elif found.echo.node != member.name and not is_shared:
+        text = f"{shown(base)}, the public URL of {name}, leads to {report.quote(found.echo.node)}."
+        report.add("warning", "addresses", text, remedy)

@@ -1,0 +1,75 @@
+"""What the checks have found. All texts pass through here, which removes tokens and control characters."""
+
+import re
+from collections.abc import Iterable
+from typing import Literal, NamedTuple
+
+from edge.net.text import printable
+
+Level = Literal["ok", "note", "warning", "problem"]
+Topic = Literal[
+    "playback", "access", "origin", "cache", "addresses", "certificates", "cors", "proxy", "clocks", "cluster"
+]
+LEVELS: tuple[Level, ...] = ("ok", "note", "warning", "problem")
+FINDINGS_MAX = 8  # of one topic and level
+_QUOTED_MAX, _SEARCHED_MAX = 120, 16_384  # characters
+_SECRET_MIN = 8  # shorter values, such as lang=en, would match ordinary words
+_JWT = re.compile(r"eyJ[\w.=-]{8,}", re.ASCII)
+
+
+class Finding(NamedTuple):
+    """The result of one check."""
+
+    level: Level
+    topic: Topic
+    text: str
+    remedy: str
+
+
+class Report:
+    """Collects findings. `secrets` are texts that must not appear in them, even if a server repeats them."""
+
+    def __init__(self, secrets: Iterable[str] = ()) -> None:
+        self._secrets = sorted({one for one in secrets if len(one) >= _SECRET_MIN}, key=len, reverse=True)
+        self._findings: dict[tuple[Level, Topic, str], Finding] = {}
+        self.omitted = 0  # findings beyond `FINDINGS_MAX`
+
+    def add(self, level: Level, topic: Topic, text: str, remedy: str = "", *, cause: str = "") -> None:
+        """Add a finding. Of several with the same `cause`, only the first is kept."""
+        if (key := (level, topic, cause or text)) in self._findings:
+            return
+        if sum(known[:2] == key[:2] for known in self._findings) >= FINDINGS_MAX:
+            self.omitted += 1
+            return
+        self._findings[key] = Finding(
+            level, topic, printable(_JWT.sub("…", text)), printable(_JWT.sub("…", remedy))
+        )
+
+    def quote(self, text: str) -> str:
+        """The beginning of a server's text, to be used in a finding."""
+        text = text[:_SEARCHED_MAX]
+        for secret in self._secrets:
+            text = text.replace(secret, "…")
+        text = re.sub(r"\?\S+", "?…", _JWT.sub("…", text)).strip().partition("\n")[0]
+        return text if len(text) <= _QUOTED_MAX else f"{text[:_QUOTED_MAX]}…"
+
+    @property
+    def findings(self) -> list[Finding]:
+        """All findings, the worst last. A topic with a warning or a problem is not also called ok."""
+        found = self._findings.values()
+        faulty = {one.topic for one in found if one.level in ("warning", "problem")}
+        kept = [one for one in found if one.level != "ok" or one.topic not in faulty]
+        return sorted(kept, key=lambda one: LEVELS.index(one.level))
+
+    def count(self, level: Level) -> int:
+        """The number of findings with a level."""
+        return sum(one.level == level for one in self.findings)
+
+
+def duration(seconds: float) -> str:
+    """A length of time without its sign, such as 40 s or 3 days."""
+    seconds = abs(seconds)
+    for unit, unit_s in (("days", 86_400), ("hours", 3600), ("minutes", 60)):
+        if seconds >= 2 * unit_s:
+            return f"{seconds / unit_s:.0f} {unit}"
+    return f"{seconds:.0f} s"
