@@ -2,6 +2,7 @@
 
 import json
 import re
+import signal
 import tempfile
 import time
 import uuid
@@ -9,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
+import psutil
 from prometheus_client.parser import text_string_to_metric_families
 
 from edge.public.signing.keys import new_key, read_keys
@@ -23,6 +25,7 @@ NODE = {"node.name": "bench", "cache.backend": "nginx", "node.capacity": "100000
 # All kinds of viewers are to be served in full, however busy the machine is that also runs the players.
 _ALWAYS_SERVING = {"monsoon.enabled": "false"}
 _ORIGIN_DELAY_S = 0.1
+_RELOAD_S = 10.0
 _TOKEN_S = 4 * 3600
 
 
@@ -38,7 +41,15 @@ def node_server(origin: str, settings: Mapping[str, str] | None = None) -> Itera
     """Run one node, and wait until it serves."""
     with run_nodes(origin, [NODE | _ALWAYS_SERVING | dict(settings or {})]) as (node,):
         wait_until_served(f"{node.public_url}/live/ready/main.m3u8")
+        _reload_nginx(psutil.Process(node.programs[0].pid))
         yield server_of(node)
+
+
+def _reload_nginx(nginx: psutil.Process) -> None:
+    """Let nginx read the services and secrets that the node has written, as `edge nginx` would."""
+    before = [one for one in nginx.children() if "worker" in " ".join(one.cmdline())]
+    nginx.send_signal(signal.SIGHUP)
+    psutil.wait_procs(before, _RELOAD_S)
 
 
 def server_of(node: Node) -> Server:
