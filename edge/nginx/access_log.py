@@ -56,6 +56,7 @@ class LogLine(msgspec.Struct, gc=False, array_like=True):
     sent_cache_status: str = ""  # the field of the response
     subscriber_id: str = ""
     for_node: str = ""  # not empty if another node has sent it
+    session: str = ""  # of CMCD; the reader sets it
 
 
 _line_decoder = msgspec.json.Decoder(LogLine)

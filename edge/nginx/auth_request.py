@@ -1,16 +1,16 @@
 """Signed URLs and restrictions in nginx's configuration: nginx asks the node about a viewer (`auth_request`).
 
-It asks about a token without a valid seal, and about the address of each viewer of a restricted service. Such a request
+It asks about a token without a valid seal, and about each new address of a restricted service. Such a request
 is moved to a location that is like its own but asks, so other requests cost no more. nginx stores the answer for at
 most `ANSWER_CACHED_S`, and not longer than the token is valid. No token is written to disk.
 
 The key has the token's signature and the folder of the path; the node lets nginx store an answer only if the token is
-valid for the whole folder. For a restricted service, the key has all that the viewer's address follows from.
+valid for the whole folder. It is not used for a new address (`edge.nginx.addresses`).
 """
 
 from edge.config import TOKEN_FIELD, Config
 from edge.decide.restrictions import REASONS as PLACE_REASONS
-from edge.nginx import flags, proxies, seals
+from edge.nginx import addresses, flags, proxies, seals
 from edge.nginx.headers import CACHE_FILL, VIEWER_ADDRESS
 from edge.nginx.http3 import HOST
 from edge.nginx.keys import CHECKED
@@ -48,8 +48,9 @@ def http_directives(config: Config, folder: SharedFolder) -> list[str]:
         f"keys_zone=edge-agreed:{answers // _ANSWERS_PER_MIB}m max_size={answers * _ANSWER_BYTES} "
         f"inactive={ANSWER_CACHED_S}s manager_files=10000;",
         f'map $edge_signed $edge_checked {{ default ""; 1 "{CHECKED}"; }}',
-        'map "$edge_signed:$edge_sealed:$edge_restricted" $edge_must_ask { default 1; :: ""; :1: ""; 1:1: ""; }',
-        *_question_maps(config),
+        'map "$edge_signed:$edge_sealed:$edge_new_address" $edge_must_ask { default 1; :: ""; :1: ""; 1:1: ""; }',
+        *addresses.http_directives(config, folder),
+        *_question_maps(),
         f'map $edge_token_jwt $edge_query_token {{ default ""; "" $arg_{_ARGUMENT}; }}',
         "map $edge_token_jwt$edge_query_token $edge_token {",
         "    default $edge_token_jwt$edge_query_token;",
@@ -76,17 +77,11 @@ def http_directives(config: Config, folder: SharedFolder) -> list[str]:
     ]
 
 
-def _question_maps(config: Config) -> list[str]:
-    """What nginx asks, under which key it stores the answer, and what it makes of that."""
-    address = f"|$edge_restricted|$edge_services|{proxies.sender(config)}|{proxies.forwarded(config)}"
+def _question_maps() -> list[str]:
+    """What nginx asks, and what it makes of the answer."""
     return [
         f'map "$edge_checked:$edge_sealed" $edge_address_only {{ default {ADDRESS_ONLY}; "{CHECKED}:" ""; }}',
-        f'map $edge_restricted $edge_address_key {{ default "{address}"; "" ""; }}',
-        "map $edge_address_only $edge_token_key {",
-        f"    default {ADDRESS_ONLY};",
-        f'    "" "$edge_signature|$scheme://{HOST}|$edge_service|$edge_folder";',
-        "}",
-        'map $edge_address_only $edge_may_be_revoked { default ""; "" $edge_revoking; }',
+        'map $edge_new_address $edge_is_new_address { default 1; "" ""; }',  # a service may be called 0
         "map $edge_sealed $edge_token_id { default $edge_answered_token; 1 $edge_token_ident; }",
         "map $edge_sealed $edge_subscriber_id { default $edge_answered_subscriber; 1 $edge_token_subscriber; }",
         "map $edge_refusal $edge_refusal_text {",
@@ -104,6 +99,7 @@ def server_directives(config: Config, folder: SharedFolder) -> list[str]:
         f"proxy_set_header {URI_HEADER} $request_uri;",
         f"proxy_set_header {TOKEN_HEADER} $edge_checked_token;",
         f"proxy_set_header {SCOPE_HEADER} $edge_checked_scope;",
+        f"proxy_set_header {addresses.NAME_HEADER} $edge_address_name;",
         f"proxy_set_header Host {HOST};",
         f"proxy_set_header {VIEWER_ADDRESS} {proxies.sender(config)};",
         f'proxy_set_header {CACHE_FILL} "";',
@@ -113,6 +109,7 @@ def server_directives(config: Config, folder: SharedFolder) -> list[str]:
     )
     return [
         *seals.server_directives(folder),
+        *addresses.server_directives(),
         'set $edge_revoking "";',
         f"if (-f {folder.flags}/{flags.REVOKING}) {{ set $edge_revoking 1; }}",
         "error_page 403 = @unsigned;",
@@ -123,7 +120,7 @@ def server_directives(config: Config, folder: SharedFolder) -> list[str]:
         "    access_log off;",
         "    proxy_cache edge-agreed;",
         "    proxy_cache_key $edge_authorization_key;",
-        "    proxy_cache_bypass $edge_empty_segment $edge_purging $edge_may_be_revoked;",
+        "    proxy_cache_bypass $edge_empty_segment $edge_purging $edge_revoking $edge_asks_address;",
         "    proxy_pass_request_body off;",
         *(f"    {line}" for line in request_headers),
         f"    proxy_pass http://$edge_worker{AUTHORIZE_PATH}?$edge_question;",
@@ -151,8 +148,9 @@ def request_directives() -> list[str]:
     return [
         # The authorization request has its own URI and query, but shares variables that are set here.
         f'set $edge_checked_token "$edge_token_jwt$edge_query_token $cookie_{TOKEN_FIELD}";',
-        "set $edge_authorization_key $edge_token_key$edge_address_key;",
+        f'set $edge_authorization_key "$edge_signature|$scheme://{HOST}|$edge_service|$edge_folder";',
         "set $edge_question $edge_restricted:$edge_address_only;",
+        "set $edge_asks_address $edge_is_new_address;",
         'set $edge_checked_scope "$edge_scope/";',
         f"auth_request {_INTERNAL_PATH};",
         *(

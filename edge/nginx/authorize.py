@@ -1,7 +1,6 @@
 """Answers nginx's questions whether a viewer's address is allowed and its token valid (`edge.nginx.auth_request`)."""
 
 import re
-import time
 from urllib.parse import unquote_to_bytes
 
 from edge.http.keys import BadTargetError, normal_path
@@ -42,20 +41,19 @@ def authorize(guard: TokenGuard, places: PlaceGuard, services: ServiceIndex, req
         checked = {path: guard.accept(request, tokens, path, query, rule) for path, rule in rules.items()}
     except TokenError as error:
         return _refusal(guard.refuse(error), error.reason)
-    headers, ttl_s = dict(NO_STORE), auth_request.ANSWER_CACHED_S if is_address_only and paths else 0.0
-    if accepted := next(iter(checked.values()), None):
-        headers |= _token_headers(accepted, asked, request.scheme)
-        # nginx stores the answer for the token in the path or the query, if there is one. It would store that for a
-        # token of another form as the answer for requests without any.
-        is_known = tokens == known and (accepted.in_uri or not tokens[0]) and has_compact_form(accepted.token)
-        is_for_folder = all(
-            one.covers_folder and _folder_has_one_rule(guard, path) for path, one in checked.items()
-        )
-        if is_known and is_for_folder and auth_request.RENEWED_HEADER not in headers:
-            ttl_s = min(auth_request.ANSWER_CACHED_S, accepted.verifier.unchanged_for_s(accepted.grant))
-    if ttl_s >= 2 and all(one in ("", restricted_by) for one in restricting):
-        now = accepted.verifier.wall() if accepted else time.time()
-        headers["X-Accel-Expires"] = f"@{last_fresh_second(ttl_s, now)}"
+    if (accepted := next(iter(checked.values()), None)) is None:
+        return Response(200, dict(NO_STORE))
+    headers = NO_STORE | _token_headers(accepted, asked, request.scheme)
+    ttl_s = min(auth_request.ANSWER_CACHED_S, accepted.verifier.unchanged_for_s(accepted.grant))
+    # nginx stores the answer for the token in the path or the query, if there is one. It would store that for a token
+    # of another form as the answer for requests without any.
+    is_known = tokens == known and (accepted.in_uri or not tokens[0]) and has_compact_form(accepted.token)
+    is_stored = is_known and ttl_s >= 2 and auth_request.RENEWED_HEADER not in headers
+    is_stored &= all(one in ("", restricted_by) for one in restricting)
+    if is_stored and all(
+        one.covers_folder and _folder_has_one_rule(guard, path) for path, one in checked.items()
+    ):
+        headers["X-Accel-Expires"] = f"@{last_fresh_second(ttl_s, accepted.verifier.wall())}"
     return Response(200, headers)
 
 

@@ -72,12 +72,13 @@ class RevokedFiles:
     async def run(self) -> None:
         """Write changes until cancelled."""
         adopt_at, problem = time.monotonic() + _ADOPT_AFTER_S, ""
+        earlier = await asyncio.to_thread(_list_files, self._folder)
         while True:
             self._changed.clear()
             try:
                 if time.monotonic() >= adopt_at:
-                    self._pending |= dict.fromkeys(await asyncio.to_thread(self._without_revocation))
-                    adopt_at = float("inf")
+                    self._pending |= {one: None for one in earlier if one not in self._table}
+                    adopt_at, earlier = float("inf"), []
                 await self._write()
                 if adopt_at == float("inf"):
                     self._flags.set(flags.REVOKED, self._table.revoked > 0)
@@ -121,10 +122,11 @@ class RevokedFiles:
                 if adds:
                     self._bypass_until = time.monotonic() + _BYPASS_S
 
-    def _without_revocation(self) -> list[str]:
-        with suppress(FileNotFoundError):
-            return [one.name for one in self._folder.iterdir() if one.name not in self._table]
-        return []
+
+def _list_files(folder: Path) -> list[str]:
+    with suppress(OSError):
+        return os.listdir(folder)  # noqa: PTH208  (six times faster)
+    return []
 
 
 def _write_files(folder: Path, wanted: dict[str, bool]) -> None:

@@ -130,7 +130,7 @@ def _protection_maps(protection: Protection) -> Iterator[str]:
     """`$edge_signed`: whether a request needs a token. `$edge_restricted`: whose countries and networks apply."""
     yield from _guard_maps("$edge_signed", protection, lambda _: "1")
     if lists := [(one.name, one.allow, one.deny) for one in protection.table.services if one.is_restricted]:
-        # With other lists the version changes, and with it the key of nginx's stored answers.
+        # With other lists the version changes, and with it the names of `edge.nginx.addresses`.
         yield f"# {hashlib.sha256(repr(lists).encode()).hexdigest()}"
         yield from _guard_maps("$edge_restricted", protection.restricted, lambda one: one.service.name)
 

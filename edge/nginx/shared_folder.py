@@ -41,6 +41,11 @@ class SharedFolder(NamedTuple):
         return self.root / "large"
 
     @property
+    def allowed(self) -> Path:
+        """The folder with an empty file for each address that may watch a restricted service."""
+        return self.root / "allowed"
+
+    @property
     def revoked(self) -> Path:
         """The folder with an empty file for each revoked id."""
         return self.root / "revoked"

@@ -65,11 +65,12 @@ class RequestLog:
         entry.time, entry.node = f"{_date_and_time(second)}.{ms:03}Z", self._node
         entry.country = self._locator.country_of(entry.viewer)
         entry.viewer = _network_of(entry.viewer) if self._shortens else _text(entry.viewer)
-        entry.path = _text(without_tokens(entry.path), _PATH_MAX)
+        entry.path = _path(entry.path)
         entry.session, entry.user_agent = _text(entry.session), _text(entry.user_agent)
         self.file.add(self._encode(entry) + b"\n")
 
 
+@lru_cache(maxsize=256)
 def cache_result(cache_status: str, status: int) -> str:
     """hit, stale or miss, by the field Cache-Status of a response; nothing if no cache was asked."""
     own = cache_status.rpartition(",")[2]
@@ -85,6 +86,11 @@ def _text(text: str, length_max: int = _TEXT_MAX) -> str:
     if ".ey" in text:
         text = _TOKEN.sub("", text)
     return text[:length_max] if text.isascii() else text[:length_max].encode(errors="replace").decode()
+
+
+@lru_cache(maxsize=1024)
+def _path(path: str) -> str:
+    return _text(without_tokens(path), _PATH_MAX)
 
 
 @lru_cache(maxsize=8)

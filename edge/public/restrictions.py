@@ -34,7 +34,13 @@ class PlaceGuard:
         """Use these restrictions from now on."""
         self._paths = paths
         self._restrictions = {one.name: Restriction(one) for one in paths.table.services if one.is_restricted}
+        self._lists = hash(tuple((one.name, one.allow, one.deny) for one in paths.table.services))
         self.restricted_by.cache_clear()
+
+    @property
+    def rules(self) -> object:
+        """Changes whenever a decision may."""
+        return self._lists, self._locator.version
 
     def warn_if_blind(self) -> None:
         """Log an error for each service that lists countries although no file has any."""

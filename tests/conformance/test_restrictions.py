@@ -1,5 +1,6 @@
 """Viewers in excluded countries and networks get no byte, by whichever path and whatever is stored."""
 
+import asyncio
 from functools import partial
 
 import pytest
@@ -11,6 +12,7 @@ from conformance.conftest import BACKENDS
 from conformance.paid import INDIA, LIVE, MAIN, USA, get, paid_settings, segment_for, stored, write_services
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
+from geoip import country, write_database
 from http_client import fetch, metric_value
 from public.signing.signer import Signer
 from wait import until
@@ -31,7 +33,8 @@ async def subject(request, origin, running, http, tmp_path, signer, monkeypatch)
         return web.Response(text="media", headers={"Cache-Control": "max-age=600"})
 
     origin.otherwise = anything
-    monkeypatch.setattr("edge.node.services.CHECK_EVERY_S", 0.05)
+    for module in ("node.services", "net.file_watcher"):
+        monkeypatch.setattr(f"edge.{module}.CHECK_EVERY_S", 0.05)
     settings = paid_settings(tmp_path, origin, signer, LIVE + FREE + MIRROR)
     async with started_zone(request.param, running, http, tmp_path, ["127.0.0.1"], **settings) as [subject]:
         yield subject
@@ -118,4 +121,24 @@ async def test_changed_lists_apply_to_stored_objects_and_wrong_ones_do_not(subje
             (await get(subject, *one)).status for one in ((CLIP, INDIA), (CLIP, USA), ("/new/1.m4s", USA))
         ] == [403, 200, 403]
 
-    await until(has_changed, within_s=30)  # stored answers would end after a minute
+    await until(has_changed)
+
+
+async def test_new_database_applies_to_an_address_that_was_allowed(subject, tmp_path):
+    await until(partial(stored, subject, CLIP))
+    write_database(tmp_path / "countries.mmdb", {"1.0.0.0/8": country("US")})
+
+    async def is_refused():
+        return (await get(subject, CLIP)).status == 403
+
+    await until(is_refused)
+
+
+@pytest.mark.parametrize("subject", BACKENDS[1:], indirect=True)
+async def test_nginx_serves_known_addresses_by_itself_and_no_others(subject, signer, running):
+    path = await segment_for(subject, signer.token())
+    for address in ("1.0.0.2", f"../../flags, {INDIA}", f"{'1.0.0.3, ' * 40}{INDIA}"):
+        await until(partial(stored, subject, path, address))
+    await asyncio.sleep(1.1)  # every process of nginx has looked for the files again
+    await running.stop("node-0")
+    assert [(await get(subject, path, one)).status for one in ("1.0.0.2", "1.0.0.3", USA)] == [200, 503, 503]

@@ -3,6 +3,7 @@
 import time
 from collections import Counter
 from collections.abc import Callable
+from functools import lru_cache
 
 from edge.http.cmcd import parse, session_id
 from edge.http.keys import Kind, kind_of
@@ -70,6 +71,8 @@ class LogCounter:
         for line in lines:
             if line.forwarded:
                 line.address = self._viewer_address(line.address, line.forwarded)
+            if line.cmcd or line.cmcd_session:
+                line.session = session_id(line.cmcd, line.cmcd_session)
             if self._request_log and line.ended_s and not line.for_node and line.user_agent != own:
                 self._request_log.add(_entry(line), line.ended_s)
         lines = [line for line in lines if line.is_counted]
@@ -120,8 +123,7 @@ class LogCounter:
         for line in lines:
             if line.token_id and line.status != _REFUSED:
                 self._tokens.record(line.token_id, line.address, now)
-            session = session_id(line.cmcd, line.cmcd_session) if line.cmcd or line.cmcd_session else ""
-            name = session or client_name(line.address, line.user_agent)
+            name = line.session or client_name(line.address, line.user_agent)
             if line.entry and kind_of(line.path) is Kind.PLAYLIST:
                 self._guests.record(name, now, line.address, line.size_bytes)
             elif record(name, now, line.address, line.size_bytes) and len(arrived) < ARRIVED_MAX:
@@ -139,18 +141,24 @@ class LogCounter:
 
 
 def _entry(line: LogLine) -> Entry:
-    service = "" if line.service == NO_SERVICE else line.service.removeprefix("@")
+    service, path = _service_and_path(line.service, line.path)
     return Entry(
         viewer=line.address,
-        session=session_id(line.cmcd, line.cmcd_session) if line.cmcd or line.cmcd_session else "",
+        session=line.session,
         token_id=line.token_id,
         subscriber_id=line.subscriber_id,
         service=service,
         method=line.method,
-        path=encode_path(line.path.removeprefix(f"/@{service}") if service else line.path),
+        path=path,
         status=line.status,
         bytes=line.size_bytes,
         duration_ms=round(1000 * line.duration_s),
         cache=cache_result(line.sent_cache_status, line.status),
         user_agent=line.user_agent,
     )
+
+
+@lru_cache(maxsize=1024)
+def _service_and_path(logged_service: str, path: str) -> tuple[str, str]:
+    service = "" if logged_service == NO_SERVICE else logged_service.removeprefix("@")
+    return service, encode_path(path.removeprefix(f"/@{service}") if service else path)

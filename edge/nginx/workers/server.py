@@ -11,15 +11,19 @@ from collections import Counter
 from collections.abc import Mapping
 from contextlib import aclosing, suppress
 from http import HTTPStatus
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from edge.cache.settings import BLOCKING_TIMEOUT_S
 from edge.http.keys import BadTargetError
+from edge.http.request import Request
 from edge.http.response import Response
 from edge.http.services import ServiceIndex
 from edge.model import Address
+from edge.nginx.addresses import NAME_HEADER, AllowedAddresses
 from edge.nginx.auth_request import AUTHORIZE_PATH, REFUSAL_HEADER
 from edge.nginx.headers import identify
+from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers.counting import LogCounter
 from edge.nginx.workers.messages import RELAY_HEADER, Epoch, Setup, State
 from edge.nginx.workers.node_client import HEAD_END, NodeClient, Reply
@@ -68,6 +72,9 @@ class WorkerServer:
 
             self.tokens = tokens.WorkerTokens(setup, state, self._services)
         self._places = PlaceGuard(locator, state.protection.restricted)
+        self._allowed = AllowedAddresses(
+            SharedFolder(Path(config.nginx.folder)), setup.number, config.node.capacity
+        )
         self.refused = Counter[str]()  # tokens and addresses, by reason
         self._connections: dict[asyncio.StreamWriter, bool] = {}  # whether each has a request
         self.update(state)
@@ -79,6 +86,11 @@ class WorkerServer:
         self._places.update(state.protection.restricted)
         if self.tokens:
             self.tokens.update(state)
+
+    def forget_outdated(self) -> None:
+        """Remove responses and allowed addresses that no longer count."""
+        self.replies.forget_closed()
+        self._allowed.remove_outdated(self._places.rules, time.monotonic())
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Answer the requests of a connection. nginx has the timeouts, and closes it."""
@@ -114,7 +126,7 @@ class WorkerServer:
         with suppress(BadTargetError):
             request = self._parser.parse_head(method, path, query, Headers.parse(lines, self._address_header))
             if self.tokens and path == AUTHORIZE_PATH:
-                writer.write(self._authorization(self.tokens.answer(request, self._places)))
+                writer.write(self._authorize(self.tokens, request))
                 return True
             token = self.tokens.guard.authorize(request) if self.tokens else None
             if not (isinstance(token, Response) or self._places.authorize(request)):
@@ -161,7 +173,11 @@ class WorkerServer:
         relay = f"{RELAY_HEADER}: {self._setup.secret} {self.version} {viewer.is_watching:d} {viewer.shard}\r\n\r\n"
         return await self._client.request(viewer.head[:-2] + relay.encode())
 
-    def _authorization(self, response: Response) -> bytes:
+    def _authorize(self, tokens: "WorkerTokens", request: Request) -> bytes:
+        rules = self._places.rules  # a thread may read a new database meanwhile
+        response = tokens.answer(request, self._places)
+        if response.status == 200 and request.query.partition(":")[0] and not request.is_prefetch:
+            self._allowed.add(request.headers.get(NAME_HEADER, ""), rules, time.monotonic())
         self.replies.counts["authorized"] += 1
         if reason := response.headers.get(REFUSAL_HEADER):
             self.refused[reason] += 1

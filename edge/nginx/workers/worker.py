@@ -132,7 +132,7 @@ class _Worker:
 
     def _report(self) -> Report:
         server, report = self._server, self._counter.take_report()
-        server.replies.forget_closed()
+        server.forget_outdated()
         report.version, report.lag_s = server.version, self._lag.lag_s
         report.uses, server.replies.uses = server.replies.uses, {}
         for metric, counts in (

@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -39,6 +40,7 @@ def paid() -> Iterator[Row]:
         with node_server(origin, settings) as server:
             _revoke(server.admin_url, folder / "revoked")
             after = measure(server, audience)
+            time.sleep(1)  # for the last lines
         with (folder / "log").open() as log:
             lines = sum(json.loads(line)["viewer"] != "127.0.0.1" for line in log)
     yield from rows_about(
@@ -54,7 +56,8 @@ def paid() -> Iterator[Row]:
         ("ratio", "time of all processes over that without", after.all_us / before.all_us, "times"),
         ("time", "time of all processes for each", after.all_us, "µs/s"),
         ("workers", "time of the workers for each", after.workers_us, "µs/s"),
-        ("lines", "lines in the log over requests", lines / after.requests, "times"),
+        ("requests", "requests", after.requests, ""),
+        ("lines", "lines in the log", lines, ""),
     )
 
 

@@ -1,0 +1,76 @@
+"""Tells nginx which addresses may watch a restricted service: an empty file for each, which a worker has created.
+
+The name of a file has all that the decision follows from: the version of the services, the restricting service, the
+sender's address and the header of proxies. So nginx needs no rules of its own. Without a file it asks the worker.
+"""
+
+import os
+from collections import OrderedDict
+from contextlib import suppress
+
+from edge.config import Config
+from edge.nginx import proxies
+from edge.nginx.maps import map_lines
+from edge.nginx.shared_folder import SharedFolder
+
+NAME_HEADER = (
+    "Edge-Address-File"  # of the authorization request; empty if the name would not be that of a file
+)
+KEPT_S = 600.0
+FILES_MIN = 65_536  # for each worker, unless the node has capacity for more viewers
+_REMOVED_AT_ONCE = 500
+
+
+def http_directives(config: Config, folder: SharedFolder) -> list[str]:
+    """The directives in the `http` block."""
+    name = f'"$edge_services $edge_restricted {proxies.sender(config)} {proxies.forwarded(config)}"'
+    path = f"{folder.allowed}/$edge_worker/$edge_address_name"
+    return [
+        *map_lines(name, "$edge_plain_name", "", {"~^(?<edge_plain>[^/]{1,250})$": "$edge_plain"}),
+        *map_lines("$edge_restricted", "$edge_address_name", "$edge_plain_name", {"": ""}),
+        *map_lines("$edge_address_name", "$edge_address_file", path, {"": ""}),
+    ]
+
+
+def server_directives() -> list[str]:
+    """The directives that set `$edge_new_address` if a worker has to check the address. The path must be final."""
+    return [
+        "set $edge_new_address $edge_restricted;",
+        'if (-f $edge_address_file) { set $edge_new_address ""; }',
+    ]
+
+
+class AllowedAddresses:
+    """The files of one worker.
+
+    Args:
+        folder: has a subfolder for them.
+        worker: its number.
+        viewers: how many it may have.
+    """
+
+    def __init__(self, folder: SharedFolder, worker: int, viewers: int) -> None:
+        self._folder, self._files_max = folder.allowed / f"worker-{worker}", max(FILES_MIN, 2 * viewers)
+        self._created = OrderedDict[str, tuple[float, object]]()  # time and rules, by name
+        with suppress(OSError):  # those of an earlier process are removed first
+            self._created.update(dict.fromkeys(os.listdir(self._folder), (0.0, None)))  # noqa: PTH208
+
+    def add(self, name: str, rules: object, now: float) -> None:
+        """Let nginx serve an address that `rules` allow. If that fails, it only keeps asking."""
+        if not name or "/" in name or name in self._created or len(self._created) >= self._files_max:
+            return
+        with suppress(OSError):
+            if not self._created:
+                self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            os.close(os.open(f"{self._folder}/{name}", os.O_WRONLY | os.O_CREAT, 0o600))
+            self._created[name] = (now, rules)
+
+    def remove_outdated(self, rules: object, now: float) -> None:
+        """Remove some of the files that are old, or follow from other rules."""
+        for _ in range(min(len(self._created), _REMOVED_AT_ONCE)):
+            name, (created_at, its_rules) = next(iter(self._created.items()))
+            if its_rules == rules and now < created_at + KEPT_S:
+                return
+            del self._created[name]
+            with suppress(OSError):
+                (self._folder / name).unlink()
