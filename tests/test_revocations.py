@@ -175,3 +175,9 @@ async def test_long_list_waits_for_the_rate_limit(start, tmp_path):
         "revoke", "subscriber", "--from", str(tmp_path / "names"), "--admin", admin_of(pune)
     )
     assert (done.exit_code, pune.serving.revocations.revoked) == (0, 1001)
+
+
+def test_token_is_found_in_a_path_whatever_its_seal_is(signer):
+    token = signer.token(exp=2_000_000_000)
+    url = f"https://tv.example.com/live/edge-token={'0' * 16}..{'1' * 16}.9.ey{'A' * 20}.{token}/7.m4s"
+    assert revocations.read_token(url, "") == (token_id(token), 2_000_000_000)

@@ -35,10 +35,7 @@ def check_response(report: Report, site: str, origin: str, reply: Reply, *, with
             )
     elif with_cookies and (allowed == "*" or reply.headers.get(ALLOW_CREDENTIALS) != "true"):
         fault = "it does not allow requests with cookies"
-        remedy = (
-            "Put the token into the URL. Or add Origin to forward_headers of the service, let the origin allow the "
-            "site with credentials, and use one host."
-        )
+        remedy = f"Add {site} to cors_sites of the service, or put the token into the URL."
     else:
         report.add("ok", "cors", f"Pages of {site} may read all responses.")
         return True

@@ -70,9 +70,9 @@ class PurgeEvents:
         if not earlier:
             return
         keys = {event_key(order.key) for order in orders if PurgeRecord.names_purge(order.key)}
-        if sum(self._log.get(EventKind.PURGE, key) is None for key in sorted(keys)) > self._events_max - len(
-            self._log
-        ) - len(self._waiting):
+        if keys and sum(
+            self._log.get(EventKind.PURGE, key) is None for key in sorted(keys)
+        ) > self._events_max - len(self._log) - len(self._waiting):
             raise EventRejectedError(
                 f"members of an earlier version ({', '.join(earlier[:_NAMES_SHOWN])}) get purges as durable "
                 "events, and the event log has no room for these; finish the update"

@@ -44,12 +44,15 @@ _RETRY_S = 1.0
 _MERGED_AT_ONCE = 1000
 _LEEWAY_MAX_S = 300
 _ID = re.compile(ID_PATTERN)
-_JWT = re.compile(r"(?<![\w-])ey[\w-]++=*+\.(ey[\w-]++)=*+\.[\w-]*+", re.ASCII)
+_JWT = re.compile(
+    r"(?<![\w-])(?=(ey[\w-]++=*+\.(ey[\w-]++)=*+\.))", re.ASCII
+)  # a seal may look like its start
 
 Table = dict[Id, Revocation]
 
 
 class _Claims(msgspec.Struct):
+    cdniuc: str
     exp: float = math.inf
     edge_id: Id | None = None
 
@@ -154,8 +157,8 @@ def read_token(text: str, where: str) -> tuple[str, float]:
     """
     if _ID.fullmatch(text):
         return text, 0.0
-    if found := _JWT.search(text):
+    for found in _JWT.finditer(text):
         with suppress(ValueError, msgspec.DecodeError, RecursionError):
-            claims = msgspec.json.decode(base64.urlsafe_b64decode(found[1] + "=="), type=_Claims)
-            return claims.edge_id or token_id(found[0]), claims.exp
+            claims = msgspec.json.decode(base64.urlsafe_b64decode(found[2] + "=="), type=_Claims)
+            return claims.edge_id or token_id(found[1]), claims.exp
     raise ConfigError(where, "is no token", "give a JWT, a signed URL, or an id of 16 hexadecimal digits")

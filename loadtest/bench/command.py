@@ -76,6 +76,7 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
     "serve.viewers.count": count.count,
     "serve.viewers.live": kinds.live,
     "serve.viewers.paid": paid.paid,
+    "serve.revocation": paid.revocation,
     "serve.viewers.most": most.most,
     "serve.viewers.overload": overload.overload,
     "serve.viewers.parts": kinds.parts,

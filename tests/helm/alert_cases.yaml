@@ -154,6 +154,17 @@
   alerts:
     EdgeStateNotStored 12 15 25:
       warning pod=edge-0: edge-0 cannot write its state file; it keeps new purges and settings in memory only.
+- name: a volume on which nothing can be created
+  interval: 1m
+  series:
+    edge_nginx_revocation_errors_total{pod="edge-0"}: 0x10 60+60x9 600x20
+    edge_access_log_lines_total{pod="edge-0",outcome="error"}: 0x10 60+60x9 600x20
+    edge_access_log_lines_total{outcome="written"}: 0+100x40
+  alerts:
+    EdgeRevocationFails 9 15 30:
+      critical pod=edge-0: edge-0 cannot tell nginx of revocations; revoked viewers may still be served.
+    EdgeAccessLogDrops 9 15 30:
+      warning pod=edge-0 outcome=error: edge-0 drops lines of its access log (error).
 - name: slow propagation
   series:
     edge_gossip_propagation_seconds_bucket{pod="edge-0",class="regular",le="0.5"}: 0+100x40 4000x60 4000+100x200

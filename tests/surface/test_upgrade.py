@@ -147,12 +147,15 @@ def test_purges_go_both_ways_during_a_rolling_update(released, versions, tmp_pat
             before = bodies(first), bodies(old)
             for at, path in zip((first, old, first), paths, strict=False):
                 purge(at, path, 2)
+            revoked = ask(first.admin, "/v1/revocations", "POST", {"subscribers": ["alice"]}).json
+            assert "second" in revoked["missing"]
             after = bodies(first), bodies(old)
             for then, now in zip(before, after, strict=True):
                 assert list(map(operator.ne, then, now)) == [True, True, True, False, False]
         purge(first, "/while-away.mp4", 1)
         with node("second", *flags, str(tmp_path / "second"), seeds=first.gossip) as updated:
             assert list(map(operator.ne, after[1], bodies(updated))) == [False, False, False, True, False]
+            until(lambda: ask(updated.admin, "/v1/revocations").json["count"] == 1, "the revocation is lost")
 
 
 def test_released_node_can_be_the_shield(released, versions):

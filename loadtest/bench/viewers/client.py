@@ -2,10 +2,12 @@
 
 import asyncio
 import gzip
+import time
 from typing import NamedTuple, cast
 from urllib.parse import urljoin
 
 _TIMEOUT_S = 10.0
+_IDLE_S = 60.0  # servers close a connection soon after, perhaps just when a request is sent
 _REDIRECTS_MAX = 4
 _BROWSER = (
     "User-Agent: Mozilla/5.0 (Linux; Android 14; SM-A155F) AppleWebKit/537.36 (KHTML, like Gecko) "
@@ -99,7 +101,9 @@ class Client:
     def __init__(self, address: str) -> None:
         self._address = address
         self._all: list[_Connection] = []
-        self._idle: dict[str, list[_Connection]] = {}  # by host and port
+        self._idle: dict[
+            str, list[tuple[float, _Connection]]
+        ] = {}  # by host and port; with the time since when
         self.requests = 0
 
     async def get(self, url: str, fields: str = "", *, keeps_body: bool = True) -> tuple[str, bytes]:
@@ -112,9 +116,9 @@ class Client:
             host, _, target = url.removeprefix("http://").partition("/")
             connection = await self._connect(host)
             request = f"GET /{target} HTTP/1.1\r\nHost: {host}\r\n{_BROWSER}{fields}\r\n"
-            reply = await connection.exchange(request, keeps_body=keeps_body)
-            self._idle[host].append(connection)
             self.requests += 1
+            reply = await connection.exchange(request, keeps_body=keeps_body)
+            self._idle[host].append((time.monotonic(), connection))
             if reply.status < 300:
                 return url, reply.body
             if not reply.location:
@@ -131,7 +135,8 @@ class Client:
     async def _connect(self, host: str) -> _Connection:
         idle = self._idle.setdefault(host, [])
         while idle:
-            if (connection := idle.pop()).transport:
+            since, connection = idle.pop()
+            if connection.transport and time.monotonic() < since + _IDLE_S:
                 return connection
         address, _, port = host.partition(":")
         _, connection = await asyncio.get_running_loop().create_connection(

@@ -41,12 +41,13 @@ def node_server(origin: str, settings: Mapping[str, str] | None = None) -> Itera
     """Run one node, and wait until it serves."""
     with run_nodes(origin, [NODE | _ALWAYS_SERVING | dict(settings or {})]) as (node,):
         wait_until_served(f"{node.public_url}/live/ready/main.m3u8")
-        _reload_nginx(psutil.Process(node.programs[0].pid))
+        reload_nginx(node)
         yield server_of(node)
 
 
-def _reload_nginx(nginx: psutil.Process) -> None:
+def reload_nginx(node: Node) -> None:
     """Let nginx read the services and secrets that the node has written, as `edge nginx` would."""
+    nginx = psutil.Process(node.programs[0].pid)
     before = [one for one in nginx.children() if "worker" in " ".join(one.cmdline())]
     nginx.send_signal(signal.SIGHUP)
     psutil.wait_procs(before, _RELOAD_S)

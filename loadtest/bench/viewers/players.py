@@ -64,7 +64,7 @@ class Players:
 
     @property
     def requests(self) -> int:
-        """How many were answered."""
+        """How many were sent."""
         return self._past_requests + sum(client.requests for client in self._sessions.values())
 
     async def add(self, count: int, within_s: float) -> None:
