@@ -24,6 +24,7 @@ from edge.model import ConfigError, is_http_url
 
 SERVICES_MAX = 64
 SCOPE = "/@"
+DEFAULT_CERTIFICATE = "_default"  # that of section public, among the names of services
 _NAME_AND_PORT = re.compile(r"[A-Za-z0-9-]{1,63}(\.[A-Za-z0-9-]{1,63})*(:[0-9]+)?")
 # What the items of these fields are: their pattern, their name, and an example.
 ITEMS = {

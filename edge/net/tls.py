@@ -10,12 +10,10 @@ from functools import partial
 from typing import NamedTuple
 
 from edge.config import PublicConfig
-from edge.config.services import ServiceTable
+from edge.config.services import DEFAULT_CERTIFICATE, ServiceTable
 from edge.http_client import ClientTls
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
-
-DEFAULT_CERTIFICATE = "_default"  # among the names of services
 
 
 class NamedFile(NamedTuple):

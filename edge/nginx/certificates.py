@@ -7,8 +7,7 @@ a renewal needs no reload, and a wrong file never reaches nginx. Without such ce
 
 from collections.abc import Iterator, Mapping
 
-from edge.config.services import ServiceTable
-from edge.net.tls import DEFAULT_CERTIFICATE
+from edge.config.services import DEFAULT_CERTIFICATE, ServiceTable
 from edge.nginx.included_file import include, replace_file
 from edge.nginx.maps import map_lines
 from edge.nginx.shared_folder import SharedFolder
