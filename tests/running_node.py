@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from contextlib import suppress
 
 from edge.app import Node
 from edge.config import Source, load
@@ -40,6 +41,9 @@ class Running:
             task.result()  # raises the error of a failed start
         self.tasks[name], self._stops[name], self.nodes[name] = task, stop, created.result()
         await asyncio.wait_for(ready.wait(), PATIENCE_S)
+        if self.nodes[name].serving.signing:  # it has joined before it was healthy, to fetch revocations
+            with suppress(TimeoutError):  # a test may have cut it off
+                await until(lambda: self._is_health_known(name), within_s=10)
         return self.nodes[name]
 
     async def start_nodes(self, *names, **settings):
@@ -61,6 +65,10 @@ class Running:
     async def end(self):
         """Crash all nodes."""
         await asyncio.gather(*(self.crash(name) for name in self.tasks))
+
+    def _is_health_known(self, name):
+        views = [one.gossip.view() for key, one in self.nodes.items() if not self.tasks[key].done()]
+        return len({node.takes_viewers for view in views if (node := view.node(name))}) <= 1
 
     async def _run(self, name, config, created, stop, ready):
         create, ahead_s = self.node_classes.get(name, Node), self.ahead_s.get(name, 0.0)

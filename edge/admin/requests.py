@@ -71,7 +71,7 @@ CdnName = Annotated[
         description="a name of up to 63 lower-case letters, digits and hyphens",
     ),
 ]
-Claim = Annotated[str, Meta(min_length=1, max_length=8192)]
+Claim = Annotated[str, Meta(min_length=1)]
 Bound = Annotated[int, Meta(ge=0, le=1_000_000_000, description="a whole number")]
 UnixTime = Annotated[float, Meta(description="a Unix time in seconds")]
 Viewers = Annotated[float, Meta(ge=0, description="a number of viewers, e.g. 25000000")]

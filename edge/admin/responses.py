@@ -32,8 +32,8 @@ Event = TypedDict(
         "purge_id": NotRequired[str],  # this and the next two: of purges and revocations
         "count": NotRequired[Count],
         "cdns": NotRequired[dict[str, CdnPurge]],
-        "ids": NotRequired[list[str]],  # this and the next one: in the response to a revocation
-        "until": NotRequired[Count],
+        "ids": NotRequired[list[str]],  # in the response to a revocation
+        "until": NotRequired[float],
         "stored": NotRequired[bool],  # this and the next one: in the response to the order
         "not_stored": NotRequired[str],
     },

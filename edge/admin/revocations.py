@@ -7,7 +7,7 @@ from aiohttp import web
 
 from edge.model import ConfigError
 from edge.node.revocations import Revoker
-from edge.node.shared_tokens import MANY_ADDRESSES, SharedTokens
+from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES, SharedTokens
 
 _NUMBER = re.compile("[0-9]{1,9}")
 
@@ -30,8 +30,10 @@ class RevocationsApi:
     async def shared_tokens(self, request: web.Request) -> web.Response:
         """The tokens that are used from many addresses."""
         least = request.query.get("addresses", str(MANY_ADDRESSES))
-        if not _NUMBER.fullmatch(least) or int(least) < 2:
-            raise ConfigError("addresses", "is not a number from 2 on", f"use e.g. {MANY_ADDRESSES}")
+        if not _NUMBER.fullmatch(least) or not 2 <= int(least) <= ADDRESSES_ASKED_MAX:
+            raise ConfigError(
+                "addresses", f"is not a number from 2 to {ADDRESSES_ASKED_MAX}", f"use e.g. {MANY_ADDRESSES}"
+            )
         return _json(await self._shared.search(int(least)))
 
 

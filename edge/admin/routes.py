@@ -11,7 +11,7 @@ from msgspec import Meta, Struct
 from edge.admin import requests, responses
 from edge.admin.tokens import Role
 from edge.gossip.bulk import PATH as SYNC
-from edge.node.shared_tokens import MANY_ADDRESSES
+from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
 
 JSON, TEXT, STREAM, BINARY = "application/json", "text/plain", "text/event-stream", "application/octet-stream"
 PAGE, MEDIA = "text/html", "*/*"
@@ -131,7 +131,7 @@ RULES: dict[tuple[str, str], Rule] = {
             Param(
                 "addresses",
                 f"The least number of addresses; {MANY_ADDRESSES} by default.",
-                Annotated[int, Meta(ge=2, le=1_000_000)],
+                Annotated[int, Meta(ge=2, le=ADDRESSES_ASKED_MAX)],
             ),
         ),
         errors=(400,),

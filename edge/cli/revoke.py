@@ -15,7 +15,7 @@ from edge.model import PURGE_BATCH_MAX, ConfigError
 from edge.net.text import printable
 from edge.net.text_files import read_text
 from edge.node.revocations import read_token
-from edge.node.shared_tokens import MANY_ADDRESSES
+from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
 from edge.state.revocations import REVOKED_FOR_MAX_S, subscriber_id
 
 _PATH = "/v1/revocations"
@@ -126,7 +126,7 @@ def revocations(kind: str | None, value: str | None, admin: str, token_file: str
 @click.command("shared-tokens", epilog=examples("edge shared-tokens", "edge shared-tokens --addresses 20"))
 @click.option(
     "--addresses",
-    type=click.IntRange(2, 1_000_000),
+    type=click.IntRange(2, ADDRESSES_ASKED_MAX),
     default=MANY_ADDRESSES,
     show_default=True,
     help="List tokens with at least so many addresses.",

@@ -14,6 +14,7 @@ from edge.state.view import ClusterView
 
 _QUESTION = "tokens"
 MANY_ADDRESSES = 5  # a phone that moves between Wi-Fi and a mobile network, with IPv4 and IPv6, has four
+ADDRESSES_ASKED_MAX = 1_000_000
 _ROUND_S = 3.0
 _REUSED_S = 1.0  # the result of a search, because it makes every node work
 

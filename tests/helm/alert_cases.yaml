@@ -345,6 +345,8 @@
     edge_nginx_log_skipped_bytes_total: 0x120 500x240
     edge_nginx_disk_full: '0x360'
     edge_nginx_purge_errors_total: '0x360'
+    edge_nginx_revocation_errors_total: '0x360'
+    edge_access_log_lines_total{outcome="written"}: 0+9000x360
     edge_cdn_up{cdn="a"}: 1x108 0x4 1x246
     edge_cdn_purges_total{cdn="a",outcome="done"}: 0+5x360
     edge_cdn_purges_total{cdn="a",outcome="failed"}: '0x360'

@@ -153,12 +153,14 @@ groups:
           runbook_url: docs/runbooks/EdgeStateNotStored.md
       - alert: EdgeRevocationFails
         expr: increase(edge_nginx_revocation_errors_total{job="edge"}[5m]) > 0
+        for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.pod }} cannot tell nginx of revocations; revoked viewers may still be served."
           runbook_url: docs/runbooks/EdgeRevocationFails.md
       - alert: EdgeAccessLogDrops
         expr: increase(edge_access_log_lines_total{job="edge",outcome!="written"}[5m]) > 0
+        for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} drops lines of its access log ({{ $labels.outcome }})."
