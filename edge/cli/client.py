@@ -1,9 +1,11 @@
 """Requests to the admin port of a running node."""
 
 import asyncio
+import json
 import os
 import ssl
 import time
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import aiohttp
@@ -11,13 +13,14 @@ import click
 import orjson
 
 from edge.http_client import create_client
-from edge.model import Address, ConfigError
+from edge.model import PURGE_BATCH_MAX, Address, ConfigError
 from edge.net.text import printable
 from edge.net.text_files import read_text
 
 TIMEOUT_S = 10.0  # longer than a node waits for its disk and for earlier purges
 _HINT = "check the address of the admin port, --token-file, and --cert and --key if it needs them"
 _RATE_LIMIT_WAITS = 15  # of a second, for one request; the lowest rate allows one in ten seconds
+_BATCH_MAX_BYTES = 500_000  # as JSON; a node reads 1 MiB
 _META = "edge.admin."
 _HINTS = {
     403: "use a token or certificate with that role",
@@ -147,6 +150,19 @@ def request(
     if isinstance(answer, dict) and (reason := answer.get("not_stored")):
         _warn_once(f"not stored: {reason}")
     return answer
+
+
+def in_batches(values: Iterable[str]) -> Iterator[list[str]]:
+    """Split values into lists that each fit into one request."""
+    batch, size = list[str](), 0
+    for value in values:
+        value_bytes = len(json.dumps(value))
+        if batch and (len(batch) == PURGE_BATCH_MAX or size + value_bytes > _BATCH_MAX_BYTES):
+            yield batch
+            batch, size = [], 0
+        batch.append(value)
+        size += value_bytes
+    yield batch
 
 
 def post_all(admin: str, path: str, token_file: str | None, bodies: list[dict[str, Any]]) -> list[Any]:

@@ -2,23 +2,22 @@
 
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import click
 
 from edge.cache.purge import Purge, join_prefix
-from edge.cli.client import majority_option, node_options, post_all, request
+from edge.cli.client import in_batches, majority_option, node_options, post_all, request
 from edge.cli.events import WAIT_S, is_confirmed, print_event, wait_option, wait_until_applied
 from edge.cli.examples import examples
 from edge.config.service_prefixes import service_prefixes
 from edge.config.services import Service, ServiceTable
-from edge.model import PURGE_BATCH_MAX, PURGE_MAX_BYTES, ConfigError
+from edge.model import PURGE_MAX_BYTES, ConfigError
 from edge.net.text_files import read_text
 
 _VALUE_MAX = PURGE_MAX_BYTES - len("prefix:")
 _LOOK_S = 0.01  # enough to ask for the state of a purge once
-_BATCH_MAX_BYTES = 500_000  # half of what a node reads, because JSON escapes some characters
 
 Event = dict[str, Any]  # as the admin port describes it
 
@@ -66,7 +65,7 @@ def purge(
         table = _service_table(request(admin, "/v1/services", token_file))
         purges = [purge for one in purges for purge in _purges_of_service(table, service, one)]
     if "urls" in what:
-        purges = [{"urls": batch} for batch in _batches([one["url"] for one in purges])]
+        purges = [{"urls": batch} for batch in in_batches(one["url"] for one in purges)]
     events = post_all(admin, "/v1/purge", token_file, [one | options for one in purges])
     deadline = time.monotonic() + wait_s
 
@@ -112,17 +111,6 @@ def _read_urls(file: str) -> list[str]:
     if not urls:
         raise ConfigError("--urls", f"{file} has no path", "write one on each line, e.g. /live/v240/7.m4s")
     return urls
-
-
-def _batches(urls: list[str]) -> Iterator[list[str]]:
-    batch, size = list[str](), 0
-    for url in urls:
-        if len(batch) == PURGE_BATCH_MAX or size + len(url) > _BATCH_MAX_BYTES:
-            yield batch
-            batch, size = [], 0
-        batch.append(url)
-        size += len(url)
-    yield batch
 
 
 def _service_table(data: dict[str, Any]) -> ServiceTable:

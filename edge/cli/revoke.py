@@ -1,17 +1,16 @@
 """`edge revoke`, `edge revocations` and `edge shared-tokens`: end the access of viewers who have a valid token."""
 
 import sys
-from collections.abc import Iterator
 from typing import Any
 
 import click
 
-from edge.cli.client import majority_option, node_options, post_all, request
+from edge.cli.client import in_batches, majority_option, node_options, post_all, request
 from edge.cli.events import WAIT_S, describe_progress, is_confirmed, wait_option, wait_until_applied
 from edge.cli.examples import examples
 from edge.cli.numbers import parse_duration
 from edge.cli.output import date_and_clock, make_console, plain_table, print_json
-from edge.model import PURGE_BATCH_MAX, ConfigError
+from edge.model import ConfigError
 from edge.net.text import printable
 from edge.net.text_files import read_text
 from edge.node.revocations import read_token
@@ -19,7 +18,6 @@ from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
 from edge.state.revocations import REVOKED_FOR_MAX_S, subscriber_id
 
 _PATH = "/v1/revocations"
-_BATCH_MAX_BYTES = 150_000  # JSON may take six bytes for a character
 _KINDS = click.Choice(["token", "subscriber"])
 
 
@@ -74,7 +72,7 @@ def revoke(
         options["ttl_s"] = ttl_s
     for where, value in named if kind == "token" else ():
         read_token(value, where)  # so that a mistake in one of them leaves all unchanged
-    batches = _batches(list(dict.fromkeys(value for _, value in named)))
+    batches = in_batches(dict.fromkeys(value for _, value in named))
     events = post_all(admin, _PATH, token_file, [{f"{kind}s": batch} | options for batch in batches])
     ids = [one for event in events for one in event["ids"]]
     last = wait_until_applied(events[-1], wait_s, admin, token_file)  # nodes apply them in order
@@ -86,17 +84,6 @@ def revoke(
         click.echo("\n".join(map(printable, (*describe_progress(last), until))))
     if wait_s and not is_confirmed(last):
         sys.exit(1)
-
-
-def _batches(values: list[str]) -> Iterator[list[str]]:
-    batch, size = list[str](), 0
-    for value in values:
-        if batch and (len(batch) == PURGE_BATCH_MAX or size + len(value) > _BATCH_MAX_BYTES):
-            yield batch
-            batch, size = [], 0
-        batch.append(value)
-        size += len(value)
-    yield batch
 
 
 @click.command(epilog=examples("edge revocations", "edge revocations subscriber alice"))
