@@ -139,6 +139,14 @@ async def test_wrong_or_too_many_change_nothing_and_no_token_is_repeated(start, 
     assert token[:50] not in audit + text
 
 
+async def test_undo_works_when_the_table_is_over_its_limit(start, http, monkeypatch):
+    pune = await start("pune")
+    await revoke(http, pune, subscribers=["a", "b"])
+    monkeypatch.setattr(revocations, "REVOCATIONS_MAX", 1)  # as after orders on both sides of a partition
+    await revoke(http, pune, subscribers=["a"], undo=True)
+    assert pune.serving.revocations.revoked == 1
+
+
 async def test_state_file_without_revocations_opens_whole(start, running, http, tmp_path):
     pune = await start("pune")
     await pune.events.acknowledge(pune.events.create_user_event({"key": "cue"}))

@@ -44,9 +44,8 @@ _RETRY_S = 1.0
 _MERGED_AT_ONCE = 1000
 _LEEWAY_MAX_S = 300
 _ID = re.compile(ID_PATTERN)
-_JWT = re.compile(
-    r"(?<![\w-])(?=(ey[\w-]++=*+\.(ey[\w-]++)=*+\.))", re.ASCII
-)  # a seal may look like its start
+# A lookahead, so that matches can overlap: in a URL, the text before a JWT may also begin with "ey".
+_JWT = re.compile(r"(?<![\w-])(?=(ey[\w-]++=*+\.(ey[\w-]++)=*+\.))", re.ASCII)
 
 Table = dict[Id, Revocation]
 
@@ -84,7 +83,8 @@ class Revoker:
         ends |= (read_token(text, f"tokens[{at}]") for at, text in enumerate(fields.get("tokens", ())))
         default_s = min(max(REVOKED_FOR_S, max(ends.values()) + _LEEWAY_MAX_S - now_s), REVOKED_FOR_MAX_S)
         until_s = 0 if fields.get("undo") else math.ceil(now_s + fields.get("ttl_s", default_s))
-        if len(self.table.entries) + sum(one not in self.table.entries for one in ends) > REVOCATIONS_MAX:
+        added = sum(one not in self.table.entries for one in ends)
+        if added and len(self.table.entries) + added > REVOCATIONS_MAX:
             raise EventRejectedError(f"at most {REVOCATIONS_MAX:,} ids can be revoked; wait until some end")
         orders = [Order(key, str(until_s)) for key in record_keys(list(ends))]
         return await self._events.append(orders) | {"ids": list(ends), "until": until_s}
