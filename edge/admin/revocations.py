@@ -2,7 +2,6 @@
 
 import re
 
-import msgspec
 from aiohttp import web
 
 from edge.model import ConfigError
@@ -25,7 +24,7 @@ class RevocationsApi:
 
     async def revocations(self, request: web.Request) -> web.Response:
         """The latest revocations."""
-        return _json(self.revoker.status(request.query.get("id", "")))
+        return web.json_response(self.revoker.status(request.query.get("id", "")))
 
     async def shared_tokens(self, request: web.Request) -> web.Response:
         """The tokens that are used from many addresses."""
@@ -34,8 +33,4 @@ class RevocationsApi:
             raise ConfigError(
                 "addresses", f"is not a number from 2 to {ADDRESSES_ASKED_MAX}", f"use e.g. {MANY_ADDRESSES}"
             )
-        return _json(await self._shared.search(int(least)))
-
-
-def _json(value: object) -> web.Response:
-    return web.Response(body=msgspec.json.encode(value), content_type="application/json")
+        return web.json_response(await self._shared.search(int(least)))
