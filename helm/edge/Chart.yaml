@@ -2,8 +2,8 @@ apiVersion: v2
 name: edge
 description: Coordinates CDN edge caches that serve live video, by gossip and with no central controller.
 type: application
-version: 0.3.0
-appVersion: "0.3.0"
+version: 0.4.0
+appVersion: "0.4.0"
 # 1.28 is the first version that labels a pod of a StatefulSet with its number (public.template's {ordinal}).
 kubeVersion: ">=1.28.0-0"
 icon: data:image/svg+xml;base64,PHN2ZyB4bWxucz0iaHR0cDovL3d3dy53My5vcmcvMjAwMC9zdmciIHZpZXdCb3g9IjAgMCAzMiAzMiI+PGNpcmNsZSBjeD0iMTYiIGN5PSIxNiIgcj0iMTIiIGZpbGw9Im5vbmUiIHN0cm9rZT0iIzM1Yzc5NiIgc3Ryb2tlLXdpZHRoPSI0Ii8+PGNpcmNsZSBjeD0iMTYiIGN5PSIxNiIgcj0iNCIgZmlsbD0iIzM1Yzc5NiIvPjwvc3ZnPgo=
@@ -22,9 +22,9 @@ annotations:
   artifacthub.io/prerelease: "true"
   artifacthub.io/images: |
     - name: edge
-      image: localhost/edge:0.3.0
+      image: localhost/edge:0.4.0
     - name: nginx
       image: docker.io/nginxinc/nginx-unprivileged:1.30-alpine
   artifacthub.io/changes: |
-    - kind: security
-      description: Closes leaks of protected and private content. CHANGELOG.md says what to do before and after the upgrade.
+    - kind: changed
+      description: The demo's viewers also play if the pods' public addresses cannot be reached from inside the cluster.

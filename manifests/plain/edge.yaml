@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 data:
   edge.toml: |
     [gossip]
@@ -153,7 +153,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   podSelector:
     matchLabels:
@@ -232,7 +232,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 # No `data`: the pods write operators' orders there, and an upgrade or a rollback must leave them alone.
 ---
 apiVersion: v1
@@ -245,7 +245,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -258,7 +258,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 rules:
   # Seeds, zones, and deleted pods, which are then known to be dead.
   - apiGroups: ["discovery.k8s.io"]
@@ -284,7 +284,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -304,7 +304,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   maxUnavailable: 1
   # A pod that never becomes ready must not block the draining of a machine.
@@ -326,7 +326,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   type: ClusterIP
   clusterIP: None
@@ -357,7 +357,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   type: ClusterIP
   selector:
@@ -381,7 +381,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   serviceName: "edge-headless"
   replicas: 3
@@ -440,7 +440,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: nginx-config
-          image: "localhost/edge:0.3.0"
+          image: "localhost/edge:0.4.0"
           imagePullPolicy: IfNotPresent
           args: ["nginx-config", "--config", "/etc/edge/config/edge.toml", "--to", "/etc/edge/nginx/nginx.conf"]
           env:
@@ -548,7 +548,7 @@ spec:
               mountPath: /etc/edge/nginx
       containers:
         - name: edge
-          image: "localhost/edge:0.3.0"
+          image: "localhost/edge:0.4.0"
           imagePullPolicy: IfNotPresent
           args: ["run", "--config", "/etc/edge/config/edge.toml"]
           env:
