@@ -6,8 +6,11 @@ import pytest
 
 from cache.fake_origin import PLAYLIST
 from geoip import city, write_database
+from needs import needs
 from nginx.site import nodes_for_viewers
 from wait import until
+
+pytestmark = [pytest.mark.integration, needs("nginx")]
 
 PUNE, AGRA = "203.0.113", "198.51.100"
 
