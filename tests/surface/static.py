@@ -23,7 +23,7 @@ from surface.facts import of_schema
 
 __all__ = ["command_of", "facts", "read_scenario"]
 # Commands in the users' documentation.
-LOADTEST = ("bench", "compare", "drive", "merge", "report", "sim", "soak")
+LOADTEST = ("bench", "compare", "comparison", "drive", "merge", "report", "sim", "soak")
 
 
 def facts():

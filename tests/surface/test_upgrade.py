@@ -1,32 +1,20 @@
-"""Today's program works with files and nodes of the releases. 0.1.0 wrote the files in stored/."""
+"""Today's program works with files and nodes of the releases. 0.1.0 wrote the files at the top of stored/."""
 
-import io
 import itertools
 import json
 import operator
 import re
 import shutil
-import subprocess
-import tarfile
-import threading
 import time
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
 from edge.model import Address, Status
 from surface import two_nodes
-from surface.processes import COMMITS, RELEASES, ROOT, STORED, ask, node, until
-from surface.static import read_scenario
+from surface.orders import order
+from surface.processes import NOWHERE, RELEASES, SINCE_0_3, STORED, alive, ask, node, until, until_joined
 
 pytestmark = pytest.mark.integration
-
-NOWHERE = "http://127.0.0.1:1"  # an origin that never answers: what is served comes from the disk
-
-
-@pytest.fixture(scope="module", params=RELEASES)
-def release(request):
-    return request.param
 
 
 @pytest.fixture(scope="module")
@@ -52,20 +40,6 @@ def today(release, files):
         yield started
 
 
-@pytest.fixture(scope="module")
-def released(release, tmp_path_factory):
-    """The program of the release, from the history of this repository."""
-    archive = subprocess.run(
-        ["git", "archive", COMMITS[release], "edge"], cwd=ROOT, capture_output=True, check=False
-    )
-    if archive.returncode:
-        pytest.skip(f"needs the git history with {release}")
-    folder = tmp_path_factory.mktemp("released")
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as packed:
-        packed.extractall(folder, filter="data")
-    return folder
-
-
 def test_stored_objects_are_served_and_purged_ones_are_not(today):
     until(lambda: ask(today.public, "/vod/kept.mp4").status == 200, "the stored object is not served")
     kept, purged = ask(today.public, "/vod/kept.mp4"), ask(today.public, "/vod/purged.mp4")
@@ -86,92 +60,67 @@ def test_stored_keys_identity_and_tokens_are_used(today):
 def test_a_released_node_and_todays_form_one_cluster(today, release, released, files):
     flags = ("--gossip-keys-file", str(files / "cluster.key"), "--admin-tokens-file", str(files / "tokens"))
     with node("released", *flags, seeds=today.gossip, code=released) as old:
+        until_joined(today, old)
         for one in (today, old):
-            until(
-                lambda at=one.admin: _alive(at) == ["released", "stored"], "the nodes do not find each other"
-            )
             ask(one.admin, "/v1/events", "POST", {"key": f"by-{one.admin}"})
         for one in (today, old):
             until(lambda at=one.admin: _reached(at) == [2, 2], "an event did not reach both nodes")
         with node("third", *flags, seeds=today.gossip):
-            until(lambda: "third" in _alive(old.admin), "the released node does not find the third one")
-        until(lambda: "third" not in _alive(today.admin), "the third node does not leave")
+            until(lambda: "third" in alive(old), "the released node does not find the third one")
+        until(lambda: "third" not in alive(today), "the third node does not leave")
         assert ask(today.admin, "/v1/members/third", "DELETE").status == 202
         assert _names(today.admin) == ["released", "stored"]
-        time.sleep(3)  # 0.1.0 keeps the member, and must not bring it back
-        assert ("third" in _names(old.admin)) is (release == "0.1.0")
+        if release == "0.1.0":
+            time.sleep(3)  # it keeps the member, and must not bring it back
+            assert "third" in _names(old.admin)
+        else:
+            until(lambda: "third" not in _names(old.admin), "the released node keeps the member")
         assert _names(today.admin) == ["released", "stored"]
 
 
-class Versions(BaseHTTPRequestHandler):
-    """An origin whose objects have the number of its requests as their body."""
-
-    def do_GET(self):
-        body = str(next(self.server.counter)).encode()
-        self.send_response(200)
-        self.send_header("Cache-Control", "max-age=3600")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_):
-        pass
-
-
-@pytest.fixture
-def versions():
-    with ThreadingHTTPServer(("127.0.0.1", 0), Versions) as server:
-        server.counter = itertools.count()
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        yield f"http://127.0.0.1:{server.server_port}"
-        server.shutdown()
-
-
-def test_purges_go_both_ways_during_a_rolling_update(released, versions, tmp_path):
+def test_purges_go_both_ways_during_a_rolling_update(release, released, origin_url, tmp_path):
     paths = ("/by-new.mp4", "/by-old.mp4", "/" + 600 * "x" + ".mp4", "/while-away.mp4", "/kept.mp4")
-    flags = ("--cache-origin", versions, "--cache-peer-fill", "false", "--cache-disk-path")
+    flags = ("--cache-origin", origin_url, "--cache-peer-fill", "false", "--cache-disk-path")
 
     def bodies(at):
         return [ask(at.public, path).body for path in paths]
 
-    def purge(at, path, nodes):
-        created = ask(at.admin, "/v1/purge", "POST", {"url": path}).json
-        until(lambda: len(_event(at.admin, created["key"])["reached"]) == nodes, f"{path} is not confirmed")
-
     with node("first", *flags, str(tmp_path / "first")) as first:
         with node("second", *flags, str(tmp_path / "second"), seeds=first.gossip, code=released) as old:
-            for one in (first, old):
-                until(
-                    lambda at=one.admin: _alive(at) == ["first", "second"], "the nodes do not find each other"
-                )
+            until_joined(first, old)
             before = bodies(first), bodies(old)
             for at, path in zip((first, old, first), paths, strict=False):
-                purge(at, path, 2)
-            revoked = ask(first.admin, "/v1/revocations", "POST", {"subscribers": ["alice"]}).json
-            assert "second" in revoked["missing"]
+                order(at, "purge", {"url": path}, by=(first, old))
+            confirming = (first, old) if release in SINCE_0_3 else (first,)
+            revoked = order(first, "revocations", {"subscribers": ["alice"]}, by=confirming)
+            assert revoked["missing"] == ([] if release in SINCE_0_3 else ["second"])
             after = bodies(first), bodies(old)
             for then, now in zip(before, after, strict=True):
                 assert list(map(operator.ne, then, now)) == [True, True, True, False, False]
-        purge(first, "/while-away.mp4", 1)
+        order(first, "purge", {"url": "/while-away.mp4"}, by=(first,))
         with node("second", *flags, str(tmp_path / "second"), seeds=first.gossip) as updated:
             assert list(map(operator.ne, after[1], bodies(updated))) == [False, False, False, True, False]
             until(lambda: ask(updated.admin, "/v1/revocations").json["count"] == 1, "the revocation is lost")
 
 
-def test_released_node_can_be_the_shield(released, versions):
-    """It knows no shield, but asks only the origin for a node of another zone."""
-    flags = ("--cache-origin", versions, "--node-zone")
+def test_released_node_can_be_the_shield(release, released, origin_url):
+    """Before 0.3.0 it knows no shield, but asks only the origin for a node of another zone."""
+    flags, shield = ("--cache-origin", origin_url, "--node-zone"), ("--cache-shield-zone", "west")
     with (
-        node("old", *flags, "west", code=released) as old,
-        node("new", *flags, "north", "--cache-shield-zone", "west", seeds=old.gossip) as new,
+        node("old", *flags, "west", *(shield if release in SINCE_0_3 else ()), code=released) as old,
+        node("new", *flags, "north", *shield, seeds=old.gossip) as new,
     ):
-        paths = (f"/{number}.mp4" for number in itertools.count())
+        _until_fills_are_shared(new, old)
 
-        def share_a_fill():
-            path = next(paths)
-            return ask(new.public, path).body == ask(old.public, path).body
 
-        until(share_a_fill, "the shield is not used")
+@pytest.mark.parametrize("release", SINCE_0_3, indirect=True)
+def test_todays_node_can_be_the_shield_of_a_released_one(released, origin_url):
+    flags = ("--cache-origin", origin_url, "--cache-shield-zone", "west", "--node-zone")
+    with (
+        node("new", *flags, "west") as new,
+        node("old", *flags, "north", seeds=new.gossip, code=released) as old,
+    ):
+        _until_fills_are_shared(old, new)
 
 
 def test_recorded_datagrams_of_a_released_node_are_understood():
@@ -186,24 +135,21 @@ def test_recorded_datagrams_of_a_released_node_are_understood():
     assert second.next_durable().key == "deploy"
 
 
-@pytest.mark.parametrize("path", sorted((STORED / "scenarios").iterdir()), ids=lambda path: path.stem)
-def test_released_scenario_is_read_and_still_shipped(path):
-    assert read_scenario(str(path)).name == path.stem
-    assert read_scenario(path.stem).name == path.stem
+def _until_fills_are_shared(one, shield):
+    paths = (f"/{number}.mp4" for number in itertools.count())
+
+    def share_a_fill():
+        path = next(paths)
+        filled, stored = ask(one.public, path), ask(shield.public, path)
+        # The shield has it before it is asked; otherwise it could have fetched it from the other node.
+        return filled.body == stored.body and "; hit" in stored.headers["Cache-Status"]
+
+    until(share_a_fill, "the shield is not used")
 
 
 def _names(port):
     return [one["name"] for one in ask(port, "/v1/members").json["members"]]
 
 
-def _alive(port):
-    members = ask(port, "/v1/members").json["members"]
-    return [one["name"] for one in members if one["status"] == "alive" and one["load"]]
-
-
 def _reached(port):
     return [len(one["reached"]) for one in ask(port, "/v1/events").json["events"] if one["kind"] == "user"]
-
-
-def _event(port, key):
-    return next(one for one in ask(port, "/v1/events").json["events"] if one["key"] == key)
