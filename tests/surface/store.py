@@ -1,0 +1,118 @@
+"""Let the program of a release write the files in stored/VERSION: `PYTHONPATH=tests python -m surface.store VERSION`.
+
+The version must be in `COMMITS`, and nginx installed. Nodes of the release get requests, and these files are kept:
+
+- `state.db`: of a node in a cluster with a second node and one of 0.2.0, whose purges are stored as events;
+- `configmap.json`: the ConfigMap as that node has sent it to a fake API server;
+- `orders.json`: the time, and the orders that the node listed then. Tests set their clock to it, because orders expire;
+- `sessions.json`: the paths to which a node with nginx led players. Their tokens are valid until 2100;
+- `scenarios/`: the shipped ones that differ from all stored ones;
+- `own-scenarios.json`: how the release has read the files in stored/own-scenarios.
+
+If a release adds a kind of order or mark, add it here and to `orders.py`.
+The files of earlier ones stay as they are.
+"""
+
+import asyncio
+import json
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from kubernetes_api.fake_apiserver import FakeApiServer
+from surface.orders import KUBERNETES, WEEK_S, durable_orders, order, orders_at
+from surface.origin import serve_origin
+from surface.processes import NOWHERE, STORED, alive, ask, export, node, until, until_joined
+from surface.sessions import SETTINGS, begin, flags_of, signed
+
+PURGES = (
+    {"url": "/vod/by-url.mp4"},
+    {"url": "/vod/soft.mp4", "soft": True},
+    {"prefix": "/vod/by-prefix/"},
+    {"tag": "final"},
+    {"urls": ["/vod/batch-1.mp4", "/vod/batch-2.mp4"]},
+)
+READ_SCENARIO = """import msgspec, sys
+from loadtest.scenario.load import load
+sys.stdout.buffer.write(msgspec.json.encode(load(sys.argv[1])))"""
+
+
+async def main(version):
+    target, server = STORED / version, FakeApiServer()
+    target.mkdir()
+    await server.start()
+    with TemporaryDirectory() as name, serve_origin() as origin_url:
+        folder = Path(name)
+        code, flags = folder / version, [*flags_of(SETTINGS), "--cache-origin", origin_url]
+        assert export(version, code), f"the git history lacks {version}"
+        assert export("0.2.0", folder / "0.2.0"), "the git history lacks 0.2.0"
+        # The server answers in this thread.
+        listed = await asyncio.to_thread(_give_orders, code, folder, flags, server.kubeconfig(folder))
+        await server.stop()
+        shutil.copy(folder / "state/state.db", target)
+        _write(target / "orders.json", {"time": time.time(), "listed": listed})
+        _write(target / "configmap.json", server.config_map)
+        _write(target / "sessions.json", _begin_sessions(code, folder, flags))
+        _store_scenarios(code, target)
+
+
+def _give_orders(code, folder, flags, kubeconfig):
+    pod = {"KUBECONFIG": str(kubeconfig), "KUBERNETES_SERVICE_HOST": ""}
+    own = ("--node-state-path", folder / "state", *flags_of(KUBERNETES))
+    with (
+        node("first", *flags, *own, code=code, variables=pod) as first,
+        node("second", *flags, seeds=first.gossip, code=code) as second,
+    ):
+        both = (first, second)
+        with node("old", *flags, seeds=first.gossip, code=folder / "0.2.0") as old:
+            until_joined(*both, old)
+            order(old, "purge", {"url": "/vod/by-old-node.mp4", "ttl_s": WEEK_S}, by=(*both, old))
+        until(lambda: "old" not in alive(first), "the old node does not leave")
+        assert ask(first.admin, "/v1/members/old", "DELETE").status == 202
+        for purge in PURGES:
+            order(first, "purge", purge, by=both)
+        order(second, "purge", {"url": "/vod/by-second-node.mp4"}, by=both)
+        order(first, "revocations", {"subscribers": ["unpaid", "paid-late"]}, by=both)
+        order(second, "revocations", {"tokens": [signed("/paid/main.m3u8", "shared")]}, by=both)
+        order(first, "revocations", {"subscribers": ["paid-late"], "undo": True}, by=both)
+        for route, body in (
+            *durable_orders("final"),
+            ("cdns", {"add": "partner", "url": f"{NOWHERE}/partner", "role": "share", "percent": 100}),
+            ("cdns", {"drain": "final"}),
+            ("schedule", {"name": "next-year", "at": time.time() + 300 * 86_400, "expected_peak": 5000}),
+        ):
+            order(first, route, body, by=both)
+        return orders_at(first)
+
+
+def _begin_sessions(code, folder, flags):
+    paths = {"unsigned HLS": "/free/main.m3u8", "unsigned DASH": "/free/main.mpd"}
+    paths["signed DASH"] = signed("/paid/main.mpd", "dash")
+    paths |= {f"signed {key}": signed("/paid/main.m3u8", key, key) for key in ("HS256", "ES256")}
+    paths |= {name: signed("/paid/main.m3u8", name) for name in ("unpaid", "paid-late", "shared")}
+    with node("first", *flags, nginx_folder=folder / "nginx", code=code) as first:
+        return {name: begin(first, path) for name, path in paths.items()}
+
+
+def _store_scenarios(code, target):
+    known = {path.read_bytes() for path in STORED.glob("**/scenarios/*.toml")}
+    (target / "scenarios").mkdir()
+    for path in (code / "loadtest/scenarios").glob("*.toml"):
+        if path.read_bytes() not in known:
+            shutil.copy(path, target / "scenarios")
+    read = {}
+    for path in sorted((STORED / "own-scenarios").iterdir()):
+        command = [sys.executable, "-c", READ_SCENARIO, str(path)]
+        read[path.name] = json.loads(subprocess.check_output(command, cwd=code))
+    _write(target / "own-scenarios.json", read)
+
+
+def _write(path, value):
+    path.write_text(json.dumps(value, indent=1) + "\n", "utf-8")
+
+
+if __name__ == "__main__":
+    asyncio.run(main(sys.argv[1]))
