@@ -24,7 +24,7 @@ _STAYS_BELOW = re.compile(rb"(?!/|.*\.\.)[^:?&\\]*(?:\?.*)?", re.DOTALL)
 _AS_BROWSERS_READ = str.maketrans("\\", "/", "\t\r\n")
 # URI, and names that end with it, such as X-ASSET-URI. Each begins with fixed text, which Python finds fast.
 _HLS_ATTRIBUTES = (re.compile(rb'(URI=")([^"\r\n]+)'), re.compile(rb'(X-ASSET-LIST=")([^"\r\n]+)'))
-_JSON_URI = re.compile(rb'("(?:RELOAD-)?URI"\s*:\s*)("(?:[^"\\]|\\.)*+")')
+_JSON_URI = re.compile(rb'("(?:RELOAD-)?URI"\s*:\s*)("(?>(?:[^"\\]++|\\.)*)")')
 _LEVELS = (b"Period", b"AdaptationSet", b"Representation")  # they can have BaseURLs, as the root can
 _WITH_TEXT = (b"BaseURL", b"Location", b"PatchLocation", b"ContentSteering")
 _SEGMENTS = (
@@ -38,7 +38,8 @@ _OTHERS = (b"SegmentList", b"EventStream", b"UTCTiming")  # with xlink:href, as 
 _REPLACE = b"replace"  # an operation of a patch
 # Not an XML parser: players accept MPDs that are not well-formed, and long timelines need not be read.
 _MPD_TAG = re.compile(
-    rb"""<(?:!--.*?(?:-->|\Z)|(?P<end>/?)(?:[\w.-]+:)?(?P<name>%s)(?=[\s/>])(?:[^<>"']++|"[^"<]*+"|'[^'<]*+')*+>)"""
+    rb"""<(?:!--.*?(?:-->|\Z)|(?P<end>/?)(?:[\w.-]+:)?(?P<name>%s)(?=[\s/>])"""
+    rb"""(?>(?:[^<>"']++|"[^"<]*+"|'[^'<]*+')*)>)"""
     % b"|".join((*_LEVELS, *_WITH_TEXT, *_SEGMENTS, *_OTHERS, _REPLACE)),
     re.DOTALL,
 )
@@ -48,7 +49,7 @@ _MPD_ATTRIBUTE = re.compile(
 )
 _CLOCK = re.compile(rb"(?=.*?urn:mpeg:dash:utc:http).*?\svalue\s*=\s*[\"']([^\"'<>\s]+)", re.DOTALL)
 _REPLACES_LOCATION = re.compile(rb"/(?:Patch)?Location(?:\[\d+\])?(?:/text\(\))?[\"']")
-_MPD_TEXT = re.compile(rb"\s*+([^\s<]*+(?:\s++[^\s<]++)*+)\s*+</")
+_MPD_TEXT = re.compile(rb"\s*+([^\s<]*+(?>(?:\s++[^\s<]++)*))\s*+</")
 _MPD_CDATA = re.compile(rb"\s*+<!\[CDATA\[([^<]*)\]\]>\s*+</")
 
 

@@ -76,16 +76,18 @@ async def _try_stream(url: str, ticket: Ticket, *, route: bool) -> Trial:
     viewer = Viewer(
         ViewerProfile((url,), ticket, route), counters, RateLimit(_RATE, counters), random.Random(), now
     )
+    error: BaseException | None = None
     try:
         async with asyncio.TaskGroup() as group:
             playing = group.create_task(viewer.try_out())
             await _wait_until_played(viewer, counters)
             playing.cancel()
     except* PlaybackError as errors:
-        error: BaseException = errors
-        while isinstance(error, BaseExceptionGroup):
-            error = error.exceptions[0]
-        raise _explain(error, url, has_opened=viewer.stream is not None) from None
+        error = errors
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
+    if error:  # not raised in `except*`, where Python before 3.11.4 wraps it in a group
+        raise _explain(error, url, has_opened=viewer.stream is not None)
     return _describe(viewer, counters)
 
 

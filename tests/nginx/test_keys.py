@@ -52,13 +52,23 @@ FIELDS += [
 RULES = ["all", "none", "only n,start", "except x,end", "only CMCD,n,x,start,CMCDx", "except _HLS_msn,n"]
 
 
+def for_python(pattern):
+    """An expression of nginx. Python before 3.11.5 gets possessive groups wrong, so they become atomic ones."""
+    starts, text = [], ""
+    for token in re.findall(r"\\.|\)[*+]\+|.", pattern.replace("?<edge", "?P<edge")):
+        start = starts.pop() if token[0] == ")" else None
+        starts += [len(text)] if token == "(" else []
+        text = f"{text[:start]}(?>{text[start:]}{token[:2]})" if len(token) == 3 else text + token
+    return text
+
+
 def nginx_query(args, rule="all"):
     """What `query_map` gives for `$args`; None if it has no expression for them."""
     if not args:
         return ""
     for line in query_map("query", QueryRule.parse(rule))[3:-1]:
         pattern, value = re.fullmatch(r' +"~(.*)" "(.*)";', line).groups()
-        if match := re.search(pattern.replace("?<edge", "?P<edge"), args, re.ASCII):
+        if match := re.search(for_python(pattern), args, re.ASCII):
             return re.sub(r"\$(\w+)", lambda name: match[name[1]], value)
     return None
 

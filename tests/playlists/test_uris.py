@@ -61,6 +61,11 @@ def test_token_is_added_to_uris_of_this_cluster(uri, signed):
     assert with_token(mpd.encode()).decode() == mpd.replace(uri, signed or uri)
 
 
+def test_token_is_added_before_the_white_space_of_an_element():
+    mpd = "<MPD><Location>\n  a.mpd{}\n</Location></MPD>"
+    assert with_token(mpd.format("").encode()).decode() == mpd.format(f"?{SIGNED}")
+
+
 def test_mixed_line_ends_give_no_token_to_the_next_line():
     playlist = "#EXTM3U\r\na.ts{}\n#EXTINF:2,\nhttps://ads.example/b.ts\r\n"
     assert with_token(playlist.format("").encode()).decode().split() == playlist.format(f"?{SIGNED}").split()
