@@ -490,7 +490,7 @@ def _create_tracing(config: Config) -> "Tracing":
         from edge.tracing.observer import Tracing  # noqa: PLC0415  # an extra, which may not be installed
     except ModuleNotFoundError as error:
         package = (error.name or "").partition(".")[0]
-        hint = "run `pip install 'edge-coordinator[tracing]'`, or set it to false"
+        hint = "run `pip install '.[tracing]'` in a checkout of edge, or set it to false"
         raise ConfigError(
             "tracing.enabled", f"is true, but the package {package} is not installed", hint
         ) from None

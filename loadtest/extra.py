@@ -13,7 +13,7 @@ _LIBRARIES = ("hdrh", "matplotlib", "numpy", "psutil")
 def require(*libraries: str) -> None:
     """Raise ConfigError if one of these libraries is not installed."""
     if not all(map(find_spec, libraries)):
-        hint = "run `pip install 'edge-coordinator[loadtest]'`, or `make install-loadtest` in a checkout"
+        hint = "in a checkout of edge, run `make install-loadtest` or `pip install '.[loadtest]'`"
         raise ConfigError("loadtest", "needs more libraries", hint)
 
 

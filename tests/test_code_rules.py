@@ -11,6 +11,10 @@ from code_rules import Source
 
 ROOT = Path(__file__).resolve().parent.parent
 DECISIONS = "docs/decisions"
+PAGES = [
+    *ROOT.glob("*.md"),
+    *(one for top in ("docs", "helm", "manifests") for one in (ROOT / top).rglob("*.md")),
+]
 
 
 @cache
@@ -51,9 +55,11 @@ VIOLATIONS = [
     (rules.iterates_over_set, "for x in a.keys() - b: ..."),
     (rules.iterates_over_set, "class A:\n    a: frozenset[str]\n    def f(self):\n        ','.join(self.a)"),
     (rules.iterates_over_set, "class A:\n    def f(self):\n        self.a = set()\n        print(*self.a)"),
+    (rules.possessive_group, "re.compile(b'(?:ab)*+')"),
     (rules.left_over, "pass  # TO" + "DO: later"),
 ]
 ALLOWED = [
+    (rules.possessive_group, "re.compile('(?>(?:ab)*)c*+[()*+]')"),
     (rules.long_function, "def f():\n" + "    pass\n" * 69),
     (rules.impure_core, "import random\ndef f(r: random.Random):\n    return r.random()"),
     (rules.impure_core, "def f(time):\n    return time.now"),
@@ -119,12 +125,8 @@ def broken_links(page, text):
 def test_links_between_pages_work():
     text = '[a](no-such.md#x) <img src="nor.svg"> [b](https://example.org) [c](README.md)'
     assert broken_links(ROOT / "README.md", text) == ["no-such.md", "nor.svg"]
-    pages = [
-        *ROOT.glob("*.md"),
-        *(one for top in ("docs", "helm", "manifests") for one in (ROOT / top).rglob("*.md")),
-    ]
     broken = [
-        f"{page.relative_to(ROOT)}: {link}" for page in pages for link in broken_links(page, page.read_text())
+        f"{page.relative_to(ROOT)}: {link}" for page in PAGES for link in broken_links(page, page.read_text())
     ]
     assert not broken
 
@@ -145,6 +147,19 @@ def test_mentioned_make_targets_exist(page):
     mentioned = mentioned_targets((ROOT / page).read_text("utf-8"))
     assert mentioned
     assert not mentioned - make_targets((ROOT / "Makefile").read_text("utf-8"))
+
+
+def installs_by_name(text):
+    """The commands in a text that would take a package of this project's name from an index."""
+    return re.findall(r"(?:\binstall|\buvx|\buv add)\b[^\n`]*[ '\"]edge[-_]coordinator(?![-/])", text)
+
+
+def test_nothing_tells_users_to_install_the_project_from_an_index():
+    """The name is not ours there."""
+    assert installs_by_name("pip install -U 'edge-coordinator[tracing]'")
+    assert not installs_by_name("pip install edge_coordinator-1.0-py3-none-any.whl")
+    assert not [page for page in PAGES if installs_by_name(page.read_text("utf-8"))]
+    assert not [source.path for source in sources("edge", "loadtest") if installs_by_name(source.text)]
 
 
 LOCKS = [

@@ -51,7 +51,7 @@ async def test_no_trace_headers_are_sent_while_tracing_is_off(running, origin, h
 def test_missing_package_is_reported():
     done = python(_RUN_WITHOUT_PACKAGE)
     assert done.returncode == 2
-    assert "pip install 'edge-coordinator[tracing]'" in done.stderr
+    assert "pip install '.[tracing]'" in done.stderr
 
 
 @pytest.mark.parametrize(

@@ -63,7 +63,7 @@ def test_a_missing_extra_is_one_sentence(command):
     )
     assert done.returncode == 2
     (line,) = done.stderr.splitlines()
-    assert "pip install 'edge-coordinator[loadtest]'" in line
+    assert "pip install '.[loadtest]'" in line
 
 
 @pytest.mark.parametrize(
