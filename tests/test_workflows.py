@@ -13,6 +13,7 @@ ROOT = Path(__file__).resolve().parents[1]
 WORKFLOWS = sorted(ROOT.glob(".github/workflows/*.yml"))
 
 
+@pytest.mark.integration
 @needs("actionlint")
 def test_actionlint_finds_nothing():
     subprocess.run(["actionlint", *WORKFLOWS], cwd=ROOT, check=True)

@@ -108,6 +108,7 @@ async def test_mistakes_change_no_file(tmp_path, monkeypatch, arguments, message
     assert (tmp_path / "used/edge.toml").read_text() == "mine"
 
 
+@pytest.mark.integration
 @needs("systemd-analyze")
 def test_systemd_accepts_the_unit(tmp_path):
     folder = tmp_path / "%Q and a blank"  # systemd knows no specifier %Q

@@ -64,6 +64,7 @@ def test_targets_are_addresses_that_prometheus_can_reach(capsys):
     assert capsys.readouterr().err.startswith("warning: closed is left out")
 
 
+@pytest.mark.integration
 @needs("promtool")
 async def test_promtool_accepts_the_files(tmp_path):
     await run_edge("monitoring", str(tmp_path), "--job=1", r'--runbook-url=https://a/\1 #"{alert}": b')

@@ -32,6 +32,7 @@ def test_queries_and_alerts_use_metrics_of_the_product():
     assert used <= known
 
 
+@pytest.mark.integration
 @needs("promtool")
 def test_queries_are_valid_promql(tmp_path):
     expressions = [filled(one, **VARIABLES) for board in BOARDS for one in board.expressions()]

@@ -101,6 +101,7 @@ def test_no_series_is_exposed_twice(exposed):
         assert len(series) == len({*series})
 
 
+@pytest.mark.integration
 @needs("promtool")
 def test_promtool_accepts_the_metrics(exposed):
     for text in exposed[1]:
