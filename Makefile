@@ -12,6 +12,7 @@ E2E_EXEC ?=
 
 VENV := .venv
 BIN := $(VENV)/bin
+HOST_PYTHON := $(or $(PYTHON),python3)
 PYTEST := PYTHONHASHSEED=0 $(BIN)/python -m pytest
 PACKAGES := $(patsubst %/__init__.py,%,$(wildcard edge/__init__.py loadtest/__init__.py))
 
@@ -25,7 +26,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 .PHONY: help install install-loadtest run monitoring test integration sim check tools ci bench comparison speed swarm fuzz soak chart metrics settings
-.PHONY: dist release image loadtest-image image-test e2e e2e-kind try-kubernetes clean lock
+.PHONY: dist release image loadtest-image image-test e2e e2e-smoke e2e-kind try-kubernetes clean lock
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -38,7 +39,7 @@ run: $(VENV)/.installed  ## the demo: eight cities, a live stream, viewers and t
 	@$(BIN)/edge demo $(ARGS)
 
 try-kubernetes:  ## the chart on a kind or minikube cluster of its own: a stream, the live page, Grafana (ARGS=--help)
-	@$(or $(PYTHON),python3) manifests/try_kubernetes.py $(ARGS)
+	@$(HOST_PYTHON) manifests/try_kubernetes.py $(ARGS)
 
 monitoring: $(VENV)/.installed-dev  ## run Prometheus with the alerts next to `make run`; needs prometheus
 	@$(BIN)/python .ci/monitor.py $(ARGS)
@@ -62,7 +63,7 @@ ci:  ## tools, check, test, sim and integration, with no test skipped
 check: $(VENV)/.installed-dev  ## format, lint, types, layers, lock files
 	@$(BIN)/ruff format --check
 	@$(BIN)/ruff check
-	@$(BIN)/mypy $(PACKAGES)
+	@$(BIN)/mypy $(PACKAGES) manifests/try_kubernetes.py .ci/image.py
 	@$(BIN)/lint-imports --no-logo
 	@! grep -nE '://|^ *-(i|f|-[a-z-]*(index|find-links|host))' requirements*.lock loadtest/requirements.lock \
 	  || { echo 'a lock file names a registry: see the lines above; `make lock` writes it without'; exit 1; }
@@ -106,13 +107,13 @@ release: dist  ## publish them as a release on GitHub (TAG=v1.2.3); needs gh
 	gh release create "$$TAG" --verify-tag --title "$$TAG" --notes-file dist/NOTES.md dist/edge* dist/SHA256SUMS
 
 image:  ## the container image and its bill of materials, in build/; needs docker, podman or buildah
-	@.ci/image
+	@$(HOST_PYTHON) .ci/image.py
 
 loadtest-image:  ## the same, and an image for `edge loadtest`, for manifests/loadtest
-	@.ci/image loadtest
+	@$(HOST_PYTHON) .ci/image.py loadtest
 
-image-test: $(VENV)/.installed-dev  ## build the image twice, compare, and run it as a pod would; as root on Debian
-	@$(BIN)/python -m pytest tests/image/built $(ARGS)
+image-test: $(VENV)/.installed-dev  ## build the image twice with each builder, compare, and run it as a pod would; needs `make tools`
+	@$(PYTEST) tests/image/built $(ARGS)
 
 e2e: $(VENV)/.installed-dev loadtest-image  ## the chart on a real cluster: KUBECONFIG=… E2E_LOAD='kind load image-archive'
 	@test -n "$(E2E_LOAD)" || { echo "E2E_LOAD is not set: name the command that puts an image archive on the cluster"; exit 2; }
@@ -120,7 +121,10 @@ e2e: $(VENV)/.installed-dev loadtest-image  ## the chart on a real cluster: KUBE
 	$(E2E_LOAD) build/edge-loadtest-image.tar
 	@$(E2E_EXEC) $(BIN)/python -m pytest tests/kube $(ARGS)
 
-e2e-kind:  ## the same on a kind cluster of its own, removed afterwards; needs kind, kubectl, helm and docker
+e2e-smoke: $(VENV)/.installed-dev  ## the trial, the recommended values and an update, on a cluster of E2E_CLUSTER (.ci/e2e)
+	@.ci/e2e smoke $(ARGS)
+
+e2e-kind:  ## `make e2e` on a kind cluster of its own, removed afterwards; needs kind, kubectl, helm and docker
 	@mkdir -p build
 	kind create cluster --config manifests/kind-config.yaml --kubeconfig build/kind.conf --wait 3m
 	@$(MAKE) e2e KUBECONFIG=$(CURDIR)/build/kind.conf E2E_LOAD='kind load image-archive --name edge'; \

@@ -1,13 +1,10 @@
-"""Prints the sizes in an image archive, and extracts the image's SBOM.
-
-    python3 image_archive.py ARCHIVE SBOM
+"""Prints the sizes in an image archive, and extracts the image's SBOM, for image.py.
 
 Reads archives of `docker save` and `buildah push … docker-archive:`.
 """
 
 import json
 import pathlib
-import sys
 import tarfile
 import zlib
 from concurrent.futures import ThreadPoolExecutor
@@ -55,12 +52,8 @@ def main(path: pathlib.Path, sbom: pathlib.Path) -> None:
         layers = layers_of(archive)
     with ThreadPoolExecutor() as pool:
         sizes = list(pool.map(lambda layer: compressed_bytes(path, layer), layers))
-    for layer, size in zip(layers, sizes, strict=True):
+    for layer, size in zip(layers, sizes):
         print(f"  layer {layer.removesuffix('.tar')[-64:][:12]}: {size / 1e6:.1f} MB compressed")
     count = len(json.loads(sbom.read_bytes())["components"])
     print(f"{path}: {sum(sizes) / 1e6:.1f} MB compressed")
     print(f"{sbom}: {count} components")
-
-
-if __name__ == "__main__":
-    main(pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]))

@@ -69,7 +69,13 @@ def test_chart_and_images_have_the_version_of_the_package():
     chart = ROOT / "helm/edge/Chart.yaml"
     fields = yaml.safe_load(chart.read_text("utf-8"))
     assert fields["version"] == fields["appVersion"] == VERSION
-    for file in (chart, ROOT / "loadtest/Containerfile", *ROOT.glob("manifests/**/*.*")):
+    assert f"\nARG VERSION={VERSION}\n" in (ROOT / "Containerfile").read_text("utf-8")
+    for file in (
+        chart,
+        ROOT / "loadtest/Containerfile",
+        ROOT / "manifests/README.md",
+        *ROOT.glob("manifests/**/*.yaml"),
+    ):
         tags = re.findall(r"localhost/edge(?:-loadtest)?:([\d.]+)", file.read_text("utf-8"))
         assert set(tags) <= {VERSION}, file
 

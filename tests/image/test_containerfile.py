@@ -41,6 +41,10 @@ def problems(text):
         "the entry point needs no shell": last.get("ENTRYPOINT", "").startswith("["),
         "the last stage runs nothing": "RUN" not in last,
         "packages are locked": locked and all(locked),
+        "it needs no BuildKit": not re.search(
+            r"(?m)^(# *syntax *=|RUN --|(COPY|ADD) .*--(?!from=|chown=)|\w+ .*<<)", text
+        ),
+        "no argument is called SOURCE_DATE_EPOCH": "ARG SOURCE_DATE_EPOCH" not in text,
         "nothing is downloaded": not re.search(r"(?m)^ADD |curl |wget ", text),
         "there are no secrets": not re.search(
             r"(?i)(password|passwd|secret|token|api_?key|private_?key)[a-z_]*\s*=", text
@@ -69,12 +73,20 @@ def test_the_containerfiles_follow_the_rules():
         ("--require-hashes", "", "packages are locked"),
         ("--no-index", "", "packages are locked"),
         ("EXPOSE", "ADD https://example.org/x /x\nEXPOSE", "nothing is downloaded"),
+        ("RUN if", "RUN --mount=type=cache,target=/wheels if", "it needs no BuildKit"),
+        ("COPY --from=build", "COPY --from=build --link", "it needs no BuildKit"),
+        ("ARG FILE_TIME_S", "ARG SOURCE_DATE_EPOCH", "no argument is called SOURCE_DATE_EPOCH"),
         ("PYTHONDONTWRITEBYTECODE=1", "ADMIN_TOKEN=hunter2", "there are no secrets"),
     ],
 )
 def test_a_broken_rule_is_found(old, new, rule):
     assert old in CONTAINERFILE
     assert rule in problems(CONTAINERFILE.replace(old, new))
+
+
+def test_docker_finds_the_containerfile():
+    assert (ROOT / "Dockerfile").read_text("utf-8") == CONTAINERFILE
+    assert is_copied("Containerfile"), "without BuildKit, Docker follows the link in its copy of the folder"
 
 
 def is_copied(path):

@@ -1,25 +1,32 @@
-"""Builds the image twice, from copies of the same sources, and unpacks it."""
+"""Builds the image twice with each builder, from copies of the same sources, and unpacks it."""
 
-import os
 import shutil
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from image.archive import Archive
+from image.builders import BUILDERS, make_image
 
 ROOT = Path(__file__).resolve().parents[3]
 SOURCES = (
-    *(".ci", ".dockerignore", "Containerfile", "LICENSE", "README.md", "edge", "loadtest", "pyproject.toml"),
+    *(
+        ".ci",
+        ".dockerignore",
+        "Containerfile",
+        "LICENSE",
+        "Makefile",
+        "README.md",
+        "edge",
+        "loadtest",
+        "pyproject.toml",
+    ),
     *("helm", "requirements-tracing.lock", "requirements.lock"),
 )
-EPOCH_S = "1767225600"  # 2026-01-01
-BUILD_S = 800  # on a busy machine; usually it takes about 70
 
 
-@pytest.fixture(scope="session")
-def build(tmp_path_factory):
+@pytest.fixture(scope="session", params=BUILDERS)
+def build(request, tmp_path_factory):
     """Builds the image from the current sources and some files that must not get into it."""
     sources = tmp_path_factory.mktemp("image") / "sources"
     sources.mkdir()
@@ -36,9 +43,7 @@ def build(tmp_path_factory):
         folder = tmp_path_factory.mktemp("image")
         tree, out = folder / "tree", folder / "out"
         shutil.copytree(sources, tree, copy_function=shutil.copy)  # with new timestamps
-        settings = {"BUILDER": "buildah", "BASE": "debian", "OUT": str(out), "SOURCE_DATE_EPOCH": EPOCH_S}
-        options = {"env": os.environ | settings, "capture_output": True, "text": True, "timeout": BUILD_S}
-        done = subprocess.run([tree / ".ci/image"], check=False, **options)
+        done = make_image(request.param, tree, out, BASE="debian")
         assert done.returncode == 0, done.stdout + done.stderr
         return Archive(out / "edge-image.tar", out / "edge-image.sbom.json", done.stdout)
 
