@@ -9,7 +9,7 @@ from virtual_time import CLOCK
 TESTS = Path(__file__).parent
 # All tests in these folders get the marker. Elsewhere, a test has it itself.
 FOLDERS = {
-    "integration": ("helm", "live_demo", "netns", "players", "processes"),
+    "integration": ("helm", "live_demo", "manifests", "netns", "players", "processes"),
     "sim": ("clusters", "leaks", "loadtest/report", "loadtest/sim", "swarm"),
 }
 _MARKERS = {TESTS / folder: marker for marker, folders in FOLDERS.items() for folder in folders}

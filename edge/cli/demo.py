@@ -9,6 +9,7 @@ from edge.cli.service import run_service
 from edge.demo.audience import run_viewers
 from edge.demo.supervisor import DemoSettings, run_demo
 from edge.demo.viewers import ViewerSettings
+from edge.model import Address
 
 
 @click.command(epilog=examples("edge demo", "edge demo --viewers 1000 --open"))
@@ -54,6 +55,12 @@ def demo(viewers: int, seed: int, arrive_s: float, browser: bool) -> None:
 @click.option(
     "--match-url", default="", metavar="URL", help="Says how many of the viewers watch at the moment."
 )
+@click.option(
+    "--connect-to",
+    multiple=True,
+    metavar="HOST:PORT=HOST:PORT",
+    help="Send the requests for the first address to the second.",
+)
 @click.option("--exit-with-parent", is_flag=True)
 def demo_viewers(
     nodes: tuple[str, ...],
@@ -62,6 +69,7 @@ def demo_viewers(
     seed: int,
     arrive_s: float,
     match_url: str,
+    connect_to: tuple[str, ...],
     exit_with_parent: bool,
 ) -> None:
     """Simulated viewers that really fetch playlists and segments; prints counts as JSON lines."""
@@ -72,6 +80,10 @@ def demo_viewers(
         arrive_s=arrive_s,
         shares={zone: float(share) for zone, _, share in (text.partition("=") for text in shares)},
         match_url=match_url,
+        connect_to={
+            address: Address.parse(other, "--connect-to")
+            for address, _, other in (text.partition("=") for text in connect_to)
+        },
     )
 
     async def work(stop: asyncio.Event) -> None:

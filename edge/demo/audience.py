@@ -11,7 +11,7 @@ import orjson
 from edge.demo.cluster import fetch
 from edge.demo.viewers import Viewer, ViewerContext, ViewerCounts, ViewerSettings
 from edge.http_client import create_client
-from edge.model import ConfigError
+from edge.model import Address, ConfigError
 
 REPORT_EVERY_S = 2.0
 _STEP_S = 0.25
@@ -78,8 +78,9 @@ async def run_viewers(
     """Run the audience until `stop`; prints counters as JSON every `REPORT_EVERY_S`."""
     counts = ViewerCounts()
     connector = aiohttp.TCPConnector(limit=_CONNECTIONS)
+    middlewares = (_connect_to(settings.connect_to),) if settings.connect_to else ()
     async with (
-        create_client(connector=connector, timeout=_TIMEOUT) as session,
+        create_client(connector=connector, timeout=_TIMEOUT, middlewares=middlewares) as session,
         asyncio.TaskGroup() as group,
     ):
         audience = Audience(ViewerContext(settings, session, counts), group)
@@ -90,6 +91,19 @@ async def run_viewers(
             task.cancel()
         audience.resize(0)
     return counts
+
+
+def _connect_to(addresses: Mapping[str, Address]) -> aiohttp.ClientMiddlewareType:
+    """Sends requests to other addresses, also after redirects. Responses keep their URL, as with curl's option."""
+
+    async def send(
+        request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
+    ) -> aiohttp.ClientResponse:
+        if address := addresses.get(f"{request.url.host}:{request.url.port}"):
+            request.url = request.url.with_host(address.host).with_port(address.port)
+        return await handler(request)
+
+    return send
 
 
 async def _arrive(settings: ViewerSettings) -> AsyncIterator[int]:

@@ -29,6 +29,7 @@ from edge.demo.player import (
     read_cap_kbps,
     resolve_url,
 )
+from edge.model import Address
 
 SESSION_MEAN_S = 120.0  # then the viewer is replaced by a new one
 SESSION_MIN_S = 10.0
@@ -55,6 +56,8 @@ class ViewerSettings:
     path: str = "/live/main.m3u8"
     shares: Mapping[str, float] = field(default_factory=dict)  # of the viewers by zone; empty: equal shares
     match_url: str = ""  # says how many of `viewers` watch at the moment; empty: all, after `arrive_s`
+    # Where to connect in place of the HOST:PORT of a URL, for addresses that only the user's machine can reach.
+    connect_to: Mapping[str, Address] = field(default_factory=dict)
 
 
 @dataclass(slots=True)

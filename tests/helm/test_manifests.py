@@ -5,12 +5,15 @@ import runpy
 
 import pytest
 
-from helm.render import MANIFESTS, NEWEST, OLDEST, ROOT, Rendered, parse, render
+from edge.cli.demo import demo_viewers
+from helm.render import MANIFESTS, NEWEST, OLDEST, ROOT, Rendered, merged, parse, render, values_of
 from helm.validate import errors, restricted_violations, schema_errors
 from loadtest.drive.play_command import play_command
+from trial.cluster import ZONE_LABEL, check_pod, missing_zones
+from trial.forwards import POD_PORTS
+from trial.image import Image
 
 README = (MANIFESTS / "README.md").read_text("utf-8")
-TRIAL = runpy.run_path(str(MANIFESTS / "try_kubernetes.py"))
 
 
 def objects(*paths):
@@ -86,19 +89,40 @@ def test_drive_machines_have_consistent_settings():
 
 def test_quick_start_forwards_the_ports_that_pods_advertise():
     made = render(MANIFESTS / "kind-values.yaml")
-    assert made.pod_env["EDGE_PUBLIC_ADVERTISE"] == f"http://127.0.0.1:{TRIAL['POD_PORTS'][1]}"
+    assert made.pod_env["EDGE_PUBLIC_ADVERTISE"] == f"http://127.0.0.1:{POD_PORTS[1]}"
     assert {one["spec"].get("type", "ClusterIP") for one in made.all("Service")} == {"ClusterIP"}
+
+
+def test_viewers_of_the_quick_start_reach_forwarded_ports_by_the_services_of_the_pods():
+    def options(**public):
+        made = render(merged(values_of(MANIFESTS / "kind-values.yaml"), {"public": public}))
+        (container,) = made.one("Deployment", "viewers")["spec"]["template"]["spec"]["containers"]
+        return made, demo_viewers.make_context("demo-viewers", container["args"][1:]).params
+
+    made, given = options()
+    services = [
+        (one["metadata"]["name"], one["spec"]["ports"][0]["port"]) for one in made.all("Service", "pod")
+    ]
+    assert [port for _, port in services] == list(POD_PORTS[:3])
+    assert given["connect_to"] == tuple(f"127.0.0.1:{port}={name}:{port}" for name, port in services)
+    assert given["viewers"] < 2 * made.config().node.capacity, "two pods can carry them"
+    assert options(template="https://{pod}.example.com")[1]["connect_to"] == ()
+
+
+def test_quick_start_checks_the_image_with_a_restricted_pod():
+    pod = check_pod(Image(None, "localhost/edge:1", ""), "worker")
+    assert not [*schema_errors(pod, OLDEST), *restricted_violations(pod["spec"])]
 
 
 def test_quick_start_has_three_zones_with_kind_and_minikube():
     (cluster,) = parse((MANIFESTS / "kind-config.yaml").read_text("utf-8"))
-    zones = [one["labels"][TRIAL["ZONE_LABEL"]] for one in cluster["nodes"] if one["role"] == "worker"]
+    zones = [one["labels"][ZONE_LABEL] for one in cluster["nodes"] if one["role"] == "worker"]
     assert zones == ["mumbai", "pune", "delhi"]
 
     def node(name, labels=(), **spec):
         return {"metadata": {"name": name, "labels": dict(labels)}, "spec": spec}
 
     control_plane = node("control-plane", taints=[{"key": "node-role.kubernetes.io/control-plane"}])
-    assert TRIAL["missing_zones"]([control_plane, node("worker", cluster["nodes"][1]["labels"])]) == {}
+    assert missing_zones([control_plane, node("worker", cluster["nodes"][1]["labels"])]) == {}
     names = ["edge-trial", "edge-trial-m02", "edge-trial-m03"]
-    assert TRIAL["missing_zones"](list(map(node, names))) == dict(zip(names, zones, strict=True))
+    assert missing_zones(list(map(node, names))) == dict(zip(names, zones, strict=True))

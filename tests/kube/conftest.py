@@ -1,6 +1,7 @@
 """End-to-end tests with the real chart and image on a real cluster. `make e2e` prepares both; see the Makefile.
 
 KUBECONFIG            the cluster
+E2E_LOAD              command that puts an image archive on the cluster; the trial builds one with Docker or Podman
 E2E_FAULTS            program that stops machines, cuts off zones and pauses the API server (faults.py). Without it the
                       tests that need it are deselected. So is the autoscaler's if the cluster has no metrics
 E2E_NFT=1             `nft` here filters what pods send each other. Without it the test that needs it is deselected

@@ -5,7 +5,7 @@ import json
 import signal
 import sys
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 
 import pytest
 
@@ -99,12 +99,12 @@ def test_helm_test_fails_if_the_public_address_does_not_play(production):
     reader.run(f"{UPGRADE} -f production.yaml -f small.yaml && helm test edge")
 
 
-def start_viewers(production, stack, signed_url):
+def start_viewers(production, stack, url, options):
     """The load test and ffmpeg. Viewers differ only in the address that Traefik reports."""
     folder, ca_file = production.folder, production.authority.ca_file
     (folder / "addresses").write_text("".join(f"198.51.100.{number}\n" for number in range(VIEWERS)))
     command = [sys.executable, "-m", "edge", "loadtest", STREAM, f"--viewers={VIEWERS}", "--duration=30m"]
-    command += [f"--key-file={folder / 'signer.json'}", f"--ca-file={ca_file}", "--cmcd=off", "--workers=1"]
+    command += [*options, f"--ca-file={ca_file}", "--cmcd=off", "--workers=1"]
     command += [f"--tokens={folder / 'addresses'}", "--header=X-Forwarded-For: {token}"]
     command += [f"--out={folder / 'report'}", "--no-page"]
     ffmpeg = [
@@ -115,7 +115,7 @@ def start_viewers(production, stack, signed_url):
         "-progress",
         folder / "progress",
         "-i",
-        signed_url,
+        url,
     ]
     ffmpeg += ["-map", "0:p:0", "-c", "copy", "-f", "null", "-"]
     return [
@@ -140,32 +140,15 @@ def assert_counted(production, note, when):
     note(f"{until(counted, 90, f'viewers are counted within 5% {when}'):.0f} viewers counted {when}")
 
 
-def test_signed_viewers_play_through_updates_and_scaling(production, note):
-    reader, release, traefik = production.reader, production.release, production.traefik
-    signed_url = reader.follow("Require signed URLs").split()[-1]
-    production.wait_for_pods(PODS)
-    with traefik.outside(
-        production.folder / "curl.log", "curl", "-skf", "--noproxy", "*", STREAM
-    ) as unsigned:
-        unsigned.wait(30)
-    until(lambda: traefik.statuses()[403] == 1, 10, "a viewer without a token is refused")
-    before = traefik.statuses()
+@contextmanager
+def watched(production, note, url, *options):
+    """Viewers and ffmpeg play during the block, without a failed request."""
+    traefik, before = production.traefik, production.traefik.statuses()
     with ExitStack() as stack:
-        viewers, ffmpeg = start_viewers(production, stack, signed_url)
+        viewers, ffmpeg = start_viewers(production, stack, url, options)
         assert_counted(production, note, "at the start")
         began, began_at_s = time.time(), played_s(production)
-        uids = {pod.uid for pod in release.pods()}
-        reader.run(SECTIONS["Update and roll back"][0].strip() + " --set podAnnotations.version=next")
-        production.wait_for_pods(PODS)
-        assert not uids & {pod.uid for pod in release.pods()}
-        assert_counted(production, note, "after the update")
-        reader.follow("Update and roll back", 1)
-        production.wait_for_pods(PODS)
-        reader.run(SECTIONS["Prepare for a match"][0].replace("=20", "=4,autoscaling.maxReplicas=4"))
-        production.wait_for_pods(4)
-        reader.run(f"{UPGRADE} --set autoscaling.enabled=false,autoscaling.maxReplicas=2,replicas=2")
-        production.wait_for_pods(2)
-        assert_counted(production, note, "after the scale-down")
+        yield
         took_s, ffmpeg_s = time.time() - began, played_s(production) - began_at_s
         assert ffmpeg.poll() is None
         statuses = traefik.statuses() - before
@@ -180,6 +163,44 @@ def test_signed_viewers_play_through_updates_and_scaling(production, note):
     assert statuses[200] > VIEWERS * took_s / 4
     assert ffmpeg_s > took_s - 15
     assert "HTTP error" not in (production.folder / "ffmpeg.log").read_text()
+
+
+def update(production):
+    """Replace all pods with the README's command."""
+    uids = {pod.uid for pod in production.release.pods()}
+    production.reader.run(
+        f"{SECTIONS['Update and roll back'][0].strip()} --set podAnnotations.version=v{time.time_ns()}"
+    )
+    production.wait_for_pods(PODS)
+    assert not uids & {pod.uid for pod in production.release.pods()}
+
+
+@pytest.mark.smoke
+def test_viewers_play_through_an_update(production, note):
+    with watched(production, note, STREAM):
+        update(production)
+    production.reader.run("helm test edge")
+
+
+def test_signed_viewers_play_through_updates_and_scaling(production, note):
+    reader, traefik = production.reader, production.traefik
+    signed_url = reader.follow("Require signed URLs").split()[-1]
+    production.wait_for_pods(PODS)
+    with traefik.outside(
+        production.folder / "curl.log", "curl", "-skf", "--noproxy", "*", STREAM
+    ) as unsigned:
+        unsigned.wait(30)
+    until(lambda: traefik.statuses()[403] == 1, 10, "a viewer without a token is refused")
+    with watched(production, note, signed_url, f"--key-file={production.folder / 'signer.json'}"):
+        update(production)
+        assert_counted(production, note, "after the update")
+        reader.follow("Update and roll back", 1)
+        production.wait_for_pods(PODS)
+        reader.run(SECTIONS["Prepare for a match"][0].replace("=20", "=4,autoscaling.maxReplicas=4"))
+        production.wait_for_pods(4)
+        reader.run(f"{UPGRADE} --set autoscaling.enabled=false,autoscaling.maxReplicas=2,replicas=2")
+        production.wait_for_pods(2)
+        assert_counted(production, note, "after the scale-down")
     reader.run("helm test edge")
 
 

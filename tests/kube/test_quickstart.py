@@ -2,98 +2,49 @@
 
 import json
 import re
-import shutil
-import signal
 import socket
 import subprocess
-import sys
 import urllib.request
-from pathlib import Path
 from urllib.parse import urljoin
 
 import pytest
 
-from helm.render import MANIFESTS, ROOT
-from kube.commands import kubectl, until
+from helm.render import CHART, merged
+from kube.clients import json_logs
+from kube.commands import get, kubectl, until
 from kube.releases import READY_S, SMALL, Release, images
+from kube.test_monitoring import forwarded, get_json
+from manifests.machine import Machine
+from trial.prerequisites import ENGINES, engine_problem
 
-ARCHIVE = ROOT / "build/edge-image.tar"
 POD_PORTS = (30000, 30001, 30002)
-USER_KUBECONFIG = "the user's own kubeconfig, which no program may read or change"
+VIEWERS = 60
 
-
-class Trial:
-    """Runs the command on a machine that has only the programs of `install`."""
-
-    def __init__(self, folder):
-        self.folder = folder
-        self.process = None
-        (folder / "bin").mkdir()
-        (folder / "user-kubeconfig").write_text(USER_KUBECONFIG)
-        (folder / "kubeconfig").write_text(kubectl("config", "view", "--minify", "--flatten", "-o", "json"))
-        (folder / "values.json").write_text(json.dumps(SMALL | images()))
-
-    def install(self, *programs):
-        mock = Path(__file__).with_name("mock_cluster_tool.py").read_text()
-        for name in programs:
-            path = self.folder / "bin" / name
-            if name in ("kind", "minikube"):
-                path.write_text(f"#!{sys.executable}\n{mock}")
-                path.chmod(0o755)
-            else:
-                path.symlink_to(shutil.which(name))
-
-    def start(self, *options):
-        """Wait until it has printed the addresses or has ended; returns its output."""
-        command = [
-            sys.executable,
-            MANIFESTS / "try_kubernetes.py",
-            "--image",
-            ARCHIVE,
-            "--folder",
-            self.folder,
-        ]
-        env = {
-            "PATH": str(self.folder / "bin"),
-            "HOME": str(self.folder),
-            "MOCK_FOLDER": str(self.folder),
-            "KUBECONFIG": str(self.folder / "user-kubeconfig"),
-            "HELM_KUBEAPISERVER": "https://127.0.0.1:1",
-        }
-        output = self.folder / "output"
-        with output.open("w") as file:
-            self.process = subprocess.Popen(
-                [*command, "--values", self.folder / "values.json", *options],
-                env=env,
-                stdout=file,
-                stderr=file,
-            )
-        until(
-            lambda: self.process.poll() is not None or "--remove" in output.read_text(), READY_S, "it is up"
-        )
-        return output.read_text()
-
-    def stop(self):
-        self.process.send_signal(signal.SIGINT)
-        return self.process.wait(30)
-
-    def take_calls(self):
-        """Program and subcommand of the calls of the mocks since the last time."""
-        path = self.folder / "calls"
-        calls = (
-            [" ".join(line.split()[:2]) for line in path.read_text().splitlines()] if path.exists() else []
-        )
-        path.unlink(missing_ok=True)
-        return calls
+pytestmark = pytest.mark.timeout(1200)
 
 
 @pytest.fixture
-def trial(tmp_path):
-    trial = Trial(tmp_path)
-    yield trial
-    if trial.process:
-        trial.stop()
-    assert (tmp_path / "user-kubeconfig").read_text() == USER_KUBECONFIG
+def machine(tmp_path):
+    """With the Docker or Podman of this machine."""
+    machine = Machine(tmp_path)
+    machine.install("kubectl", "helm")
+    machine.install_mocks("kind", "minikube", next(name for name in ENGINES if not engine_problem(name)))
+    (tmp_path / "kubeconfig").write_text(kubectl("config", "view", "--minify", "--flatten", "-o", "json"))
+    (tmp_path / "values.json").write_text(json.dumps(merged(SMALL, images())))
+    yield machine
+    machine.close()
+
+
+def start(machine, release, *options):
+    return machine.start(
+        f"--namespace={release.namespace}", f"--values={machine.folder}/values.json", *options
+    )
+
+
+def steps(machine):
+    """What the trial has asked of the mocks to get a cluster with the image."""
+    calls = machine.take_calls("create", "start", "export", "load", "image", "delete")
+    return [call[1] for call in calls if call[1:3] != ["image", "inspect"]]
 
 
 def printed(output, name):
@@ -136,52 +87,98 @@ def check_addresses(output):
     return {one["name"]: one for one in json.loads(fetch(f"{page}v1/view", token)[1])["members"]}
 
 
-def test_from_nothing_to_three_addresses_and_back(trial, new_namespace):
+def check_viewers(release):
+    """All pods have viewers, who get their segments, and Prometheus has their number."""
+    (pod,) = get("pods", "-n", release.namespace, "-l", "app.kubernetes.io/component=viewers")
+
+    def totals():
+        return json_logs(release, pod["metadata"]["name"], 0)[-1][1]
+
+    with forwarded(release, "prometheus", 9090) as url:
+
+        def are_counted():
+            series = get_json(f"{url}/api/v1/query?query=edge_streams")["data"]["result"]
+            counts = [float(one["value"][1]) for one in series]
+            return len(counts) == 3 and min(counts) > 0 and abs(sum(counts) / VIEWERS - 1) < 0.25
+
+        until(are_counted, 120, "Prometheus has the viewers of all pods")
+    before = totals()
+    until(lambda: totals()["segments"] > before["segments"] + 2 * VIEWERS, 60, "the viewers get segments")
+    assert totals()["failures"] == before["failures"]
+
+
+@pytest.mark.smoke
+def test_from_the_sources_to_a_match_at_three_addresses(machine, new_namespace):
     release = Release(new_namespace("quickstart"))
-    namespace = f"--namespace={release.namespace}"
-    trial.install("kind", "minikube", "kubectl", "helm")
+    (machine.folder / "failing-load").touch()
     with socket.create_server(("127.0.0.1", 7701)):  # as while `make run` runs
-        output = trial.start(namespace)
+        output = start(machine, release)
         assert printed(output, "live page") == "http://127.0.0.1:7702/"
-    assert trial.take_calls() == ["kind get", "kind create", "kind load"]
+    assert steps(machine) == ["create", "load", "load"]
     members = check_addresses(output)
     assert {pod.name: release.zone(pod) for pod in release.pods()} == {
         name: member["zone"] for name, member in members.items()
     }
     assert "Succeeded" in release.helm("status")  # the phase of its tests
+    check_viewers(release)
+    assert machine.stop() == 0
+    for port in (*POD_PORTS, 30080, 7702, 3000):
+        socket.create_server(("127.0.0.1", port)).close()
 
+
+@pytest.mark.smoke
+def test_load_that_fails_without_an_error_is_noticed(machine, new_namespace):
+    release = Release(new_namespace("quickstart"))
+    for number in range(3):
+        (machine.folder / f"failing-load-{number}").touch()
+    output = start(machine, release, "--tool=minikube", f"--image={machine.empty_archive()}")
+    assert re.search(r"try-kubernetes: the image did not reach \S+, \S+, \S+, 3 times", output), output
+    assert (machine.process.returncode, steps(machine)) == (1, ["start", "image", "image", "image"])
+    assert not release.pods()
+
+
+def test_it_follows_the_pods_and_goes_on_after_a_stop(machine, new_namespace):
+    release = Release(new_namespace("quickstart"))
+    output = start(machine, release)
+    check_addresses(output)
     first = release.pod("edge-0")  # it has the stream's address, the page, and a port of its own
     kubectl("delete", "pod", first.name, "-n", release.namespace)
     until(lambda: release.is_replaced(first), READY_S, "edge-0 is back")
     check_addresses(output)
-    assert trial.stop() == 0
-    for port in (*POD_PORTS, 30080, 7702, 3000):
-        socket.create_server(("127.0.0.1", port)).close()
+    assert (machine.stop(), steps(machine)) == (0, ["create", "load"])
 
     pods = {pod.uid for pod in release.pods()}
-    for options, calls in (
-        ((), ["kind get", "kind export", "kind load"]),
-        (("--tool=minikube",), ["minikube start", "minikube image"]),
+    for options, expected in (
+        ((), ["start", "export", "load"]),
+        (("--tool=minikube", f"--image={machine.folder}/edge-trial.tar"), ["start", "image"]),
     ):
-        check_addresses(trial.start(namespace, *options))
-        assert trial.stop() == 0
-        assert trial.take_calls() == calls
+        (machine.folder / "stopped").touch()
+        check_addresses(start(machine, release, *options))
+        assert (machine.stop(), steps(machine)) == (0, expected)
     assert {pod.uid for pod in release.pods()} == pods
 
-    trial.start("--remove")
-    assert (trial.process.returncode, trial.take_calls()) == (0, ["kind delete"])
-    assert not (trial.folder / "edge-trial.kubeconfig").exists()
+    machine.start("--remove")
+    assert (machine.process.returncode, steps(machine)) == (0, ["delete"])
+    assert not (machine.folder / "edge-trial.kubeconfig").exists()
 
 
-def test_all_missing_programs_are_named(trial):
-    trial.install("kubectl")
-    output = trial.start()
-    assert trial.process.returncode == 1
-    assert re.findall(r"(\w+) \(https://", output) == ["kind", "minikube", "helm"]
-
-
-def test_busy_port_of_a_pod_is_reported_before_anything_is_created(trial):
-    trial.install("minikube", "kubectl", "helm")
-    with socket.create_server(("127.0.0.1", 30001)):
-        assert "port 30001 is in use" in trial.start()
-    assert (trial.process.returncode, trial.take_calls()) == (1, [])
+def test_it_goes_on_after_helm_was_killed(machine, new_namespace):
+    release = Release(new_namespace("quickstart"))
+    with subprocess.Popen(
+        [
+            "helm",
+            "install",
+            "edge",
+            CHART,
+            "-n",
+            release.namespace,
+            "--wait",
+            "--set=image.pullPolicy=Never,nginx.image.pullPolicy=Never",
+        ]
+    ) as helm:
+        try:
+            until(release.pods, 60, "Helm has begun")
+        finally:
+            helm.kill()
+    assert "pending-install" in release.helm("status")
+    check_addresses(start(machine, release))

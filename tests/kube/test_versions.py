@@ -8,6 +8,7 @@ from helm.render import CHART, render
 from kube.clients import ORIGIN_URL, Viewers, origin_of
 from kube.commands import apply, until
 from kube.releases import Release
+from surface.processes import COMMITS
 
 VIEWERS, PODS = 60, 3
 REDIRECTED_S = 30
@@ -23,7 +24,7 @@ def purge_at_each(release):
 
 
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize("released", ["0.1.0", "0.2.0"])
+@pytest.mark.parametrize("released", COMMITS)
 def test_an_update_from_an_earlier_version_and_back(new_namespace, released_charts, released, note):
     """The update stops after the first pod, so that purges reach nodes of both versions.
 
