@@ -33,12 +33,12 @@ async def test_a_body_that_breaks_off_closes_the_connection_and_logs_no_tracebac
     assert [one.message for one in caplog.records if one.exc_info] == []
 
 
-@pytest.mark.parametrize("body", [memoryview(b"--media")[2:], ArrivingBody.of(b"media")])
-async def test_aiohttp_takes_size_and_content_from_the_private_fields_of_a_payload(http, body):
+@pytest.mark.parametrize("make_body", [memoryview, lambda view: ArrivingBody.of(bytes(view))])
+async def test_aiohttp_takes_size_and_content_from_the_private_fields_of_a_payload(http, make_body):
     """Run this before raising the upper bound of aiohttp's version."""
 
     async def respond(_):
-        return to_web_response(Response(200, {}, body), lambda _: None)
+        return to_web_response(Response(200, {}, make_body(memoryview(b"--media")[2:])), lambda _: None)
 
     async with RawTestServer(respond, host="127.0.0.1") as server, http.get(server.make_url("/")) as answer:
         assert (answer.headers["Content-Length"], await answer.read()) == ("5", b"media")
