@@ -17,8 +17,8 @@ Variables:
     SOURCE_DATE_EPOCH   time of all files; default: that of the last commit
     SSL_CERT_FILE       the authorities that pip trusts during the build; default: those of this machine
 
-The same sources, base and version of buildah or podman give the same archive. Docker puts the time of the build into its
-layers.
+The same sources, base and version of buildah or podman give the same archive. Docker puts the time of the build into
+its layers.
 """
 
 from __future__ import annotations
