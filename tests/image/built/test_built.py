@@ -17,6 +17,7 @@ pytestmark = [needs("mmdebstrap", "unshare"), pytest.mark.timeout(1700)]
 IMPORT_ALL = """
 import importlib, pkgutil, edge
 names = [one.name for one in pkgutil.walk_packages(edge.__path__, "edge.") if not one.name.endswith("__main__")]
+names = [name for name in names if not name.startswith("edge.tracing.")]  # needs EXTRA=tracing
 for name in names:
     importlib.import_module(name)
 print(len(names))
