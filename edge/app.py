@@ -300,6 +300,8 @@ class Node:
         if self.serving.signing and (self._expects_others or self._former_peers):
             await self.revoker.catch_up()
         await self._purges.catch_up()
+        if self.serving.front:
+            self.serving.front.vouch()
         if self._former_peers:
             self._on_seeds([])
         self._publisher.publish()
@@ -410,6 +412,8 @@ class Node:
         self.gossip.leave(time.monotonic())
         self._transport.pump()
         await asyncio.sleep(LINGER_S)
+        if self.serving.front:
+            self.serving.front.stop_vouching()
 
     def _on_gossip(self) -> None:
         """Act on what gossip may have changed."""

@@ -30,7 +30,7 @@ from edge.http.keys import MEDIA, CacheKey, is_slice
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.ranges import ByteSpan, UnsatisfiableError, bytes_needed, is_not_modified, requested_range
 from edge.http.request import Client, Request
-from edge.http.response import NO_STORE, Response, StoredResponse, text_response
+from edge.http.response import Response, StoredResponse, text_response
 from edge.http.variants import fits, variant_key
 
 LOOP_MAX_BYTES = 1024  # of a CDN-Loop field; a longer one has passed far too many caches
@@ -337,6 +337,6 @@ def _sent_range(request: Request, response: Response) -> ByteSpan | None:
 
 
 def _failure_response(status: int, text: str) -> Response:
-    response = text_response(status, text, {"Retry-After": "1", **NO_STORE})
+    response = text_response(status, text, {"Retry-After": "1"})
     response.is_failure = True
     return response

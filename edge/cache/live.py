@@ -53,7 +53,7 @@ class Version(Enum):
 class _Edge(NamedTuple):
     """The end of a live HLS playlist."""
 
-    newest: str  # key of its last segment; empty if players read parts instead
+    segments: tuple[str, ...]  # keys of its last segments; none if players read parts instead
     expected: tuple[str, ...]  # keys of its last and next segments and parts
     # Keys of its last part and the next one; empty unless they are whole files.
     parts: tuple[str, str] = ("", "")
@@ -92,7 +92,7 @@ class LiveStreams:
             self._mpd_segment_s.put(_folder_of(path), playlist.segment_s or _MPD_SEGMENT_S)
         if not isinstance(playlist, MediaPlaylist):
             return []
-        for key in self._edges.pop(path, _Edge("", ())).expected:
+        for key in self._edges.pop(path, _Edge((), ())).expected:
             self._expected.pop(key, None)
             self._listed_by.pop(key, None)
         self._live_from.pop(path, None)
@@ -123,11 +123,9 @@ class LiveStreams:
                 self._listed_by.put(key, path)
         is_whole = bool(parts) and not parts[-1].byte_range
         newest_parts = (listed[len(parts) - 1], hinted[0] if hinted else "") if is_whole else ("", "")
-        newest, part_s = (
-            "" if parts or hinted else listed[-1],
-            max((one.duration_s for one in parts), default=0.0),
-        )
-        self._edges.put(path, _Edge(newest, tuple(listings), newest_parts, segment_s, part_s))
+        segments = () if parts or hinted else tuple(listed)
+        part_s = max((one.duration_s for one in parts), default=0.0)
+        self._edges.put(path, _Edge(segments, tuple(listings), newest_parts, segment_s, part_s))
         for key in (listed[-1], *(key_of(one.uri) for one in playlist.init_sections[-1:])):
             self._target_s.put(_folder_of(key), segment_s)
         if last.byte_range:
@@ -191,8 +189,12 @@ class LiveStreams:
 
     def newest(self, target: str) -> str:
         """The key of the last segment in a live playlist; empty if none is known, or players read its parts."""
+        return segments[-1] if (segments := self.last_segments(target)) else ""
+
+    def last_segments(self, target: str) -> tuple[str, ...]:
+        """As `newest`, with some of the segments before it, in their order."""
         edge = self._edges.get(without_directives(target))
-        return edge.newest if edge else ""
+        return edge.segments if edge else ()
 
     def newest_parts(self, target: str) -> tuple[str, str]:
         """The keys of the last part in a live playlist and of the next one; each empty if it is not known."""
@@ -205,7 +207,7 @@ class LiveStreams:
 
     def reload_s(self, target: str) -> float:
         """How long a blocking reload takes, seconds, if it asks for the next part or segment."""
-        edge = self._edges.get(without_directives(target), _Edge("", ()))
+        edge = self._edges.get(without_directives(target), _Edge((), ()))
         return (edge.part_s if "_HLS_part=" in target else 0.0) or edge.segment_s or _RELOAD_S
 
     def target_s(self, path: str) -> float:

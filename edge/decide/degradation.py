@@ -13,7 +13,7 @@ RESTRICTED_LOAD_MAX = 0.9  # viewers over capacity
 _LAST_RESORT_LEVEL = 4  # at this level a node gets viewers only if no other node can take them
 _TTL_FACTOR = 4.0
 _POPULAR_FACTOR = 4.0
-_RETRY_AFTER_S = 5
+RETRY_AFTER_S = 5  # the shortest at level 3; twice as long at level 4
 
 # Text of the 503 response, by the reason in `edge_monsoon_refused_total`.
 REFUSALS = {
@@ -93,7 +93,7 @@ def policy_for_level(level: int, config: MonsoonConfig) -> DegradationPolicy:
         shed_recorded=restricted,
         session_load_max=RESTRICTED_LOAD_MAX if restricted else None,
         cached_only=level >= 4,
-        retry_after_s=_RETRY_AFTER_S * (level - 2) if restricted else 0,
+        retry_after_s=RETRY_AFTER_S * (level - 2) if restricted else 0,
     )
 
 

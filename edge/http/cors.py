@@ -32,6 +32,8 @@ PREFLIGHT = CORS | {
 }
 HEADER_NAMES = r"[\w!#$%&'*+.^`|~-]+(?: *, *[\w!#$%&'*+.^`|~-]+)*"  # a list of them; nginx uses it as well
 _HEADER_NAMES = re.compile(HEADER_NAMES, re.ASCII)
+# A preflight or a redirect lets a page read no object, so every site may pass them with credentials.
+WITHOUT_CONTENT = (204, 302, 307)
 REFERRING_SITE = "[a-z][a-z0-9-]*://[^/?#]+"  # the beginning of a Referer
 _REFERRING_SITE = re.compile(REFERRING_SITE)
 
@@ -48,6 +50,11 @@ def credentials_fields(forwarded: Forwarded) -> dict[str, str]:
     return {ALLOW_ORIGIN: site, ALLOW_CREDENTIALS: "true"} if site else {}
 
 
+def allow(fields: dict[str, str], origin: str) -> None:
+    """Change the fields of a response so that the page with this Origin may use it, also with credentials."""
+    fields |= {ALLOW_ORIGIN: origin, ALLOW_CREDENTIALS: "true"} if origin else {ALLOW_ORIGIN: "*"}
+
+
 def site_pattern(site: str) -> str:
     """A regular expression for an entry of `cors_sites`."""
     return site.replace(".", r"\.").replace("*", "[a-z0-9.-]+")
@@ -62,7 +69,7 @@ def restrict(fields: dict[str, str], request: Mapping[str, str], sites: tuple[st
     if origin == "null" and (found := _REFERRING_SITE.match(request.get("Referer", ""))):
         page = found[0]
     if _any_of(sites).fullmatch(page):
-        fields |= {ALLOW_ORIGIN: origin, ALLOW_CREDENTIALS: "true"}
+        allow(fields, origin)
     else:
         fields.pop(ALLOW_ORIGIN, None)
         fields.pop(ALLOW_CREDENTIALS, None)

@@ -38,7 +38,9 @@ WITH_TOKEN_PARAMETER = (
     f"{TOKEN_PARAMETER}(?P<edge_parameter>[A-Za-z0-9_.=-]*+)"
     r"(?P<edge_after>(?:[/;][^?]*)?)(?:[?]|$)"
 )
-TOKEN_REDIRECT = {"Access-Control-Allow-Origin": "*", "Cache-Control": "no-store"}  # its header fields
+# What is logged of a path with a token that is no valid mark. nginx uses it as well.
+BEFORE_TOKEN = f"^(?P<edge_before_token>.*?)(?:(?<=/){TOKEN_MARK}|{TOKEN_PARAMETER})"
+_BEFORE_TOKEN = re.compile(BEFORE_TOKEN)
 _WITH_TOKEN_PARAMETER = re.compile(WITH_TOKEN_PARAMETER)
 _ANY_TOKEN = re.compile(f"/{TOKEN_MARK}[^/]*|{TOKEN_PARAMETER}[^/;]*")
 
@@ -88,6 +90,11 @@ def with_token(path: str, folder: str, token: str) -> str:
 def without_tokens(path: str) -> str:
     """A raw path for logs and traces."""
     return _ANY_TOKEN.sub("", path)
+
+
+def before_token(path: str) -> str:
+    """A raw path up to its first token."""
+    return found[1] if (found := _BEFORE_TOKEN.match(path)) else path
 
 
 def path_to_sign(raw_path: str, raw_query: str) -> str:

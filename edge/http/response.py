@@ -120,6 +120,7 @@ class Response(Struct, eq=False, gc=False):
     reuse: Reuse | None = None
     pace: Pace | None = None  # while a bitrate cap applies
     holder: Holder | None = None  # of the viewer's token, valid or not; for the access log
+    refusal: str = ""  # why the phase `authorize` has refused the viewer, as in metrics
 
 
 def count(response: Response, counter: Callable[[int], None]) -> None:
@@ -135,6 +136,6 @@ def add_to(counts: dict[str, int], name: str, number: int) -> None:
 
 
 def text_response(status: int, text: str, headers: Mapping[str, str] | None = None) -> Response:
-    """A response that this node generates, with a text for people."""
+    """A response that this node generates, with a text for people. Unless `headers` say so, no cache may store it."""
     content_type = {"Content-Type": "text/plain; charset=utf-8"} if text else {}
-    return Response(status, {**CORS, **content_type, **(headers or {})}, text.encode())
+    return Response(status, {**CORS, **NO_STORE, **content_type, **(headers or {})}, text.encode())

@@ -3,6 +3,8 @@
 nginx serves cache hits. It sends misses through worker processes to this one, which fills them and gives nginx
 responses to store. Purges remove nginx's cache files, and its access log is the source of load and popularity.
 
+nginx's configuration is in `templates`; server.conf.j2 follows a request. `protocol` has the names that both sides use.
+
 The rest of the node knows this package only as an `edge.public.front.FrontCache`. nginx's cache files are accessed in
 threads; the access log, the flags and the included files are accessed in the event loop.
 """

@@ -2,27 +2,22 @@
 
 Each line is a JSON array. A file that has become large is read to its end and truncated at once. Lines from
 before the reader started are skipped.
+
+The file has space reserved, because on a full volume the node would otherwise count no viewers.
 """
 
+import ctypes
 import os
 from collections import deque
 from pathlib import Path
 
 import msgspec
 
-LOG_FORMAT = (  # with the variables of `edge.nginx.proxies`
-    '[$status,$body_bytes_sent,"$upstream_cache_status","$edge_scope$uri",'
-    '"{sender}","$http_user_agent","$arg_CMCD","$http_cmcd_session",'
-    '"$http_cmcd_object","$http_cmcd_request","$http_cmcd_status","$edge_query","$edge_service","{forwarded}",'
-    '"$edge_entry","$edge_token_id"{more}]'
-)
-# More fields for the operators' access log. Then nginx logs all requests, and says which of them count.
-MORE_FORMAT = (
-    ',{is_counted},$msec,$request_time,"$request_method","$sent_http_cache_status","$edge_subscriber_id",'
-    '"$upstream_http_edge_for_node"'
-)
 TRUNCATE_BYTES = 4 * 1024 * 1024  # a file of at least this size is truncated
+_RESERVED_BYTES = 6 * 1024 * 1024
+_KEEP_SIZE = 1  # FALLOC_FL_KEEP_SIZE: the space is beyond the end of the file, where nginx appends
 BACKLOG_MAX_BYTES = 64 * 1024 * 1024  # a longer backlog is skipped: it would delay current data too much
+_LIBC = ctypes.CDLL(None)
 _READ_BYTES = 256 * 1024  # about 1,000 lines, which take some milliseconds
 _DECODE_ERRORS = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 HITS = frozenset({"HIT", "STALE", "UPDATING"})
@@ -31,13 +26,13 @@ METRICS = ("nginx_log_lines", "nginx_log_junk", "nginx_log_skipped_bytes")
 
 
 class LogLine(msgspec.Struct, gc=False, array_like=True):
-    """One request. The fields are in the order of `LOG_FORMAT`."""
+    """One request. The fields are in the order of `log_format` in nginx.conf.j2."""
 
     status: int
     size_bytes: int
-    cache_status: str  # empty if nginx did not look in its cache
+    cache_status: str  # empty if nginx did not look in its cache; or `protocol.SHED`
     path: str  # inside the cluster, decoded
-    address: str  # of the sender, until it is replaced by that of the viewer
+    address: str  # of the sender
     user_agent: str
     cmcd: str  # CMCD query argument, encoded
     cmcd_session: str  # CMCD headers
@@ -49,14 +44,13 @@ class LogLine(msgspec.Struct, gc=False, array_like=True):
     forwarded: str = ""  # the header in which proxies name the viewer
     entry: str = ""  # not empty at /v1/route/<path>
     token_id: str = ""
-    is_counted: bool = True  # this and the rest: `MORE_FORMAT`
+    is_counted: bool | int = True  # this and the rest are there only for the operators' log
     ended_s: float = 0.0  # since 1970
     duration_s: float = 0.0
     method: str = ""
     sent_cache_status: str = ""  # the field of the response
     subscriber_id: str = ""
     for_node: str = ""  # not empty if another node has sent it
-    session: str = ""  # of CMCD; the reader sets it
 
 
 _line_decoder = msgspec.json.Decoder(LogLine)
@@ -74,6 +68,7 @@ class AccessLog:
         self._path = path
         self._fd = -1
         self._offset = 0
+        self._has_reserve = False
         self._backlog = deque[bytes]()  # read from the file, but not returned yet
         self._incomplete_line = b""
         self._lines = self._malformed_lines = self._skipped_bytes = 0
@@ -83,6 +78,12 @@ class AccessLog:
         """Whether `read_chunk` has more lines for certain."""
         return bool(self._backlog)
 
+    @property
+    def is_full(self) -> bool:
+        """Whether nginx loses lines, because the volume has no space for them."""
+        has_reserve = self._has_reserve and self._offset < _RESERVED_BYTES
+        return not has_reserve and os.fstatvfs(self._fd).f_bavail == 0
+
     def open(self) -> None:
         """Open the log, and skip what it contains.
 
@@ -91,7 +92,7 @@ class AccessLog:
         """
         self._fd = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         self._skipped_bytes += os.fstat(self._fd).st_size
-        os.ftruncate(self._fd, 0)
+        self._truncate()
 
     def close(self) -> None:
         """Close the log."""
@@ -120,7 +121,7 @@ class AccessLog:
         """Move all new lines to the backlog. Counting them first would give nginx the time to write more."""
         size = os.fstat(self._fd).st_size
         if size < self._offset:  # another process truncated the file
-            self._offset, self._incomplete_line = 0, b""
+            self._offset, self._incomplete_line, self._has_reserve = 0, b"", False
         if size - self._offset > BACKLOG_MAX_BYTES:
             self._skipped_bytes += size - self._offset
             self._offset, self._incomplete_line = size, b""
@@ -131,8 +132,13 @@ class AccessLog:
         if self._offset >= TRUNCATE_BYTES:
             # What nginx writes between these two calls is lost, so nothing else may happen between them.
             self._skipped_bytes += max(0, os.fstat(self._fd).st_size - self._offset)
-            os.ftruncate(self._fd, 0)
-            self._offset = 0
+            self._truncate()
+        elif not self._has_reserve:
+            self._has_reserve = _reserve(self._fd)
+
+    def _truncate(self) -> None:
+        os.ftruncate(self._fd, 0)
+        self._offset, self._has_reserve = 0, _reserve(self._fd)
 
     def _decode(self, encoded: list[bytes]) -> list[LogLine]:
         """Decode all lines at once, which is faster; one by one if any is malformed."""
@@ -147,3 +153,9 @@ class AccessLog:
             except _DECODE_ERRORS:
                 self._malformed_lines += 1
         return lines
+
+
+def _reserve(fd: int) -> bool:
+    """Reserve space for a file, without changing its size; False if the volume is full or cannot do that."""
+    fallocate = getattr(_LIBC, "fallocate64", None) or getattr(_LIBC, "fallocate", None)
+    return fallocate is not None and not fallocate(fd, _KEEP_SIZE, *map(ctypes.c_int64, (0, _RESERVED_BYTES)))

@@ -8,36 +8,11 @@ import os
 from collections import OrderedDict
 from contextlib import suppress
 
-from edge.config import Config
-from edge.nginx import proxies
-from edge.nginx.maps import map_lines
 from edge.nginx.shared_folder import SharedFolder
 
-NAME_HEADER = (
-    "Edge-Address-File"  # of the authorization request; empty if the name would not be that of a file
-)
 KEPT_S = 600.0
 FILES_MIN = 65_536  # for each worker, unless the node has capacity for more viewers
 _REMOVED_AT_ONCE = 500
-
-
-def http_directives(config: Config, folder: SharedFolder) -> list[str]:
-    """The directives in the `http` block."""
-    name = f'"$edge_services $edge_restricted {proxies.sender(config)} {proxies.forwarded(config)}"'
-    path = f"{folder.allowed}/$edge_worker/$edge_address_name"
-    return [
-        *map_lines(name, "$edge_plain_name", "", {"~^(?<edge_plain>[^/]{1,250})$": "$edge_plain"}),
-        *map_lines("$edge_restricted", "$edge_address_name", "$edge_plain_name", {"": ""}),
-        *map_lines("$edge_address_name", "$edge_address_file", path, {"": ""}),
-    ]
-
-
-def server_directives() -> list[str]:
-    """The directives that set `$edge_new_address` if a worker has to check the address. The path must be final."""
-    return [
-        "set $edge_new_address $edge_restricted;",
-        'if (-f $edge_address_file) { set $edge_new_address ""; }',
-    ]
 
 
 class AllowedAddresses:

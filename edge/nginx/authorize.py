@@ -1,116 +1,109 @@
-"""Answers nginx's questions whether a viewer's address is allowed and its token valid (`edge.nginx.auth_request`)."""
+"""Answers nginx's question whether a viewer may get an object, and says whether nginx may store the answer.
+
+nginx asks about a token without a valid seal, and about each new address of a restricted service. It stores an answer
+under the token's signature and the folder of the path, so the answer must hold for that whole folder.
+"""
 
 import re
+from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import unquote_to_bytes
 
-from edge.http.keys import BadTargetError, normal_path
-from edge.http.marks import ROUTE_PATH, Marks, split_marks
+from msgspec.structs import replace
+
+from edge.config import TOKEN_FIELD
+from edge.http.keys import BadTargetError
+from edge.http.marks import ROUTE_PATH, split_marks
 from edge.http.request import Request
 from edge.http.response import Response
 from edge.http.services import ServiceIndex
-from edge.nginx import auth_request
-from edge.nginx.headers import NO_STORE, last_fresh_second
+from edge.nginx import protocol
+from edge.nginx.headers import last_fresh_second
 from edge.nginx.keys import encode_path, is_unambiguous
-from edge.public.restrictions import PlaceGuard
+from edge.public.authorization import Authorizer
 from edge.public.signing.accepted import AcceptedToken, folder_of
-from edge.public.signing.guard import TokenGuard
-from edge.public.signing.token import TokenError, has_compact_form
+from edge.public.signing.token import has_compact_form
 from edge.state.revocations import Holder
+
+if TYPE_CHECKING:
+    from edge.public.signing.guard import TokenGuard
 
 _SLASHES = re.compile("//+")
 
 
-def authorize(guard: TokenGuard, places: PlaceGuard, services: ServiceIndex, request: Request) -> Response:
-    """The response to an `auth_request`. nginx stores it if it holds for all requests with the same key."""
-    asked, _, query = request.headers.get(auth_request.URI_HEADER, "").partition("?")
-    known = request.headers.get(auth_request.TOKEN_HEADER, "").split(" ", 1)
-    restricted_by, _, question = request.query.partition(":")  # as nginx sees it
-    is_address_only = question == auth_request.ADDRESS_ONLY
+class Answer(NamedTuple):
+    """The result of a question."""
+
+    response: Response
+    allows_address: bool = False  # in the restricted service that nginx has named
+
+
+def answer(authorizer: Authorizer, services: ServiceIndex, question: Request, *, may_store: bool) -> Answer:
+    """Answer a request for `AUTHORIZE_PATH`. `may_store`: whether nginx has room for the answer."""
+    in_uri, _, in_cookie = question.headers.get(protocol.TOKENS, "").partition(" ")
     try:
-        marks = _marks(asked)
-        # As earlier versions configured it, nginx knows of no token in the path.
-        asked, tokens = marks.path, [marks.token.jwt, *known[1:]] if marks.token else known
-        paths = [] if request.is_prefetch else _paths(services, request, asked)
-        restricting = [places.restricted_by(stored) for _, stored in paths]
-        for service in (restricted_by, *restricting):
-            if reason := places.refusal(request, service):
-                return _refusal(places.refuse(reason), reason)
-        rules = {
-            inside: rule for inside, stored in paths if not is_address_only and (rule := guard.rule(stored))
-        }
-        checked = {path: guard.accept(request, tokens, path, query, rule) for path, rule in rules.items()}
-    except TokenError as error:
-        return _refusal(guard.refuse(error), error.reason)
-    if (accepted := next(iter(checked.values()), None)) is None:
-        return Response(200, dict(NO_STORE))
-    headers = NO_STORE | _token_headers(accepted, asked, request.scheme)
-    ttl_s = min(auth_request.ANSWER_CACHED_S, accepted.verifier.unchanged_for_s(accepted.grant))
-    # nginx stores the answer for the token in the path or the query, if there is one. It would store that for a token
-    # of another form as the answer for requests without any.
-    is_known = tokens == known and (accepted.in_uri or not tokens[0]) and has_compact_form(accepted.token)
-    is_stored = is_known and ttl_s >= 2 and auth_request.RENEWED_HEADER not in headers
-    is_stored &= all(one in ("", restricted_by) for one in restricting)
-    if is_stored and all(
-        one.covers_folder and _folder_has_one_rule(guard, path) for path, one in checked.items()
-    ):
-        headers["X-Accel-Expires"] = f"@{last_fresh_second(ttl_s, accepted.verifier.wall())}"
-    return Response(200, headers)
+        request = _viewer_request(services, question, in_cookie)
+    except BadTargetError:
+        return Answer(_response(403, {protocol.REFUSAL: "malformed"}))
+    if not _means_the_same(authorizer, request, question):
+        return Answer(_response(403, {protocol.REFUSAL: "uri"}))
+    token = authorizer.authorize(request)
+    if isinstance(token, Response):
+        assert isinstance(token.body, bytes)
+        reasons = {protocol.REFUSAL: token.refusal, protocol.REFUSAL_TEXT: token.body.decode().strip()}
+        return Answer(replace(_response(403, reasons, token.holder), refusal=token.refusal))
+    # nginx checks addresses only for the service that it knows of. Earlier versions add a colon and more.
+    restricted_by, named = authorizer.places.restricted_by(request.path), question.query.partition(":")[0]
+    allows_address = restricted_by == named != "" and not request.is_prefetch
+    if token is None or authorizer.tokens is None:
+        return Answer(_response(200, {}), allows_address)
+    path = request.marks.path if request.marks else request.raw_path
+    response = _response(200, {}, token.grant.holder)
+    if cookie := token.renewed_cookie(path, request.scheme):
+        response.headers[protocol.RENEWED_COOKIE] = cookie
+    elif token.token == in_uri and (attributes := token.cookie_attributes(path, request.scheme)):
+        response.headers[protocol.COOKIE_ATTRIBUTES] = attributes
+    ttl_s = min(protocol.ANSWER_CACHED_S, token.verifier.unchanged_for_s(token.grant))
+    # nginx would store the answer for a token of another form as that for requests without any.
+    is_in_key = token.token == (in_uri or in_cookie) and has_compact_form(token.token)
+    is_lasting = ttl_s >= 2 and not cookie and restricted_by in ("", named)
+    if may_store and is_in_key and is_lasting and _holds_for_folder(authorizer.tokens, token, request):
+        response.headers["X-Accel-Expires"] = f"@{last_fresh_second(ttl_s, token.verifier.wall())}"
+    return Answer(response, allows_address)
 
 
-def _refusal(response: Response, reason: str) -> Response:
-    response.headers |= {auth_request.REFUSAL_HEADER: reason, **NO_STORE, **_holder_headers(response.holder)}
-    return response
-
-
-def _token_headers(accepted: AcceptedToken, asked: str, scheme: str) -> dict[str, str]:
-    headers = _holder_headers(accepted.grant.holder)
-    if cookie := accepted.renewed_cookie(asked, scheme):
-        headers[auth_request.RENEWED_HEADER] = cookie
-    elif accepted.in_uri and (attributes := accepted.cookie_attributes(asked, scheme)):
-        headers[auth_request.COOKIE_HEADER] = attributes
-    return headers
-
-
-def _holder_headers(holder: Holder | None) -> dict[str, str]:
-    return {
-        name: ident for name, ident in zip(auth_request.HOLDER_HEADERS, holder or (), strict=False) if ident
-    }
-
-
-def _marks(path: str) -> Marks:
-    """The marks in a raw path.
+def _viewer_request(services: ServiceIndex, question: Request, in_cookie: str) -> Request:
+    """The request that nginx asks about.
 
     Raises:
-        TokenError: they are invalid.
+        BadTargetError: its target is invalid.
     """
-    try:
-        return split_marks(path) or Marks(path)
-    except BadTargetError:
-        raise TokenError("malformed") from None
+    raw_path, _, query = question.headers.get(protocol.URI, "").partition("?")
+    marks = split_marks(raw_path)
+    path, key, _ = services.locate(question.host, marks.path if marks else raw_path, "")
+    headers = {"Host": question.host, "Cookie": f"{TOKEN_FIELD}={in_cookie}" if in_cookie else ""}
+    return replace(question, key=key, path=path, raw_path=raw_path, query=query, headers=headers, marks=marks)
 
 
-def _paths(services: ServiceIndex, request: Request, asked: str) -> list[tuple[str, str]]:
-    """A raw path inside the cluster, and what nginx serves for it; also in the service that nginx has selected.
-
-    Raises:
-        TokenError: the path is invalid.
-    """
-    try:
-        path = normal_path(asked)
-    except BadTargetError:
-        raise TokenError("uri") from None
-    served = _SLASHES.sub("/", encode_path(unquote_to_bytes(path)))  # nginx serves /live/a for /live%2Fa
-    if served.startswith(f"{ROUTE_PATH}/"):  # in this spelling, nginx removes it and this process does not
-        raise TokenError("uri")
-    paths = [(services.inside(request.host, path), services.inside(request.host, served))]
-    if scope := request.headers.get(auth_request.SCOPE_HEADER):
-        paths.append((scope[:-1] + path, scope[:-1] + served))
-    return paths
+def _means_the_same(authorizer: Authorizer, request: Request, question: Request) -> bool:
+    """Whether the object that nginx would serve is guarded just as the requested one. It serves /a/b for /a%2Fb."""
+    served = _SLASHES.sub("/", encode_path(unquote_to_bytes(request.key.path)))
+    scope, tokens, places = request.scope, authorizer.tokens, authorizer.places
+    return (
+        question.headers.get(protocol.SCOPE, f"{scope}/") == f"{scope}/"  # else it knows other services
+        and not served.startswith(f"{scope}{ROUTE_PATH}/")  # in this spelling, only nginx takes it for a mark
+        and (tokens is None or tokens.rule(served) == tokens.rule(request.path))
+        and places.restricted_by(served) == places.restricted_by(request.path)
+    )
 
 
-def _folder_has_one_rule(guard: TokenGuard, path: str) -> bool:
-    """Whether all objects in the folder of a path need the same keys. A prefix may end within their names."""
-    folder = folder_of(path)
+def _holds_for_folder(guard: "TokenGuard", token: AcceptedToken, request: Request) -> bool:
+    """Whether all objects in the folder of a request accept its token. A prefix may end within their names."""
+    path, folder = request.key.path, folder_of(request.key.path)
     below = guard.protection.prefixes_below(folder)
     rules = {guard.rule(prefix) for prefix in below if folder_of(prefix) == folder}
-    return is_unambiguous(path) and rules <= {guard.rule(path), None}
+    return token.covers_folder and is_unambiguous(path) and rules <= {guard.rule(path), None}
+
+
+def _response(status: int, fields: dict[str, str], holder: Holder | None = None) -> Response:
+    ids = zip((protocol.TOKEN_ID, protocol.SUBSCRIBER_ID), holder or (), strict=False)
+    return Response(status, protocol.NO_STORE | fields | {name: ident for name, ident in ids if ident})

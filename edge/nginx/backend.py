@@ -9,7 +9,6 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from edge.cache.backend import Figures
 from edge.cache.cache import EdgeCache
@@ -18,17 +17,18 @@ from edge.cache.purge import Purge
 from edge.cache.tiers import Tier
 from edge.config import Config
 from edge.config.protection import Protection
+from edge.decide.degradation import RETRY_AFTER_S
 from edge.decide.safe_load import Strain
 from edge.gossip import GossipNode
 from edge.http.request import STEERING_PREFIX, Client, Request
 from edge.http.response import Response
 from edge.model import Address
-from edge.nginx import flags, headers, seals
-from edge.nginx.auth_request import AUTHORIZE_PATH
+from edge.nginx import flags, headers, protocol, seals
 from edge.nginx.cache_files import volume_usage
 from edge.nginx.cache_index import EVERYTHING, NginxCacheIndex
 from edge.nginx.cache_state import NginxCacheState
 from edge.nginx.certificates import CertificateFiles
+from edge.nginx.error_log import ErrorLog
 from edge.nginx.fill_responder import FillResponder
 from edge.nginx.heartbeat import Heartbeat, neighbour_url
 from edge.nginx.large_files import LargeFiles
@@ -48,16 +48,13 @@ from edge.nginx.workers.pool import WorkerPool
 from edge.nginx.workers.totals import Totals
 from edge.nginx.write_limit import WriteLimiter
 from edge.public.audience import Audience
+from edge.public.authorization import Authorizer
 from edge.public.front import Forwarding, Send
 from edge.public.geo import Locator
 from edge.public.node_urls import NodeUrls
-from edge.public.restrictions import PlaceGuard
 from edge.state.revocations import Revocations
 from edge.state.token_use import Addresses
 from edge.state.traffic import Traffic
-
-if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
-    from edge.public.signing.guard import TokenGuard
 
 log = logging.getLogger(__name__)
 
@@ -81,18 +78,16 @@ class NginxBackend:
         node_urls: NodeUrls,
         locator: Locator,
         revocations: Revocations,
-        guard: "TokenGuard | None",  # None: no path needs a token
-        places: PlaceGuard,
+        authorizer: Authorizer,
         certificates: Callable[[], Mapping[str, bytes]],  # `PublicTls.copies`
         log_lines: dict[str, int],  # gets the workers' counts for the access log
     ) -> None:
         config, clock, public = node_config.nginx, time.monotonic, node_config.public
         self._cache = cache
         self._audience, self._locator = audience, locator
-        self._gossip, self._node_urls, self._guard = gossip, node_urls, guard
-        self._places = places
-        self._clock = clock
-        self._config = config
+        self._gossip, self._node_urls, self._guard = gossip, node_urls, authorizer.tokens
+        self._authorizer = authorizer
+        self._clock, self._config = clock, config
         self._folder = SharedFolder(Path(config.folder))
         self._nginx = NginxCacheState(self._folder, NginxCacheIndex(config.objects_max), clock)
         self.user_agent = f"edge-{secrets.token_hex(8)}"
@@ -100,9 +95,7 @@ class NginxBackend:
         url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
         self._prefetcher = Prefetcher(url, self.user_agent, self._nginx.index)
         self._grants = Grants(cache, node_config.node.name)
-        self.totals = Totals(
-            cache, traffic, audience.quality, self._grants, guard, refused=places.refused, log_lines=log_lines
-        )
+        self.totals = Totals(cache, traffic, audience, self._grants, authorizer, log_lines=log_lines)
         self.workers = WorkerPool(
             node_config, self.user_agent, gossip.member.public, self._state, self.totals.add
         )
@@ -118,6 +111,7 @@ class NginxBackend:
         self.secrets = seals.SecretsFile(self._folder)
         self._written_secrets: object = ()  # unlike any, so that flags of earlier processes are removed
         self.status = StubStatus(node_config)
+        self._error_log = ErrorLog(self._folder)
         self._strain = StrainMeter(self._folder, self.status, self.workers)
         self._write_limiter = WriteLimiter(config, clock)
         # nginx would serve each stale object of a restarted stream once more, so it forgets them.
@@ -136,7 +130,9 @@ class NginxBackend:
         self._was_volume_full = False
         self._knew_services = False  # whether nginx has had the current services since this process started
         self._lock_fd = -1
-        self._had_files = self._is_bypassed = False
+        self._had_files = self._has_revocations = self._is_leaving = False
+        self._is_current = False  # the purges and revocations from before this process are complete
+        self._awaits_scan = False  # a later purge does
         self._may_have_missed_purges = False
         self._evicted_files = self._partial_files = 0
 
@@ -149,6 +145,7 @@ class NginxBackend:
             "nginx-status": self.status.run,
             "nginx-disk": self._maintain_folder,
             "nginx-heartbeat": self._heartbeat.run,
+            "nginx-errors": self._error_log.run,
             "nginx-revoked": self._revoked.run,
         }
 
@@ -185,6 +182,7 @@ class NginxBackend:
         self._lock_fd, self._had_files, missed_purges = await asyncio.to_thread(open_folder, self._folder)
         await self._check_volume()
         await asyncio.to_thread(self._large.clear)
+        self._update_vouching()
         self._update_files()  # so that an nginx that starts after this process needs no reload
         await self._cache.start()
         self._prefetcher.start()
@@ -198,8 +196,18 @@ class NginxBackend:
             self._start_purge(EVERYTHING)
             self._purger.call_when_idle(self._on_emptied)
 
+    def vouch(self) -> None:
+        """Let workers and nginx serve, as soon as the purges and revocations so far are complete."""
+        self._revoked.when_current(self._on_revocations)
+        self.when_recorded(self._on_current)
+
+    def stop_vouching(self) -> None:
+        """Let nginx serve nothing that it has stored, until the next process has caught up."""
+        self._is_leaving = True
+        self._update_vouching()
+
     async def close(self) -> None:
-        """Stop. nginx continues to serve what it has stored."""
+        """Stop. Without `stop_vouching`, nginx continues to serve what it has stored for some time."""
         await self.workers.close()
         await self._prefetcher.close()
         await self._purger.close()
@@ -256,6 +264,7 @@ class NginxBackend:
                 "nginx_halves_removed": self._partial_files,
                 "nginx_landings_lost": self._nginx.pending_writes.forgotten,
                 **self.totals.totals,
+                "nginx_errors": self._error_log.errors,
                 "nginx_dropped_connections": self.status.dropped,
                 "worker_restarts": self.workers.restarts,
                 "nginx_purge_errors": self._purger.failed_files,
@@ -282,11 +291,12 @@ class NginxBackend:
 
     def answer(self, request: Request) -> Response | None:
         """The response to an `auth_request`, which comes here if an earlier version has configured nginx."""
-        if self._guard is None or request.raw_path != AUTHORIZE_PATH:
+        if self._guard is None or request.raw_path != protocol.AUTHORIZE_PATH:
             return None
-        from edge.nginx.authorize import authorize  # noqa: PLC0415
+        from edge.nginx.authorize import answer  # noqa: PLC0415
 
-        return authorize(self._guard, self._places, self._cache.services, request)
+        may_store = not self._write_limiter.is_volume_full
+        return answer(self._authorizer, self._cache.services, request, may_store=may_store).response
 
     def strain(self) -> Strain:
         """How near nginx and the processes of this node are to their limits."""
@@ -294,7 +304,7 @@ class NginxBackend:
 
     def accepted_encodings(self, request: Request) -> str:
         """What nginx can decompress. As earlier versions configured it, it cannot, and sends no `?`."""
-        return "gzip" if "?" in request.headers[headers.CACHE_FILL] else ""
+        return "gzip" if "?" in request.headers[protocol.CACHE_FILL] else ""
 
     async def deliver(self, request: Request, response: Response, send: Send) -> None:
         """Send a response that nginx may store, or a worker may give to other viewers."""
@@ -324,20 +334,38 @@ class NginxBackend:
         is_slow = (
             self._had_files and not self._nginx.was_scanned.is_set() and (purge.strict or not purge.soft)
         )
-        if is_slow and not self._is_bypassed:
-            self._set_bypassed(True)
-            self._purger.call_when_idle(partial(self._set_bypassed, False))
+        if is_slow and not self._awaits_scan:
+            self._set_awaits_scan(True)
+            self._purger.call_when_idle(partial(self._set_awaits_scan, False))
         return count
 
-    def _set_bypassed(self, is_bypassed: bool) -> None:
-        self._is_bypassed = is_bypassed
-        self._update_files()
+    def _on_revocations(self) -> None:
+        self._has_revocations = True
+        self.workers.inform()
+
+    def _on_current(self) -> None:
+        self._is_current = True
+        self._update_vouching()
+
+    def _set_awaits_scan(self, awaits_scan: bool) -> None:
+        self._awaits_scan = awaits_scan
+        self._update_vouching()
+
+    def _update_vouching(self) -> None:
+        try:
+            if self._is_current and not (self._awaits_scan or self._is_leaving):
+                self._flags.vouch(time.time())
+            else:
+                self._flags.stop_vouching()
+        except OSError as error:
+            log.warning("%s cannot be used: %s", self._folder.flags, error.strerror)
 
     def _state(self) -> State:
         keys, node_urls = (self._guard.verifiers.contents, self._node_urls()) if self._guard else ({}, {})
         return State(
-            0, 0, self.services.protection, keys, self._gossip.keys.ring, node_urls, self._locator.sites
-        )
+            0, 0, self.services.protection, keys, self._gossip.keys.ring, node_urls, self._locator.sites,
+            has_revocations=self._has_revocations, is_volume_full=self._write_limiter.is_volume_full,
+        )  # fmt: skip
 
     def _on_restart(self, purge: Purge) -> None:
         self._purger.start(replace(purge, soft=False))
@@ -369,10 +397,13 @@ class NginxBackend:
         """Update the workers and nginx's files, check the volume, and remove files without index entries."""
         alive_at = float("-inf")
         while True:
+            self._update_vouching()
+            is_log_full = any(report.is_log_full for report in self.workers.reports.values())
+            self.totals.count_lost_lines(self.status.requests, is_log_full=is_log_full)
             try:
+                await self._check_volume()
                 self.workers.resize(self.status.sizing.workers if self.status.sizing else 1)
                 self._update_files()
-                await self._check_volume()
                 await self._purger.remove_files(self._nginx.index.take_evicted_files())
                 now = self._clock()
                 if not self._may_have_missed_purges and now >= alive_at + _ALIVE_INTERVAL_S:
@@ -390,13 +421,13 @@ class NginxBackend:
         try:
             current = self._guard.seals.secrets if self._guard else None
             if current is not self._written_secrets:
-                self._flags.set_only(seals.FLAG_PREFIX, current or ())
+                self._flags.set_only(protocol.SECRET_FLAG, current or ())
                 self.secrets.update(current.values() if current else ())
                 self._written_secrets = current
-            self._flags.set(flags.RECORDED, self._audience.policy.shed_recorded)
-            self._flags.set(flags.PURGING, self._is_bypassed)
-            self._flags.set(flags.CAPPED, self._audience.zone_cap_kbps is not None)
-            self._flags.set(flags.CACHED_ONLY, False)
+            self._flags.set(protocol.LONG_RETRY_FLAG, self._audience.policy.retry_after_s > RETRY_AFTER_S)
+            self._flags.set(protocol.RECORDED_FLAG, self._audience.policy.shed_recorded)
+            self._flags.set(protocol.CAPPED_FLAG, self._audience.zone_cap_kbps is not None)
+            self._flags.set(protocol.CACHED_ONLY_FLAG, False)
             self._certificate_files.write(self._certificates())  # before the services that need them
             if status.is_up and status.services == self.services.version:
                 self._knew_services = True

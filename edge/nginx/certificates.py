@@ -5,28 +5,11 @@ a renewal needs no reload, and a wrong file never reaches nginx. Without such ce
 `public.tls_cert_file` once.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 
-from edge.config.services import DEFAULT_CERTIFICATE, ServiceTable
-from edge.nginx.included_file import include, replace_file
-from edge.nginx.maps import map_lines
+from edge.nginx.included_file import replace_file
+from edge.nginx.rendering import render_template
 from edge.nginx.shared_folder import SharedFolder
-
-HTTP_DIRECTIVE = f'map "" $edge_certificate {{ default {DEFAULT_CERTIFICATE}; }}'
-_HOST_MAX = 253
-
-
-def server_directive(folder: SharedFolder) -> str:
-    """The directive in the `server` block. What it includes overrides the certificate of the `http` block."""
-    return include(folder.certificates_conf)
-
-
-def service_maps(table: ServiceTable) -> Iterator[str]:
-    """`$edge_certificate`: the name of the file for the host that a viewer asks for."""
-    if names := {host: name for host, name in table.certificate_owners.items() if len(host) <= _HOST_MAX}:
-        yield from map_lines(
-            "$ssl_server_name", "$edge_certificate", DEFAULT_CERTIFICATE, names, "hostnames;"
-        )
 
 
 class CertificateFiles:
@@ -54,9 +37,8 @@ class CertificateFiles:
             folder.certificates.mkdir(mode=0o700, exist_ok=True)
             replace_file(folder.certificates / f"{name}.pem", pem)
         if certificates:
-            file = f"{folder.certificates}/$edge_certificate.pem"
             replace_file(
-                folder.certificates_conf, f"ssl_certificate {file};\nssl_certificate_key {file};\n".encode()
+                folder.certificates_conf, render_template("certificates.conf", folder=folder).encode()
             )
         else:
             folder.certificates_conf.unlink(missing_ok=True)

@@ -12,18 +12,10 @@ from edge.http.request import Request
 from edge.http.response import Response, StoredResponse
 from edge.nginx import large_files, pacing
 from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState
-from edge.nginx.headers import (
-    ASK_NODE,
-    CACHE_FILL,
-    IS_LARGE,
-    NO_STORE,
-    REPLACED_BY_STALE,
-    Now,
-    reason_not_storable,
-    storable_headers,
-)
+from edge.nginx.headers import REPLACED_BY_STALE, Now, reason_not_storable, storable_headers
 from edge.nginx.keys import SLICE, Fill, with_variant
 from edge.nginx.prefetch import Demand, Prefetcher
+from edge.nginx.protocol import ASK_NODE, CACHE_FILL, IS_LARGE, NO_STORE, PACE
 from edge.nginx.services import ServicesFile
 from edge.nginx.write_limit import WriteLimiter
 from edge.public.front import Send
@@ -35,7 +27,7 @@ class FillResponder:
     Args:
         cache: this process's cache.
         nginx: state of nginx's cache.
-        prefetcher: makes nginx fetch the newest segment before viewers request it.
+        prefetcher: makes nginx fetch new segments before viewers request them.
         demand: says for which streams that is of use.
         write_limiter: limits how much nginx stores.
         services: that nginx should know.
@@ -83,7 +75,8 @@ class FillResponder:
         if stored and isinstance(stored.body, LargeBody):
             if self._has_slices(request, fill, stored):
                 await self._large.add(stored.key, large_files.version_tag(stored))
-                await send(Response(200, {**ASK_NODE, IS_LARGE: "1", **NO_STORE}, stored=stored))
+                fields = {IS_LARGE: "1", "Cache-Status": response.headers["Cache-Status"]}
+                await send(Response(200, ASK_NODE | NO_STORE | fields, stored=stored))
                 return
             reason = reason or "large"  # this process has its slices
         await self._send(request, response, key, reason, send)
@@ -116,9 +109,7 @@ class FillResponder:
         """Send a response; nginx stores it under a key, unless there is a reason against that."""
         stored, size_bytes = response.stored, len(response.body) + HEADER_BYTES
         if response.pace:
-            response.headers[pacing.HEADER] = pacing.header(
-                response.pace, self._nginx.clock() - request.received_at
-            )
+            response.headers[PACE] = pacing.header(response.pace, self._nginx.clock() - request.received_at)
         reason = reason or self._write_limiter.reason_not_stored(
             size_bytes,
             self._nginx.index.size_bytes,
@@ -151,11 +142,15 @@ class FillResponder:
             if upcoming and live.is_watched(upcoming):
                 # The origin holds it, so it arrives with the next playlist.
                 self._prefetcher.start_fetch(upcoming)
-            is_wanted = live.is_watched(newest)
+            wanted = [newest] if newest and live.is_watched(newest) else []
         else:
-            is_wanted = self._demand.is_high(newest := live.newest(target), time.monotonic())
-        if newest and is_wanted and not live.is_growing(newest):
-            await self._prefetcher.prefetch(newest)
+            last = live.last_segments(target)
+            wanted = (
+                self._prefetcher.new_of(last)
+                if last and self._demand.is_high(last[-1], time.monotonic())
+                else []
+            )
+        await self._prefetcher.prefetch(*(one for one in wanted if not live.is_growing(one)))
 
     def _may_be_stale(self, key: str) -> bool:
         """Whether nginx may have an object, and serve it stale."""

@@ -1,34 +1,28 @@
-"""Flag files, through which nginx learns of changes without a reload: its configuration checks whether they exist."""
+"""Creates and removes the flag files of `edge.nginx.protocol`.
+
+The node vouches for nginx's cache while it has applied all purges and revocations. It does so for a limited time, by a
+flag for each period from now on, and nginx looks for that of the current one. So the time ends even if the node has
+crashed and nothing else runs.
+"""
 
 from collections.abc import Collection
 
+from edge.nginx import protocol
 from edge.nginx.shared_folder import SharedFolder
 
-RECORDED = "recorded"  # from level 3: nginx refuses paths below `nginx.recorded`
-PURGING = "purging"  # nginx serves no stored object, because some are purged, and their files not found yet
-CAPPED = "capped"  # the zone has a bitrate cap: nginx paces the segments that were stored with a rate
-REVOKED = "revoked"  # there are revocations: nginx looks for the files of each seal's ids
-REVOKING = "revoking"  # there was one lately: nginx uses no stored answer about a token
-CACHED_ONLY = "cached-only"  # only ever removed: with it, configurations of earlier versions fill no segments
+VOUCHED_S = 120  # nginx serves its cache for at most so long after the node has crashed
+_PERIOD_S = 10  # nginx finds the period by leaving out the last digit of the time
 
 
 class FlagFiles:
-    """Creates and removes the flag files.
-
-    Args:
-        folder: has a subfolder for them.
-    """
+    """The flags in a shared folder. All methods raise OSError if that is not writable."""
 
     def __init__(self, folder: SharedFolder) -> None:
         self._folder = folder.flags
         self._flags: dict[str, bool] = {}  # as last written
 
     def set(self, name: str, enabled: bool) -> None:
-        """Create or remove a flag file, unless that was done already.
-
-        Raises:
-            OSError: the folder is not writable.
-        """
+        """Create or remove a flag file, unless that was done already."""
         if self._flags.get(name) is enabled:
             return
         path = self._folder / name
@@ -39,13 +33,25 @@ class FlagFiles:
         self._flags[name] = enabled
 
     def set_only(self, prefix: str, names: Collection[str]) -> None:
-        """Let these be the only flags that begin with a prefix, also among those of earlier processes.
+        """Let these be the only flags that begin with a prefix, whatever other processes have done."""
+        wanted = {prefix + name for name in names}
+        present = {path.name for path in self._folder.iterdir() if path.name.startswith(prefix)}
+        spare = [self._folder / name for name in present - wanted]
+        for name in sorted(wanted - present):
+            if spare:  # a full volume may have no room for a new file
+                spare.pop().rename(self._folder / name)
+            else:
+                (self._folder / name).touch(mode=0o600)
+        for path in spare:
+            path.unlink(missing_ok=True)
 
-        Raises:
-            OSError: the folder is not writable.
-        """
-        for path in self._folder.glob(f"{prefix}*"):
-            if path.name.removeprefix(prefix) not in names:
-                path.unlink(missing_ok=True)
-        for name in names:
-            (self._folder / f"{prefix}{name}").touch(mode=0o600)
+    def vouch(self, now: float, for_s: int = VOUCHED_S) -> None:
+        """Let nginx serve its cache for some time from now, which is in seconds since 1970."""
+        first = int(now) // _PERIOD_S
+        self.set_only(protocol.VOUCHED_FLAG, [str(first + one) for one in range(for_s // _PERIOD_S)])
+        self.set(protocol.PURGING_FLAG, False)
+
+    def stop_vouching(self) -> None:
+        """Let nginx serve nothing from its cache."""
+        self.set_only(protocol.VOUCHED_FLAG, ())
+        self.set(protocol.PURGING_FLAG, True)

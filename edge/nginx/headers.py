@@ -1,4 +1,4 @@
-"""Headers between this process and nginx.
+"""Which responses nginx may store, and the headers that tell it for how long.
 
 nginx 1.22 counts in whole seconds: an object with `X-Accel-Expires: @S` is served until the end of second S. So the
 expiry time is rounded down, and an object with less than a second left is kept until the end of the current second,
@@ -13,27 +13,22 @@ from edge.http.keys import MEDIA, kind_of, path_of
 from edge.http.response import Response, StoredResponse
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.keys import Fill, is_unambiguous
+from edge.nginx.protocol import (
+    CACHE_FILL,
+    CACHE_STATUS_DETAIL,
+    NO_CACHE_CONTROL,
+    RESPONSE_ID,
+    TAGS,
+    VIEWER_ADDRESS,
+    VIEWER_CACHE_CONTROL,
+)
 from edge.playlists.parse import PLAYLISTS, Format
 from edge.public.front import Forwarding
 from edge.public.steering import STEERING_HEADER
 
-# In responses that nginx stores; it does not forward them to viewers.
-RESPONSE_ID = "Edge-Fill"
-VIEWER_CACHE_CONTROL = "Edge-Control"  # nginx sends it to viewers as Cache-Control
-CACHE_STATUS_DETAIL = "Edge-Detail"  # nginx appends it to Cache-Status
-TAGS = "Surrogate-Key"
-NODE_URL = "Edge-Node"  # nginx makes a Location of it
-IS_LARGE = "Edge-Large"  # with `ASK_NODE`, see `edge.nginx.large_files`
-# In requests from nginx.
-VIEWER_ADDRESS = "Edge-Viewer"
-CACHE_FILL = "Edge-Asked"  # nginx may store the response; the value is `FILL`
-
-NO_STORE = {"X-Accel-Expires": "0"}
-ASK_NODE = {"X-Accel-Redirect": "@node"}  # nginx requests it again, without its cache
 # Newer versions of nginx take these responses for failures while they may serve a stale object
 # (ngx_http_upstream_next_errors).
 REPLACED_BY_STALE = frozenset({403, 404, 429, 500, 502, 503, 504})
-_NO_CACHE_CONTROL = "-"  # value of `VIEWER_CACHE_CONTROL`
 _STORABLE_STATUSES = frozenset({200, 301, 404, 410})
 # Of a stored response: nginx's cache files have less than 64 KB before the body.
 _HEADERS_MAX_BYTES = 32 * 1024
@@ -102,7 +97,7 @@ def storable_headers(
     headers = {
         "Cache-Control": _nginx_cache_control(stored),
         "X-Accel-Expires": f"@{last_fresh_second(max(0.0, ttl_s), now.unix)}",
-        VIEWER_CACHE_CONTROL: response.headers.get("Cache-Control") or _NO_CACHE_CONTROL,
+        VIEWER_CACHE_CONTROL: response.headers.get("Cache-Control") or NO_CACHE_CONTROL,
         RESPONSE_ID: str(response_id),
         **{name: value for name, value in response.headers.items() if name != "Cache-Control"},
     }

@@ -11,7 +11,6 @@ import re
 from collections.abc import Callable
 
 from edge.decide.rendezvous import rank_nodes
-from edge.nginx.included_file import include
 from edge.nginx.shared_folder import SharedFolder
 from edge.state.view import ClusterView
 
@@ -20,11 +19,6 @@ log = logging.getLogger(__name__)
 EVERY_S = 1.0
 # It is copied into nginx's configuration.
 _SAFE_URL = re.compile(r"https?://[A-Za-z0-9._:\[\]-]+(/[A-Za-z0-9._~/-]*)?")
-
-
-def http_directives(folder: SharedFolder) -> list[str]:
-    """The directives in the `http` block: the variable is empty, unless the script has written the file."""
-    return ['map "" $edge_elsewhere { default ""; }', include(folder.root / "elsewhere.conf")]
 
 
 class Heartbeat:

@@ -5,14 +5,11 @@ import math
 import os
 from pathlib import Path
 
+from edge.nginx.rendering import render_template
+
 log = logging.getLogger(__name__)
 
 _RELOAD_MAX_S = 15.0
-
-
-def include(path: Path) -> str:
-    """The directive that reads a file, which may be missing."""
-    return f"include {path.with_suffix('')}.con[f];"  # unlike a name, a pattern may match nothing
 
 
 def replace_file(path: Path, content: bytes) -> None:
@@ -38,18 +35,14 @@ class IncludedFile:
 
     def __init__(self, path: Path, variable: str, meanwhile: str) -> None:
         self._path, self._variable, self._meanwhile = path, variable, meanwhile
-        self._text = self._written = ""
+        self._text = ""
+        self._written: str | None = None
         self._warn_at = math.inf
         self.version = ""  # empty: the file need not exist
 
-    def set_lines(self, version: str, lines: list[str]) -> None:
+    def set_text(self, version: str, text: str) -> None:
         """Use these contents; `write` has to follow."""
-        self.version = version
-        head = [
-            "# Written by the node; changes will be overwritten.",
-            f'map "" {self._variable} {{ default "{version}"; }}',
-        ]
-        self._text = "\n".join([*head, *lines, ""])
+        self.version, self._text = version, text
 
     def write(self, now: float) -> None:
         """Replace the file if its text has changed; `now` is the time in seconds, monotonic.
@@ -59,7 +52,8 @@ class IncludedFile:
         """
         if self._text == self._written or not (self.version or self._path.exists()):
             return
-        replace_file(self._path, self._text.encode())
+        head = render_template("version.conf", variable=self._variable, version=self.version)
+        replace_file(self._path, f"{head}\n{self._text}".encode())
         self._written, self._warn_at = self._text, now + _RELOAD_MAX_S
 
     def warn_if_unread(self, version: str, now: float) -> None:

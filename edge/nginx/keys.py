@@ -19,22 +19,21 @@ from edge.http.keys import IGNORED_FIELD, BadTargetError, Kind, normal_path, nor
 from edge.http.marks import Marks
 from edge.http.request import Request
 
-CACHE_KEY = "$edge_scope$uri$edge_key_end"
-CHECKED = "!"  # value of $edge_checked once nginx has asked this process about the token
-PLAYLIST_KEY = f"$edge_variant{CACHE_KEY}"
+CHECKED = "!"  # in a `Fill`: nginx checks the tokens of requests for the path
 PLAYLIST_NAMES = r"\.(m3u8|mpd)$"
-# What nginx wants, if it is not the whole object: a slice, or the node of a shard.
-SLICE, _SHARD = "slice", "shard="
-SHARD = f"{_SHARD}$edge_shard"
+# What nginx wants, if it is not the whole object: a slice, or the node of the shard whose number follows.
+SLICE, SHARD = "slice", "shard="
 WITHOUT_QUERY = "|||"
 _WITHOUT_QUERY = WITHOUT_QUERY.encode()
 _EARLIER_FILL = "||"  # from nginx as earlier versions configured it, for an object without a query
 _BEFORE_QUERY = b"\t"  # no stored path contains a tab
 _EXPRESSION_MAX = 4000  # characters; nginx reads no longer ones
+# Characters that a normal path contains as they are, besides those quote() keeps.
+_UNESCAPED = "/:@!$&'()*+,;=~"
 
 
-def query_map(variable: str, rule: QueryRule) -> list[str]:
-    """A map of nginx that finds the fields of a query that name the object, as this process does.
+def query_patterns(rule: QueryRule) -> dict[str, str]:
+    """The entries of a map by which nginx finds the fields of a query that name the object, as this process does.
 
     A map cannot remove all matches of an expression. Each of these finds a certain number of runs of fields that name
     the object. If there are more, nginx's key differs from that of this process, and nginx does not store the response.
@@ -56,47 +55,7 @@ def query_map(variable: str, rule: QueryRule) -> list[str]:
         expressions[f"{start}(?:&{ignored})*+$"] = value
         start += f"(?:&{ignored})++&"
         value += "&"
-    return [
-        f"map $args ${variable} {{",
-        "    default $args;",
-        '    "" "";',
-        *(f'    "~{one}" "{value}";' for one, value in expressions.items() if len(one) < _EXPRESSION_MAX),
-        "}",
-    ]
-
-
-KEY_MAPS = (
-    'map "" $edge_checked { default ""; }',
-    *query_map("edge_query", QueryRule.parse("all")),
-    "map $edge_query $edge_key_end {",
-    r'    default "\t$edge_query";',
-    f'    "" "{WITHOUT_QUERY}";',
-    "}",
-    'map "$edge_route $edge_token_secret_id" $edge_marks {',
-    '    default " $edge_route $edge_token_secret_id";',
-    '    " " "";',
-    "}",
-    'map "$edge_entry:$edge_token_folder" $edge_variant {',
-    r'    default "$edge_entry:$edge_token_folder\t";',
-    '    ":" "";',
-    "}",
-    "map $request_uri $edge_empty_segment {",  # $uri has none, so it would name another object
-    '    default "";',
-    '    "~//" $edge_empty_segment_in_path;',  # fast; the slower expression below is seldom evaluated
-    "}",
-    "map $request_uri $edge_empty_segment_in_path {",
-    '    default "";',
-    '    "~^[^?]*//" 1;',
-    "}",
-)
-# Characters that a normal path contains as they are, besides those quote() keeps.
-_UNESCAPED = "/:@!$&'()*+,;=~"
-
-
-def fill_header(part: str = "") -> str:
-    """What nginx says of its key in a request. It is never empty, because nginx does not send empty headers."""
-    key = "$edge_checked$edge_services:$edge_restricted$edge_scope?$edge_query"
-    return f"{key} $edge_route $edge_token_secret_id {part}" if part else f"{key}$edge_marks"
+    return {one: value for one, value in expressions.items() if len(one) < _EXPRESSION_MAX}
 
 
 class Fill(NamedTuple):
@@ -111,7 +70,7 @@ class Fill(NamedTuple):
 
     @classmethod
     def parse(cls, value: str, request: Request) -> "Fill":
-        """Parse the `fill_header` of a request."""
+        """Parse the field `CACHE_FILL` of a request. server.conf.j2 has its form."""
         value, route, secret_id, part, *_ = [
             *("?" if value == _EARLIER_FILL else value).split(" "),
             "",
@@ -133,8 +92,8 @@ class Fill(NamedTuple):
 
     @staticmethod
     def shard_in(value: str) -> int | None:
-        """The shard in a `fill_header`, if nginx asks for its node."""
-        _, mark, shard = value.partition(f" {_SHARD}")
+        """The shard in a field `CACHE_FILL`, if nginx asks for its node."""
+        _, mark, shard = value.partition(f" {SHARD}")
         return int(shard) if mark and shard.isascii() and shard.isdigit() else None
 
 

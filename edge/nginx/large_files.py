@@ -20,23 +20,14 @@ from edge.cache.purge import Purge
 from edge.http.body import LargeBody
 from edge.http.ranges import may_grow
 from edge.http.request import Request
-from edge.http.response import NO_STORE, Response, StoredResponse, text_response
+from edge.http.response import Response, StoredResponse, text_response
 from edge.nginx.cache_state import NginxCacheState
+from edge.nginx.keys import SLICE
 from edge.nginx.purger import Purger
-from edge.nginx.shared_folder import SharedFolder
 
-SLICE_VARIANT = "slice:$slice_range"
 FILES_MAX = 16_384  # marker files in the shared folder
 _SLICE_RANGE = re.compile(r"bytes=\d+-\d+", re.ASCII)
 _PURGE_WAIT_S = 2.0
-
-
-def http_directives(folder: SharedFolder) -> list[str]:
-    """The directives in the `http` block: the path of the file that says whether a range is of a large object."""
-    return [
-        'map $http_range $edge_large_file { default $edge_file_of_path; "" ""; }',
-        f'map $edge_query $edge_file_of_path {{ default ""; "" {folder.large}$edge_scope$uri; }}',
-    ]
 
 
 def version_tag(stored: StoredResponse | None) -> str:
@@ -49,15 +40,15 @@ def version_tag(stored: StoredResponse | None) -> str:
 
 
 def slice_variant(request: Request) -> str:
-    """`SLICE_VARIANT` of nginx's request for a slice; empty if it names none."""
+    """The variant in the key of nginx's request for a slice; empty if it names none."""
     wanted = request.headers.get("Range", "")
-    return f"slice:{wanted}" if _SLICE_RANGE.fullmatch(wanted) else ""
+    return f"{SLICE}:{wanted}" if _SLICE_RANGE.fullmatch(wanted) else ""
 
 
 def ask_again(request: Request) -> Response:
     """The response for a slice of an object that has none any more."""
     name = request.raw_path.rpartition("/")[2]
-    return text_response(307, "", {"Location": f"./{name}?{request.query}".removesuffix("?"), **NO_STORE})
+    return text_response(307, "", {"Location": f"./{name}?{request.query}".removesuffix("?")})
 
 
 class LargeFiles:

@@ -2,12 +2,14 @@
 
 `edge nginx-config` and `nginx.sh` adapt these lines to the output of `nginx -V`:
 
-- They leave out lines that need a module that nginx lacks. The rest works without.
-- For nginx 1.25.1 and later they replace lines that it would warn about. Every version can read the original ones.
+- They leave out lines that end with `# needs MODULE`, if nginx lacks that. The rest works without.
+- For nginx 1.25.1 and later they replace a line by what follows `# since 1.25.1: `. Every version can read the
+  original, but these would warn about it.
 """
 
 import re
-from collections.abc import Iterable
+
+from edge.nginx import protocol
 
 SEAL, SLICE = "secure_link", "slice"
 SLOWER = {  # what happens without each
@@ -17,14 +19,9 @@ SLOWER = {  # what happens without each
 _SINCE = "# since 1.25.1: "
 
 
-def needing(module: str, lines: Iterable[str]) -> list[str]:
+def mark_as_needing(text: str, module: str) -> str:
     """Lines that are left out without a module."""
-    return [f"{line} # needs {module}" for line in lines]
-
-
-def by_version(earlier: str, later: str) -> str:
-    """A line that has another form from nginx 1.25.1 on; `earlier` may be empty."""
-    return f"{earlier} {_SINCE}{later}".lstrip()
+    return "".join(f"{line} # needs {module}\n" for line in text.splitlines())
 
 
 def for_build(config: str, version: str) -> str:
@@ -39,4 +36,4 @@ def for_build(config: str, version: str) -> str:
 
 def status_header(module: str) -> str:
     """The field by which nginx's status says that it has a module."""
-    return f"Edge-Module-{module.replace('_', '-')}"
+    return protocol.MODULE + module.replace("_", "-")

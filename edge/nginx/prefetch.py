@@ -1,10 +1,11 @@
-"""Makes nginx fetch the newest segment or part before viewers request it.
+"""Makes nginx fetch new segments and parts before viewers request them.
 
 Otherwise all live viewers would request a new segment at the same time, and nginx would forward all of them.
 With few viewers that costs less than a prefetch, which passes the body through this process once more.
 """
 
 import asyncio
+from collections.abc import Sequence
 
 import aiohttp
 from yarl import URL
@@ -77,10 +78,14 @@ class Prefetcher:
         if self._http:
             await self._http.close()
 
-    async def prefetch(self, path: str) -> None:
-        """Make nginx fetch a normal path, unless it has it. Wait for that for up to `WAIT_S`."""
-        if task := self.start_fetch(path):
-            await asyncio.wait((task,), timeout=WAIT_S)
+    def new_of(self, segments: Sequence[str]) -> list[str]:
+        """Of the last segments of a playlist, those from the first one that nginx has; without any, the newest."""
+        return list(segments[next((at for at, one in enumerate(segments) if one in self._index), -1) :])
+
+    async def prefetch(self, *paths: str) -> None:
+        """Make nginx fetch normal paths, unless it has them. Wait for that for up to `WAIT_S`."""
+        if tasks := [task for path in paths if (task := self.start_fetch(path))]:
+            await asyncio.wait(tasks, timeout=WAIT_S)
 
     def start_fetch(self, path: str) -> asyncio.Task[None] | None:
         """As `prefetch`, without waiting; return the fetch if there is one."""

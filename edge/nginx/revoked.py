@@ -14,8 +14,8 @@ from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 
-from edge.nginx import flags
-from edge.nginx.auth_request import ANSWER_CACHED_S
+from edge.nginx.flags import FlagFiles
+from edge.nginx.protocol import ANSWER_CACHED_S, REVOKED_FLAG, REVOKING_FLAG
 from edge.nginx.shared_folder import SharedFolder
 from edge.state.revocations import Revocations
 
@@ -47,7 +47,7 @@ class RevokedFiles:
         flag_files: tell nginx whether to look for files, and whether to use stored answers.
     """
 
-    def __init__(self, folder: SharedFolder, table: Revocations, flag_files: flags.FlagFiles) -> None:
+    def __init__(self, folder: SharedFolder, table: Revocations, flag_files: FlagFiles) -> None:
         self._folder, self._table, self._flags = folder.revoked, table, flag_files
         self._pending: dict[str, None] = {}  # ids whose files may be wrong; the table bounds them
         self._is_writing = False
@@ -81,8 +81,8 @@ class RevokedFiles:
                     adopt_at, earlier = float("inf"), []
                 await self._write()
                 if adopt_at == float("inf"):
-                    self._flags.set(flags.REVOKED, self._table.revoked > 0)
-                    self._flags.set(flags.REVOKING, time.monotonic() < self._bypass_until)
+                    self._flags.set(REVOKED_FLAG, self._table.revoked > 0)
+                    self._flags.set(REVOKING_FLAG, time.monotonic() < self._bypass_until)
                 problem = ""
             except OSError as error:
                 self.errors += 1
@@ -107,8 +107,8 @@ class RevokedFiles:
         while self._pending:
             wanted = {one: one in self._table for one in islice(reversed(self._pending), _AT_ONCE)}
             if adds := any(wanted.values()):
-                self._flags.set(flags.REVOKED, True)
-                self._flags.set(flags.REVOKING, True)
+                self._flags.set(REVOKED_FLAG, True)
+                self._flags.set(REVOKING_FLAG, True)
             for ident in wanted:
                 del self._pending[ident]
             self._is_writing = True

@@ -9,53 +9,15 @@ from collections.abc import Callable, Mapping
 
 from edge.cache.purge import Purge
 from edge.http.keys import path_of
-from edge.http.marks import NODE_MARK, NODE_NAME, ROUTE_PATH
 from edge.http.request import STEERING_PREFIX, Request
 from edge.http.response import Response, Vary
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState
-from edge.nginx.headers import CACHE_FILL, NO_STORE, NODE_URL, RESPONSE_ID, VIEWER_CACHE_CONTROL
-from edge.nginx.keys import PLAYLIST_NAMES, WITHOUT_QUERY, Fill
-from edge.nginx.proxies import VIEWER_ADDRESS
+from edge.nginx.keys import Fill
+from edge.nginx.protocol import CACHE_FILL, NO_STORE, NODE_URL, RESPONSE_ID, VIEWER_CACHE_CONTROL
 from edge.public.front import Send
 
-REDIRECT_KEY = f"$edge_route/$edge_shard{WITHOUT_QUERY}"
 _STORED_MAX_S = 10.0  # nothing of this stays in nginx's cache for longer
-# Paths below /v1/ have no service in nginx, so this process routes them.
-_ROUTE = f"{ROUTE_PATH}(?:/{NODE_MARK}(?<edge_node>{NODE_NAME})(?=/))?+(?!/v1/)"
-
-
-def http_directives(node_name: str, shards: int) -> list[str]:
-    """The directives in the `http` block."""
-    return [
-        'map "$edge_route $edge_node" $edge_entry { default node; " " ""; ' + f'"{ROUTE_PATH} " route; }}',
-        'map $edge_route $edge_redirects { default $edge_is_elsewhere; "" ""; }',
-        'map "=$edge_node= $uri" $edge_is_elsewhere {',
-        "    default 1;",
-        f'    "~^=\\Q{node_name}\\E= " "";',
-        f'    "~*{PLAYLIST_NAMES}" "";',
-        "}",
-        'map "$arg_CMCD$http_cmcd_session" $edge_viewer {',
-        f'    default "{VIEWER_ADDRESS} $http_user_agent";',
-        r'    "~sid(?:%3D|=)(?:%22|\")?(?<edge_session>[\w-]+)" $edge_session;',
-        "}",
-        "split_clients $edge_viewer $edge_shard {",
-        *(f"    {10_000 // shards / 100:.2f}% {number};" for number in range(1, shards)),
-        "    * 0;",
-        "}",
-        "map $request_uri $edge_routed_target {",
-        f'    "~^{ROUTE_PATH}(?:/{NODE_MARK}{NODE_NAME}(?=/))?(?<edge_after_route>/.*)" $edge_after_route;',
-        "}",
-        "map $upstream_http_edge_node $edge_location {",
-        "    default $upstream_http_edge_node$edge_scope$edge_routed_target;",
-        '    "" $upstream_http_location;',
-        "}",
-    ]
-
-
-def server_directives() -> list[str]:
-    """The directive that removes `ROUTE_PATH` and the mark of a node from the path."""
-    return [rf'rewrite "^(?<edge_route>{_ROUTE})(?<edge_routed_path>/.*)\z" $edge_routed_path;']
 
 
 class RouteCache:

@@ -5,6 +5,7 @@ The functions block: call them in a thread.
 
 import fcntl
 import os
+import socket
 import time
 from pathlib import Path
 from typing import NamedTuple
@@ -34,6 +35,16 @@ class SharedFolder(NamedTuple):
     def worker_socket(self, worker: int) -> str:
         """The name of the socket at which a worker process answers nginx."""
         return f"worker-{worker}.sock"
+
+    @property
+    def error_socket(self) -> str:
+        """The name of the socket at which the main process gets nginx's errors."""
+        return "errors.sock"
+
+    @property
+    def elsewhere(self) -> Path:
+        """The part of nginx's configuration that `nginx.sh` writes while the node is silent."""
+        return self.root / "elsewhere.conf"
 
     @property
     def large(self) -> Path:
@@ -129,6 +140,26 @@ def open_folder(folder: SharedFolder) -> OpenedFolder:
         raise ConfigError(FIELD, f"{folder.root} is used by another process", hint) from None
     has_files = folder.cache.is_dir() and any(folder.cache.iterdir())
     return OpenedFolder(lock_fd, has_files, _missed_purges(folder) if has_files else "")
+
+
+def bind_socket(folder: SharedFolder, name: str, kind: socket.SocketKind) -> socket.socket:
+    """Create a socket in the folder that only this user may use.
+
+    Raises:
+        OSError: the folder cannot have it.
+    """
+    path = folder.root / name
+    path.unlink(missing_ok=True)
+    bound, parent = socket.socket(socket.AF_UNIX, kind), os.open(folder.root, os.O_PATH)
+    try:
+        bound.bind(f"/proc/self/fd/{parent}/{name}")  # the path of a socket has at most 107 bytes
+        path.chmod(0o600)
+    except OSError:
+        bound.close()
+        raise
+    finally:
+        os.close(parent)
+    return bound
 
 
 def touch_alive_file(folder: SharedFolder) -> None:

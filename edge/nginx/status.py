@@ -12,34 +12,20 @@ import aiohttp
 from edge.config import Config
 from edge.decide.sizing import WORKERS_MAX, NginxSizing
 from edge.http_client import create_client
-from edge.nginx import modules
+from edge.nginx import modules, protocol
 
 log = logging.getLogger(__name__)
 
-PATH = "/status"
-SERVICES_HEADER, _SECRETS_HEADER = "Edge-Services", "Edge-Secrets"
-_SIZING_HEADER, _WARNING_HEADER = "Edge-Sizing", "Edge-Warning"
 POLL_INTERVAL_S = 1.0
 _TIMEOUT_S = 1.0
 _CONNECTIONS_HIGH = 0.9  # share of its limit from which on nginx closes idle connections of viewers
 _DROPPED_FOR_S = 5.0
-_COUNTS = re.compile(r"Active connections:\s*(\d+)\D+(\d+) (\d+)")
+_OUTDATED = (
+    "nginx has the configuration of an earlier version, with which it may serve purged objects after a restart: "
+    "run `edge nginx --reload`, or `edge nginx-config` again"
+)
+_COUNTS = re.compile(r"Active connections:\s*(\d+)\D+(\d+) (\d+) (\d+)")
 _SIZING = re.compile(r"(\d{1,9}) (\d{1,9}) (\d{1,9}) (\d{1,9})", re.ASCII)
-
-
-def directives(config: Config, sizing: NginxSizing, warning: str) -> list[str]:
-    """The directives in the location `PATH`."""
-    fields = {
-        SERVICES_HEADER: "$edge_services",
-        _SIZING_HEADER: f"{sizing.nginx_workers} {sizing.workers} {sizing.connections} {sizing.open_files}",
-        _WARNING_HEADER: warning,
-        _SECRETS_HEADER: "$edge_secrets" if config.may_need_tokens else "",
-    }
-    return [
-        "stub_status;",
-        *(f'add_header {name} "{value}";' for name, value in fields.items() if value),
-        *(modules.needing(one, [f"add_header {modules.status_header(one)} 1;"])[0] for one in modules.SLOWER),
-    ]
 
 
 class StubStatus:
@@ -50,11 +36,13 @@ class StubStatus:
     """
 
     def __init__(self, config: Config) -> None:
-        self._url = f"http://{config.nginx.status_bind}{PATH}"
+        self._url = f"http://{config.nginx.status_bind}{protocol.STATUS_PATH}"
         self._modules = [one for one in modules.SLOWER if one != modules.SEAL or config.may_need_tokens]
         self.is_up = False
         self.connections = 0  # open ones, including the one of this request
         self.dropped = 0  # connections, since nginx started
+        self.requests = 0  # grows with each request, except those for the status
+        self._own_requests = 0
         self.services = self.secrets = ""  # the versions that nginx knows
         self.sizing: NginxSizing | None = None  # None: not known, or an earlier version has configured nginx
         self.delay_s = 0.0  # of the faster one of its last two answers
@@ -95,11 +83,15 @@ class StubStatus:
         if counts:
             if (dropped := int(counts[2]) - int(counts[3])) > self.dropped:
                 self._dropped_at = started_at
-            self.dropped = dropped
+            self._own_requests += 1
+            self.dropped, self.requests = dropped, int(counts[4]) - self._own_requests
 
     def _read_fields(self, fields: Mapping[str, str]) -> None:
-        self.services, self.secrets = fields.get(SERVICES_HEADER, ""), fields.get(_SECRETS_HEADER, "")
-        found = _SIZING.fullmatch(fields.get(_SIZING_HEADER, ""))
+        self.services, self.secrets = (
+            fields.get(protocol.SERVICES_VERSION, ""),
+            fields.get(protocol.SECRETS_VERSION, ""),
+        )
+        found = _SIZING.fullmatch(fields.get(protocol.SIZING, ""))
         self.sizing = (
             NginxSizing(*map(int, found.groups())) if found and 0 < int(found[2]) <= WORKERS_MAX else None
         )
@@ -108,9 +100,9 @@ class StubStatus:
             for one in self._modules
             if modules.status_header(one) not in fields
         }
-        if self.sizing is None:
-            warnings = {"nginx has an outdated configuration, which is slower: run `edge nginx-config` again"}
-        warnings |= {fields.get(_WARNING_HEADER, "")} - {""}
+        if protocol.CHECKS_VOUCHING not in fields:
+            warnings = {_OUTDATED}
+        warnings |= {fields.get(protocol.CAPACITY_WARNING, "")} - {""}
         for warning in sorted(warnings - self._warnings):
             log.warning("%s", warning)
         self._warnings = warnings

@@ -35,6 +35,7 @@ from edge.node.operator_changes import stored_changes
 from edge.node.s3_keys import s3_key_files
 from edge.node.services import Services
 from edge.public.audience import Audience
+from edge.public.authorization import Authorizer
 from edge.public.caps import CapEnforcer
 from edge.public.cdns import CdnRedirects
 from edge.public.echo import EchoApi
@@ -109,6 +110,7 @@ class Serving:
         self.signing = self._create_guard(verifiers, node_urls) if verifiers else None
         locator = Locator(config.routing)
         self.places = PlaceGuard(locator, self.services.protection.restricted)
+        self.authorizer = Authorizer(self.places, self.signing)
         self.log_lines = dict.fromkeys(log_file.RESULTS, 0)
         self.request_log = self._create_request_log(locator)
         cdns = self._create_cdn_redirects()
@@ -129,8 +131,7 @@ class Serving:
         )
         audience = self.audience = Audience(config, quality)
         self.front = self._create_nginx(node_urls) if config.cache.backend == "nginx" else None
-        self.backend = self.front or self.cache
-        self.caps = CapEnforcer(config.node.name, audience)
+        self.backend, self.caps = self.front or self.cache, CapEnforcer(config.node.name, audience)
         self.sessions = Sessions(
             config.admission,
             rng,
@@ -167,8 +168,7 @@ class Serving:
         )
         features = PublicFeatures(
             front=self.front,
-            places=self.places,
-            signing=self.signing,
+            authorizer=self.authorizer,
             load_shedder=self.load_shedder,
             caps=self.caps,
             sessions=self.sessions,
@@ -281,8 +281,7 @@ class Serving:
             node_urls=node_urls,
             locator=self.routes.locator,
             revocations=self.revocations,
-            guard=self.signing,
-            places=self.places,
+            authorizer=self.authorizer,
             certificates=self._node.tls.copies,
             log_lines=self.log_lines,
         )

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from edge.config import Config
 from edge.decide.capacity_cap import CapacityCap, Usage
-from edge.decide.degradation import DegradationPolicy
+from edge.decide.degradation import REFUSALS, DegradationPolicy
 from edge.decide.safe_load import MeasuredCapacity, NodeLimits, SafeLoad, Strain, compute_safe_load
 from edge.http.request import Request
 from edge.model import Load
@@ -33,6 +33,7 @@ class Audience:
     """Safe load, degradation policy and playback quality of one node."""
 
     def __init__(self, config: Config, quality: QualityMonitor) -> None:
+        self.shed = dict.fromkeys(REFUSALS, 0)  # requests that the node or nginx has refused, by reason
         self.quality = quality
         self.policy = DegradationPolicy()  # set by monsoon mode
         # Targets of live media playlists whose segments do not fit through the link to the origin.

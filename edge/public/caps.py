@@ -12,7 +12,7 @@ import math
 
 from edge.http.keys import Kind, without_directives
 from edge.http.request import Client, Request
-from edge.http.response import NO_STORE, Response, Reuse, count, text_response
+from edge.http.response import Response, Reuse, count, text_response
 from edge.playlists.multivariant import allowed_uris, parse_variants, remove_variants
 from edge.playlists.parse import PLAYLISTS
 from edge.public.audience import Audience
@@ -46,7 +46,7 @@ class CapEnforcer:
         withdrawn = self._audience.withdrawn
         if not (withdrawn and self.ladders.is_withheld(without_directives(request.key.target), withdrawn)):
             return None
-        response = text_response(404, _REFUSAL, NO_STORE)
+        response = text_response(404, _REFUSAL)
         response.reuse = Reuse()
         count(response, self._count_refused)
         return response

@@ -10,6 +10,8 @@ from edge.http.request import Relay, Request
 from edge.http.response import Response
 from edge.state.token_use import Addresses
 
+FOR_NODE = "Edge-For-Node"  # marks responses to other nodes, for the log of the cache in front
+
 Send = Callable[
     [Response | None], Awaitable[bool]
 ]  # returns whether all was sent; None closes the connection
@@ -35,6 +37,12 @@ class FrontCache(Backend, Protocol):
     @property
     def jobs(self) -> Mapping[str, Callable[[], Awaitable[None]]]:
         """Background tasks, by name; they run from after `start` until before `close`."""
+
+    def vouch(self) -> None:
+        """This process has begun all purges and revocations that it missed: serve once they are complete."""
+
+    def stop_vouching(self) -> None:
+        """This process will learn of no further purge or revocation: serve nothing that is stored."""
 
     def identify(self, fields: Mapping[str, str]) -> Forwarding:
         """Read the headers that it adds to requests."""

@@ -11,7 +11,7 @@ from edge.decide.cdns import Need
 from edge.decide.degradation import REFUSALS, RequestInfo, refusal_reason
 from edge.http.keys import Kind, without_directives
 from edge.http.request import Request
-from edge.http.response import NO_STORE, Response, Reuse, add_to, count, text_response
+from edge.http.response import Response, Reuse, add_to, count, text_response
 from edge.public.audience import Audience
 from edge.public.cdns import CdnRedirects
 from edge.public.sessions import Sessions
@@ -46,7 +46,7 @@ class LoadShedder:
         self._holds = holds
         self._traffic = traffic
         self._cdns = cdns
-        self.refused = dict.fromkeys(REFUSALS, 0)
+        self.refused = audience.shed
 
     def shed(self, request: Request) -> Response | None:
         """The response if a request is refused, or for playlists a redirect to another CDN."""
@@ -73,7 +73,7 @@ class LoadShedder:
             "Retry-After": str(retry_after_s(policy.retry_after_s, self._rng)),
             "Cache-Status": f'"{self._name}"; detail=degraded_{reason}',
         }
-        response = text_response(503, f"{REFUSALS[reason]}\n", headers | NO_STORE)
+        response = text_response(503, f"{REFUSALS[reason]}\n", headers)
         if not (info.playlist and self._cdns.selector.states):
             response.reuse = Reuse(retry_after_s=policy.retry_after_s)
         count(response, partial(add_to, self.refused, reason))

@@ -2,12 +2,13 @@
 
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from edge.http.cmcd import cmcd_argument, session_id
 from edge.http.fields import joined_field
 from edge.http.keys import BadTargetError, object_query
-from edge.http.marks import ROUTE_PATH, TOKEN_PARAMETER, split_marks, token_parameter_error
+from edge.http.marks import ROUTE_PATH, TOKEN_PARAMETER, before_token, split_marks, token_parameter_error
 from edge.http.request import READ_METHODS, Client, Forwarded, Request, client_name
 from edge.http.services import ServiceIndex
 from edge.public.front import Forwarding
@@ -19,6 +20,7 @@ if TYPE_CHECKING:  # worker processes do not need it
 
 NOT_UTF8 = "the request target must be ASCII; percent-encode other characters"
 _NOTHING: Forwarded = {}
+_WITH_MARKS = (*READ_METHODS, "OPTIONS")
 
 
 class RequestParser:
@@ -59,7 +61,10 @@ class RequestParser:
         )  # fmt: skip
 
     def without_target(self, received: "web.BaseRequest", address: str) -> Request:
-        """For the log: a request whose target is invalid, as if it were for `/`."""
+        """For CORS and the log: a request whose target is invalid, as if it ended before its token or were for `/`."""
+        with suppress(BadTargetError):
+            path = before_token(received.rel_url.raw_path)
+            return self.parse_head(received.method, path, "", received.headers, address)
         return self.parse_head(received.method, "/", "", received.headers, address)
 
     def parse_head(
@@ -77,7 +82,7 @@ class RequestParser:
             raise BadTargetError(400, NOT_UTF8)
         if TOKEN_PARAMETER in raw_path:
             raise token_parameter_error(raw_path, query)
-        marks = split_marks(raw_path) if method in READ_METHODS else None
+        marks = split_marks(raw_path) if method in _WITH_MARKS else None
         path, key, is_published = self._services.locate(
             headers.get("Host", ""),
             marks.path if marks else raw_path,

@@ -9,38 +9,39 @@ from functools import lru_cache
 import msgspec
 
 from edge.config import Config
+from edge.config.services import SCOPE
 from edge.decide.networks import parse_address
 from edge.http.marks import without_tokens
-from edge.http.request import client_name
 from edge.net.log_file import LogFile
+from edge.public.finished import Finished
 from edge.public.geo import Locator
 
 _TOKEN = re.compile(r"ey[\w-]{8,}+\.ey[\w-]++\.[\w-]*+", re.ASCII)  # a JWT, wherever a viewer has put it
 _PATH_MAX, _TEXT_MAX = 1024, 256
 
 
-class Entry(msgspec.Struct, kw_only=True, gc=False):
-    """One line. `RequestLog.add` completes it."""
+class _Entry(msgspec.Struct, kw_only=True, gc=False):
+    """One line."""
 
-    time: str = ""  # at which the response ended
-    node: str = ""
+    time: str  # at which the response ended
+    node: str
     viewer: str  # its address
-    country: str = ""
-    session: str = ""
-    token_id: str = ""
-    subscriber_id: str = ""
-    service: str = ""
+    country: str
+    session: str
+    token_id: str
+    subscriber_id: str
+    service: str
     method: str
     path: str  # without marks and query
     status: int
     bytes: int  # of the body, as far as it was sent
     duration_ms: int
-    cache: str = ""  # see `cache_result`
-    user_agent: str = ""
+    cache: str  # see `cache_result`
+    user_agent: str
 
 
 class RequestLog:
-    """Writes entries.
+    """Writes the lines.
 
     Args:
         config: says where, which, and with how much of each address.
@@ -55,18 +56,28 @@ class RequestLog:
         self._shortens = config.log.access_addresses == "short"
         self._encode = msgspec.json.Encoder().encode
 
-    def add(self, entry: Entry, ended_s: float) -> None:
-        """Write an entry, if its viewer is in the sample. `ended_s` is in seconds since 1970."""
-        if self._sample < 1:
-            viewer = entry.session or client_name(entry.viewer, entry.user_agent)
-            if zlib.crc32(viewer.encode(errors="replace")) >= self._sample * 2**32:
-                return
+    def add(self, request: Finished, ended_s: float, duration_s: float) -> None:
+        """Write the line of a request, if its viewer is in the sample. `ended_s` is in seconds since 1970."""
+        if self._sample < 1 and zlib.crc32(request.viewer.encode(errors="replace")) >= self._sample * 2**32:
+            return
         second, ms = divmod(round(1000 * ended_s), 1000)
-        entry.time, entry.node = f"{_date_and_time(second)}.{ms:03}Z", self._node
-        entry.country = self._locator.country_of(entry.viewer)
-        entry.viewer = _network_of(entry.viewer) if self._shortens else _text(entry.viewer)
-        entry.path = _path(entry.path)
-        entry.session, entry.user_agent = _text(entry.session), _text(entry.user_agent)
+        entry = _Entry(
+            time=f"{_date_and_time(second)}.{ms:03}Z",
+            node=self._node,
+            viewer=_network_of(request.address) if self._shortens else _text(request.address),
+            country=self._locator.country_of(request.address),
+            session=_text(request.session),
+            token_id=request.token_id,
+            subscriber_id=request.subscriber_id,
+            service=request.service,
+            method=request.method,
+            path=_path(request.path, request.service),
+            status=request.status,
+            bytes=request.size_bytes,
+            duration_ms=round(1000 * duration_s),
+            cache=cache_result(request.cache_status, request.status),
+            user_agent=_text(request.user_agent),
+        )
         self.file.add(self._encode(entry) + b"\n")
 
 
@@ -89,8 +100,8 @@ def _text(text: str, length_max: int = _TEXT_MAX) -> str:
 
 
 @lru_cache(maxsize=1024)
-def _path(path: str) -> str:
-    return _text(without_tokens(path), _PATH_MAX)
+def _path(path: str, service: str) -> str:
+    return _text(without_tokens(path.removeprefix(SCOPE + service) if service else path), _PATH_MAX)
 
 
 @lru_cache(maxsize=8)

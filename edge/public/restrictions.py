@@ -7,7 +7,7 @@ from edge.config.cdns import Cdn
 from edge.config.protection import RestrictedPaths
 from edge.decide.restrictions import REASONS, Restriction
 from edge.http.request import Request
-from edge.http.response import NO_STORE, Response, text_response
+from edge.http.response import Response, text_response
 from edge.public.geo import Locator
 
 log = logging.getLogger(__name__)
@@ -54,27 +54,26 @@ class PlaceGuard:
 
     def authorize(self, request: Request) -> Response | None:
         """The response to a viewer who may not get an object; None for others."""
-        reason = self.refusal(request, self.restricted_by(request.path)) if self._restrictions else ""
-        return self.refuse(reason) if reason else None
+        if not (self._restrictions and (reason := self._refusal(request, self.restricted_by(request.path)))):
+            return None
+        self.refused[reason] += 1
+        response = text_response(403, f"{REFUSAL}: {reason}\n")
+        response.refusal = reason
+        return response
 
-    def refusal(self, request: Request, service: str) -> str:
+    def _refusal(self, request: Request, service: str) -> str:
         """Why the service with a name excludes a viewer; empty if it does not."""
         if (restriction := self._restrictions.get(service)) is None or request.is_prefetch:
             return ""
         locator = self._locator
         return restriction.refusal(request.address, locator.country_of if locator.knows_countries else None)
 
-    def refuse(self, reason: str) -> Response:
-        """The response for a `refusal`."""
-        self.refused[reason] += 1
-        return text_response(403, f"{REFUSAL}: {reason}\n", NO_STORE)
-
     def allows_at_cdn(self, request: Request, path: str, cdn: Cdn) -> bool:
         """Whether a viewer may get a normal path inside the cluster, and all that another CDN has in its folder."""
         if not self._restrictions:
             return True
         paths = (path, *self._paths.prefixes_at_cdn(path[: path.rfind("/") + 1], cdn))
-        return not any(self.refusal(request, self.restricted_by(one)) for one in paths)
+        return not any(self._refusal(request, self.restricted_by(one)) for one in paths)
 
     def _find_service(self, path: str) -> str:
         """The name of the service whose lists apply to a raw path inside the cluster; empty if none do."""

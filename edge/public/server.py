@@ -19,38 +19,38 @@ from typing import TYPE_CHECKING
 from aiohttp import web
 
 from edge.cache.cache import EdgeCache
+from edge.cache.upstream import peer
 from edge.http import cors, ranges
 from edge.http.body import Body
 from edge.http.keys import BadTargetError, Kind
-from edge.http.marks import ROUTE_PATH, TOKEN_REDIRECT, TokenParameterError, without_tokens
+from edge.http.marks import ROUTE_PATH, TokenParameterError, without_tokens
 from edge.http.observer import NO_OBSERVER, Observer
-from edge.http.request import QUESTION_PREFIX, READ_METHODS, STEERING_PREFIX, Client, Request, client_name
-from edge.http.response import Response, Vary, text_response
+from edge.http.request import QUESTION_PREFIX, READ_METHODS, STEERING_PREFIX, Client, Request
+from edge.http.response import Response, text_response
 from edge.net.connections import SERVER
+from edge.public.authorization import Authorizer
 from edge.public.caps import CapEnforcer
 from edge.public.compression import PlaylistCompressor
 from edge.public.echo import ECHO_PATH, EchoApi
 from edge.public.editor import Editor
-from edge.public.front import FrontCache
+from edge.public.finished import Finished
+from edge.public.front import FOR_NODE, FrontCache
 from edge.public.load_shedding import LoadShedder
 from edge.public.parser import RequestParser
 from edge.public.redirects import Routes
-from edge.public.request_log import Entry, RequestLog, cache_result
-from edge.public.restrictions import PlaceGuard
+from edge.public.request_log import RequestLog
 from edge.public.sending import send, to_web_response
-from edge.public.service_headers import set_service_headers
+from edge.public.service_headers import make_private, set_cors, set_response_headers
 from edge.public.sessions import Sessions
 from edge.public.steering import SteeringApi
-from edge.state.revocations import Holder
 from edge.state.traffic import Traffic
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
-    from edge.public.signing.guard import TokenGuard
+    from edge.public.signing.accepted import AcceptedToken
 
 log = logging.getLogger(__name__)
 
 PURGE = "PURGE"
-FOR_NODE = "Edge-For-Node"  # marks responses to other nodes, for the log of the cache in front
 
 Purge = Callable[[web.BaseRequest, str], Awaitable[web.StreamResponse]]  # with the path inside the cluster
 AnswerNode = Callable[[Request], Awaitable[Response]]
@@ -61,8 +61,7 @@ class PublicFeatures:
     """Optional parts of the public port. Without one, its feature is off."""
 
     front: FrontCache | None = None
-    places: PlaceGuard | None = None
-    signing: "TokenGuard | None" = None
+    authorizer: Authorizer | None = None
     load_shedder: LoadShedder | None = None
     caps: CapEnforcer | None = None
     sessions: Sessions | None = None
@@ -103,11 +102,11 @@ class PublicServer:
             request = self._parser.parse(received, address)
         except BadTargetError as error:
             if isinstance(error, TokenParameterError):
-                refusal = text_response(error.status, "", {"Location": error.location, **TOKEN_REDIRECT})
+                refusal = text_response(error.status, "", {"Location": error.location})
             else:
                 refusal = self._refuse(error.status, str(error))
-            if features.request_log:
-                self._log(self._parser.without_target(received, address), refusal, len(refusal.body))
+            set_cors(request := self._parser.without_target(received, address), refusal)
+            self._log(request, refusal, len(refusal.body))
             return self._finish(to_web_response(refusal, lambda _: None))
         with features.observer.request(request) as on_response:
             if request.method == PURGE and features.purge:
@@ -145,16 +144,15 @@ class PublicServer:
         if not is_for_viewer and features.answer_node and request.raw_path.startswith(QUESTION_PREFIX):
             return await features.answer_node(request)
         if response := self._route(request):
-            return _allow_credentials(request, response)
+            return _with_cors(request, response)
         # Phase `authorize`
-        if features.places and is_for_viewer and (response := features.places.authorize(request)):
-            return response
-        token = features.signing.authorize(request) if features.signing and is_for_viewer else None
+        token = features.authorizer.authorize(request) if features.authorizer and is_for_viewer else None
         if isinstance(token, Response):
-            return token
+            return _with_cors(request, token)
         # Phase `shed`
         if is_for_viewer and (response := self._shed(request)):
-            return _allow_credentials(request, response)
+            response.holder = token.grant.holder if token else None
+            return _with_cors(request, response)
         # Phases `lookup` and `fill`
         with features.observer.lookup() as on_found:
             response = cache.lookup(request) or await cache.fill(request)
@@ -170,25 +168,37 @@ class PublicServer:
             admitted = features.sessions.admit(request, response, features.editor.can_mark)
             if isinstance(admitted, Response):
                 self._count_request(request)
-                return _allow_credentials(request, admitted)
+                admitted.holder = token.grant.holder if token else None
+                return _with_cors(request, admitted)
             # Phase `edit`
             features.editor.edit(request, response, token, admitted)
         # Phase `deliver`
-        if not (response.has_token and request.relay):  # the worker has yet to replace the placeholder
+        is_final = not (response.has_token and request.relay)  # else a worker has to replace the placeholder
+        if is_final:
             ranges.select(request, response)
-            if is_for_viewer and (has_uris or request.key.kind is Kind.PLAYLIST):
-                await self._compressor.compress(self._accepted_encodings(request), response)
-        if is_for_viewer and features.caps:
-            features.caps.apply(request, response)
-        if is_for_viewer:
-            set_service_headers(request, response)
-        if token and request.client is Client.VIEWER:  # a cache in front sets the cookie itself
-            token.add_cookie(request, response)
-            response.holder = token.grant.holder
-            self._traffic.tokens.record(token.grant.holder.token_id, request.address, request.received_at)
+        if is_for_viewer and (has_uris or request.key.kind is Kind.PLAYLIST):
+            await self._compressor.compress(self._accepted_encodings(request) if is_final else "", response)
+        self._set_headers(request, response, token)
         # Phase `count`
         self._count(request, response)
         return response
+
+    def _set_headers(self, request: Request, response: Response, token: "AcceptedToken | None") -> None:
+        """Set the fields of an object that depend on who gets it."""
+        features, is_for_peer = self.features, request.client is Client.PEER
+        if is_for_peer and peer.PRIVATE_HEADER in request.headers:
+            peer.hide_lifetime(response.headers)
+        elif features.authorizer and features.authorizer.is_guarded(request.path):
+            make_private(request, response)
+        if is_for_peer:
+            return
+        if features.caps:
+            features.caps.apply(request, response)
+        set_response_headers(request, response)
+        set_cors(request, response)
+        if token and request.client is Client.VIEWER:  # a cache in front sets the cookie itself
+            token.add_cookie(request, response)
+            response.holder = token.grant.holder
 
     def _route(self, request: Request) -> Response | None:
         """The response to a request that does not get an object of this node."""
@@ -236,26 +246,22 @@ class PublicServer:
 
     def _count(self, request: Request, response: Response) -> None:
         """Count a request for an object, with its viewer. A `Body` is counted while it is sent."""
-        key, body = request.key, response.body
+        body = response.body
         size_bytes = 0 if request.method == "HEAD" or isinstance(body, Body) else len(body)
         self._count_request(request, size_bytes)
         if request.client is Client.PEER:
             self._traffic.add_bytes(size_bytes, time.monotonic())
         if request.client is not Client.VIEWER:  # the log of the cache in front has all its requests
             return
-        segment = key.target if key.kind is Kind.SEGMENT and response.status in (200, 206) else None
-        has_query = segment and "?" in segment
-        client = client_name(request.address, request.headers.get("User-Agent", "")) if has_query else ""
-        is_guest = request.is_routed and key.kind is Kind.PLAYLIST
+        done, now = Finished.of(request, response, size_bytes), time.monotonic()
+        if not done.is_served:
+            return
+        segment = done.segment
         self._traffic.record(
-            request.viewer,
-            segment,
-            size_bytes,
-            time.monotonic(),
-            request.address,
-            client=client,
-            is_guest=is_guest,
+            done.viewer, segment, size_bytes, now, done.address, client=done.client, is_guest=done.is_guest
         )
+        if done.token_id:
+            self._traffic.tokens.record(done.token_id, done.address, now)
         if segment and self.features.on_media:  # reports without media cost nothing to invent
             self.features.on_media(request)
 
@@ -300,22 +306,8 @@ class PublicServer:
 
     def _log(self, request: Request, response: Response, sent_bytes: int) -> None:
         if self.features.request_log:
-            holder, service = response.holder or Holder(), request.key.service
-            entry = Entry(
-                viewer=request.address,
-                session=request.session,
-                token_id=holder.token_id,
-                subscriber_id=holder.subscriber_id,
-                service=service.name,
-                method=request.method,
-                path=request.path.removeprefix(service.scope),
-                status=response.status,
-                bytes=sent_bytes,
-                duration_ms=round(1000 * (time.monotonic() - request.received_at)),
-                cache=cache_result(response.headers.get("Cache-Status", ""), response.status),
-                user_agent=request.headers.get("User-Agent", ""),
-            )
-            self.features.request_log.add(entry, time.time())
+            duration_s = time.monotonic() - request.received_at
+            self.features.request_log.add(Finished.of(request, response, sent_bytes), time.time(), duration_s)
 
     def _finish(self, response: web.StreamResponse) -> web.StreamResponse:
         if self.draining:
@@ -325,11 +317,6 @@ class PublicServer:
         return response
 
 
-def _allow_credentials(request: Request, response: Response) -> Response:
-    """Let a page with credentials pass a preflight or follow a redirect. That does not let it read any object."""
-    site = {"Origin": request.headers.get("Origin")} if request.key.service.cors_sites else request.forwarded
-    if site and response.status in (204, 302):
-        response.headers |= cors.credentials_fields(site)
-        if response.reuse:
-            response.reuse.vary |= Vary.FIELDS
+def _with_cors(request: Request, response: Response) -> Response:
+    set_cors(request, response)
     return response

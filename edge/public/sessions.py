@@ -29,7 +29,7 @@ from edge.decide.routing import RouteAnswer, RouteQuery, Router
 from edge.http.cors import CORS, EXPOSE_HEADERS
 from edge.http.keys import without_directives
 from edge.http.request import Request
-from edge.http.response import NO_STORE, Response, Reuse, add_to, count, text_response
+from edge.http.response import Response, Reuse, add_to, count, text_response
 from edge.net.text import printable
 from edge.playlists.parse import Format
 from edge.public.audience import Audience
@@ -173,7 +173,7 @@ class Sessions:
             EXPOSE_HEADERS: f"{CORS[EXPOSE_HEADERS]}, Retry-After",
             "Retry-After": str(retry_after_s(self._config.retry_after_s, self._rng)),
         }
-        response = text_response(503, _REFUSAL, headers | NO_STORE)
+        response = text_response(503, _REFUSAL, headers)
         if not selector.states:  # whether another CDN takes a viewer depends on the viewer's token
             response.reuse = Reuse(retry_after_s=self._config.retry_after_s)
         count(response, partial(add_to, self.refused, "full"))
@@ -222,7 +222,7 @@ class Sessions:
             "Location": f"{chosen.url}{request.path_at_nodes}?{query}",
             "Edge-Route": printable(f"{chosen.node}; this node is full; {chosen.reason}"),
         }
-        redirect = text_response(302, "", headers | NO_STORE)
+        redirect = text_response(302, "", headers)
         redirect.reuse = self._routes.allow_reuse(chosen, node_url=chosen.url)
         count(redirect, self._count_redirected)
         return redirect

@@ -127,7 +127,8 @@ data:
     }
 
     mkdir -p "$folder" || exit 1
-    rm -f "$folder/elsewhere.conf"
+    # Purges may have been missed since a node last vouched for the cache. One that runs vouches again at once.
+    rm -f "$folder/elsewhere.conf" "$folder"/flags/vouched-*
     seen=$(sums "$@") edits=$(edits_for_build) running=$conf
     [ -z "$edits" ] || running=$folder/running.conf
     write_conf || edits="" running=$conf # if the volume is full; every nginx with all modules can read CONF
@@ -405,7 +406,7 @@ spec:
       annotations:
         kubectl.kubernetes.io/default-container: edge
         # Changed settings restart the pods, one after another.
-        checksum/config: df240487f3227653cf879d8a7b02b721baeb72f705b91355f5f2cd068d87f0a6
+        checksum/config: f338da600bc17e1db8adfe5f1dd6079704976799c511b4ca39acf4cceffd51f4
     spec:
       dnsPolicy: ClusterFirst
       topologySpreadConstraints:

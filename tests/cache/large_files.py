@@ -4,7 +4,7 @@ import random
 
 from aiohttp import web
 
-from edge.http.ranges import parse_range
+from edge.http.ranges import UnsatisfiableError, parse_range
 
 FILM = "/vod/film.mp4"
 MIB = 1 << 20
@@ -37,7 +37,10 @@ class LargeFile:
             fields["Accept-Ranges"] = "bytes"
             validators = (None, fields.get("ETag"), fields.get("Last-Modified"))
             if "Range" in request.headers and request.headers.get("If-Range") in validators:
-                span = parse_range(request.headers["Range"], len(body))
+                try:
+                    span = parse_range(request.headers["Range"], len(body))
+                except UnsatisfiableError:
+                    return web.Response(status=416, headers={"Content-Range": f"bytes */{len(body)}"})
                 fields["Content-Range"] = f"bytes {span.first}-{span.last}/{len(body)}"
                 status, body = 206, body[span.first : span.last + 1]
         response = web.StreamResponse(status=status, headers={**fields, "Content-Length": str(len(body))})

@@ -2,7 +2,6 @@
 
 import asyncio
 import random
-import subprocess
 import time
 
 import pytest
@@ -11,6 +10,7 @@ from aiohttp import web
 from conformance.conftest import BACKENDS, started
 from needs import needs
 from nginx.site import Site
+from volumes import fill_up, small_volume
 from wait import until
 
 pytestmark = [pytest.mark.integration, needs("mount", "umount")]
@@ -23,12 +23,8 @@ RECOVERY_MAX_S = 15.0  # the embedded cache does not write for ten seconds after
 
 @pytest.fixture
 def volume(tmp_path):
-    folder = tmp_path / "volume"
-    folder.mkdir()
-    options = f"size={VOLUME_MIB}m"
-    subprocess.run(["mount", "-t", "tmpfs", "-o", options, "none", str(folder)], check=True)
-    yield folder
-    subprocess.run(["umount", "--lazy", str(folder)], check=True)
+    with small_volume(tmp_path / "volume", VOLUME_MIB) as folder:
+        yield folder
 
 
 @pytest.fixture(params=BACKENDS)
@@ -73,19 +69,6 @@ async def request_all(subject, paths):
 
     await asyncio.gather(*(viewer() for _ in range(VIEWERS)))
     return caches
-
-
-def fill_up(folder):
-    """Fill the volume with another file."""
-    ballast = folder / "ballast"
-    with ballast.open("ab", buffering=0) as file:
-        for size in (65_536, 4096):
-            try:
-                while True:
-                    file.write(bytes(size))
-            except OSError:
-                continue
-    return ballast
 
 
 async def wait_for_space(subject, speed_limit):

@@ -140,5 +140,5 @@ async def test_nginx_serves_known_addresses_by_itself_and_no_others(subject, sig
     for address in ("1.0.0.2", f"../../flags, {INDIA}", f"{'1.0.0.3, ' * 40}{INDIA}"):
         await until(partial(stored, subject, path, address))
     await asyncio.sleep(1.1)  # every process of nginx has looked for the files again
-    await running.stop("node-0")
+    await running.crash("node-0")
     assert [(await get(subject, path, one)).status for one in ("1.0.0.2", "1.0.0.3", USA)] == [200, 503, 503]

@@ -108,7 +108,7 @@
     EdgeNginxDown 10 13 100:
       critical pod=edge-0: nginx in edge-0 does not answer; no viewers are sent to this node.
     EdgeNginxLogLost 10 30 100:
-      warning pod=edge-0: edge-0 reads the nginx access log too slowly and reports too little load and popularity.
+      warning pod=edge-0: edge-0 misses lines of the nginx access log and reports too little load and popularity.
     EdgeNginxDiskFull 12 20 100:
       warning pod=edge-0: The cache volume of edge-0 is almost full; nginx stores nothing more.
     EdgeNginxPurgeFails 10 13 100:

@@ -119,12 +119,18 @@ class Site:
             async with asyncio.timeout(PATIENCE_S):
                 while (await self.get("/v1/route")).status == 503:
                     await asyncio.sleep(0.05)
+            await until(self.is_vouched)
+            await flags_seen()
             yield process
         finally:
             with suppress(ProcessLookupError):
                 process.kill()
             async with asyncio.timeout(PATIENCE_S):
                 await process.wait()
+
+    def is_vouched(self):
+        """Whether a node lets nginx serve its cache."""
+        return any(self.folder.glob("flags/vouched-*"))
 
     async def get(self, path, method="GET", **fields):
         """Send a request as a viewer."""
@@ -149,6 +155,11 @@ async def worker_task(files):
         await task
 
 
+async def flags_seen():
+    """Wait until nginx has forgotten which flags it has found, which it does when the second changes."""
+    await asyncio.sleep(1.1 - time.time() % 1)
+
+
 def viewers_of(node):
     """The names of a node's viewers, also those that its workers in this process know."""
     agent = backend(node).user_agent if node.serving.front else None
@@ -160,6 +171,11 @@ def viewers_of(node):
 def backend(node):
     assert isinstance(node.backend, NginxBackend)
     return node.backend
+
+
+def workers_know_of_full_volume(node):
+    workers = backend(node).workers
+    return workers._state.is_volume_full and workers.reports[0].version == workers._state.version
 
 
 def nodes_for_viewers(node):

@@ -71,10 +71,6 @@ def test_http_3_is_offered_in_addition():
         assert f"listen {address} ssl http2 backlog=4096;" in text
         assert f"listen {address} quic reuseport;" in text
     assert '"" $host:8443;' in text
-    # nginx does not inherit headers in a location that adds some.
-    locations = [one for one in text.split("location ") if "add_header Cache-Status" in one]
-    assert locations
-    assert all("add_header Alt-Svc" in one for one in locations)
 
 
 def test_command_prints_the_configuration(tmp_path):

@@ -14,7 +14,7 @@ from edge.wire.peer_auth import HEADER
 from http_client import metric_lines
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, viewers_of
+from nginx.site import Site, backend, flags_seen, viewers_of
 from wait import PATIENCE_S, until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -74,7 +74,7 @@ async def test_access_log_is_truncated(site, running, monkeypatch):
 async def test_requests_from_before_the_start_are_not_counted(site, running):
     node = await site.start_node(running)
     await site.get(SEGMENT)
-    await running.stop("pune")
+    await running.crash("pune")
     for _ in range(10):
         assert (await site.get(SEGMENT)).cache == "hit"
     await until(lambda: (site.folder / "access.log").read_text().count('"HIT"') == 10)
@@ -100,16 +100,16 @@ async def test_first_viewer_of_a_new_segment_gets_a_hit(site, running, origin, m
     for _ in range(20):  # this process sees them in the access log only
         await site.get("/live/v240/3.m4s")
     await until(lambda: backend(node).totals.reasons["nginx_served"]["HIT"] == 19)
-    for first in (2, 3):
+    for first, new in ((2, [4]), (4, [5, 6])):
         origin.serve(PLAYLIST, playlist(first))
-        newest = f"{first + 2}.m4s"
+        newest = f"{new[-1]}.m4s"
         async with asyncio.timeout(PATIENCE_S):
             while newest.encode() not in (await site.get(PLAYLIST)).body:
                 await asyncio.sleep(0.05)
-        assert (await site.get(f"/live/v240/{newest}")).cache == "hit"
-        assert origin.counts[f"/live/v240/{newest}"] == 1
+        for path in (f"/live/v240/{number}.m4s" for number in new):
+            assert ((await site.get(path)).cache, origin.counts[path]) == ("hit", 1)
     figures = backend(node).figures().totals
-    assert (figures["nginx_warmed"], figures["nginx_warm_errors"]) == (2, 0)
+    assert (figures["nginx_warmed"], figures["nginx_warm_errors"]) == (3, 0)
     assert node.traffic.viewer_count(time.monotonic()) == 1  # the prefetches are not counted
 
 
@@ -139,6 +139,11 @@ async def test_flag_that_blocked_all_fills_in_earlier_versions_is_removed(site, 
     await until(lambda: not flag.exists())
 
 
+async def retry_times(site):
+    """Of so many refusals that each time occurs."""
+    return {int((await site.get("/vod/1.m4s")).headers["Retry-After"]) for _ in range(300)}
+
+
 async def test_at_level_3_nginx_refuses_recorded_paths(origin, http, running, tmp_path):
     origin.serve("/vod/1.m4s", b"film", MEDIA)
     site = Site(tmp_path / "shared", origin.url, http, nginx__recorded="/vod/")
@@ -151,6 +156,12 @@ async def test_at_level_3_nginx_refuses_recorded_paths(origin, http, running, tm
             while (await site.get("/vod/1.m4s")).status != 503:
                 await asyncio.sleep(0.05)
         assert (await site.get(SEGMENT)).status == 200
+        await flags_seen()
+        assert await retry_times(site) == set(range(5, 11))
+        await force_level(node, 4)
+        await until((site.folder / "flags/long-retry").exists)
+        await flags_seen()
+        assert await retry_times(site) == set(range(10, 21))
     finally:
         await site.stop_nginx()
 

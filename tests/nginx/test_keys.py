@@ -11,7 +11,7 @@ from edge.config import RoutingConfig
 from edge.config.services import QueryRule
 from edge.http.keys import BadTargetError, normal_path, object_target
 from edge.http.services import ServiceIndex
-from edge.nginx.keys import Fill, cache_file_name, is_unambiguous, nginx_key, node_key, query_map
+from edge.nginx.keys import Fill, cache_file_name, is_unambiguous, nginx_key, node_key, query_patterns
 from edge.nginx.shared_folder import SharedFolder
 from edge.public.parser import RequestParser
 from edge.public.proxies import Proxies
@@ -63,11 +63,10 @@ def for_python(pattern):
 
 
 def nginx_query(args, rule="all"):
-    """What `query_map` gives for `$args`; None if it has no expression for them."""
+    """What `query_patterns` give for `$args`; None if it has no expression for them."""
     if not args:
         return ""
-    for line in query_map("query", QueryRule.parse(rule))[3:-1]:
-        pattern, value = re.fullmatch(r' +"~(.*)" "(.*)";', line).groups()
+    for pattern, value in query_patterns(QueryRule.parse(rule)).items():
         if match := re.search(for_python(pattern), args, re.ASCII):
             return re.sub(r"\$(\w+)", lambda name: match[name[1]], value)
     return None

@@ -60,7 +60,7 @@ async def test_media_playlists_are_the_same_for_all_and_need_no_python(site, sig
     assert (await site.get(first, **BROWSER)).body == ENDED_PLAYLIST
     assert (await site.get(urljoin(first, "7.m4s"))).body == b"media"
     await until(lambda: site.node.serving.signing.verifiers.verified_elsewhere == 2)
-    await running.stop("pune")
+    await running.crash("pune")
     for path, body in ((second, ENDED_PLAYLIST), (urljoin(second, "7.m4s"), b"media")):
         answer = await site.get(path, **BROWSER)
         assert (answer.body, answer.cache) == (body, "hit")
@@ -114,7 +114,7 @@ async def test_it_ends_with_the_original(site, signer):
     )
     mark = guard.seals.seal(expired, old, "", "/live/")
     answer = await site.get(f"/live/edge-token={mark}/v240/7.m4s")
-    assert (answer.status, answer.body) == (403, b"signed URL: expired\n")
+    assert (answer.status, answer.body) == (403, b"signed URL: expired: the token has expired\n")
 
 
 async def test_it_survives_a_new_key_and_ends_with_its_own_without_a_reload(site, signer, tmp_path):
@@ -184,7 +184,7 @@ async def test_revoked_seal_gets_no_hit_while_the_node_is_down_nor_after_its_res
     await site.node.revoker.order({"subscribers": ["thief"]})
     await until(lambda: has_status(site, thief, 403))
     await asyncio.sleep(1.1)  # every process of nginx has looked for the files again
-    await running.stop("pune")
+    await running.crash("pune")
     assert [(await site.get(one)).status for one in (thief, honest)] == [503, 200]
     await site.stop_nginx()
     shutil.rmtree(site.folder / "revoked")

@@ -202,7 +202,7 @@ async def test_purge_reaches_a_node_that_was_down(site, running, origin):
     delhi = await running.start("delhi")
     await site.start_node(running)
     await site.get(SEGMENT)
-    await running.stop("pune")
+    await running.crash("pune")
     delhi.events.create_purge({"tag": "final"})
     assert (await site.get(SEGMENT)).cache == "hit"  # nginx alone does not know of the purge
     del running.nodes["pune"]

@@ -2,22 +2,25 @@
 
 import asyncio
 import itertools
+import re
 
 import pytest
 
 from edge.cache.purge import Purge
+from edge.cli.settings import load_settings
 from edge.config import TOKEN_FIELD
 from edge.config.protection import Protection
 from edge.config.services import QueryRule, ServiceTable, parse_services
 from edge.demo.reserved_ports import reserve_port
 from edge.http.keys import normal_target
 from edge.nginx.config import render
-from edge.nginx.keys import CACHE_KEY, KEY_MAPS, nginx_key
-from edge.nginx.services import ServicesFile, http_directives
+from edge.nginx.keys import nginx_key
+from edge.nginx.services import ServicesFile
 from edge.nginx.shared_folder import SharedFolder
 from edge.public.signing.container import claim_for_prefix
 from needs import needs
 from nginx.site import Site, backend, cached_files
+from nginx.test_config import for_installed_nginx
 from public.signing.signer import Signer
 from wait import PATIENCE_S, until
 
@@ -69,16 +72,10 @@ async def key_of(tmp_path):
     file.update(Protection(TABLE))
     file.write(0.0)
     conf = tmp_path / "nginx.conf"
-    lines = [
-        *("daemon off;", f"pid {tmp_path}/nginx.pid;", "error_log stderr warn;", "events {}"),
-        *("http {", "access_log off;", "map_hash_bucket_size 320;", *KEY_MAPS, *http_directives(folder)),
-        *(
-            f'map "" $edge_{name} {{ default ""; }}'
-            for name in ("route", "entry", "token_folder", "token_secret_id")
-        ),
-        f'server {{ listen 127.0.0.1:{port}; location / {{ return 200 "{CACHE_KEY}"; }} }} }}',
-    ]
-    conf.write_text("\n".join(lines))
+    settings = {"public__bind": f"127.0.0.1:{port}", "cache__services_file": "services.toml"}
+    text = render(load_settings(None, Site(tmp_path, "http://origin", None).settings | settings))
+    key = re.search(r'location @object {.*?proxy_cache_key (".*?");', text, re.DOTALL)[1]
+    conf.write_text(for_installed_nginx(text.replace("location / {\n", f"location / {{ return 200 {key};\n")))
     nginx = await asyncio.create_subprocess_exec("nginx", "-p", str(tmp_path), "-c", str(conf))
 
     async def ask(host, target):

@@ -7,7 +7,7 @@ import pytest
 
 from cache.fake_origin import PLAYLIST, SEGMENT
 from edge.config import TOKEN_FIELD
-from edge.nginx.authorize import authorize
+from edge.nginx.authorize import answer as answer_question
 from edge.public.signing.container import claim_for_prefix, claim_for_uri
 from http_client import Viewer
 from needs import needs
@@ -77,11 +77,11 @@ async def test_requests_without_a_valid_token_are_refused_even_for_hits(viewer, 
 async def test_node_is_asked_once_for_each_token_and_folder(viewer, signer, monkeypatch):
     token, asked = signer.token(), []
 
-    def count(guard, places, services, request):
-        asked.append(request.headers["Edge-Uri"])
-        return authorize(guard, places, services, request)
+    def count(authorizer, services, question, *, may_store):
+        asked.append(question.headers["Edge-Uri"])
+        return answer_question(authorizer, services, question, may_store=may_store)
 
-    monkeypatch.setattr("edge.nginx.workers.tokens.authorize", count)
+    monkeypatch.setattr("edge.nginx.workers.tokens.answer", count)
     for _ in range(10):
         answer = await viewer.get(signed(SEGMENT, token))
         assert answer.status == 200
@@ -170,7 +170,7 @@ async def test_recorded_paths_need_a_token_too(viewer, signer):
 async def test_authorized_viewers_continue_while_the_node_is_down(viewer, signer, running):
     token = signer.token()
     assert (await viewer.get(signed(SEGMENT, token))).status == 200
-    await running.stop("pune")
+    await running.crash("pune")
     assert (await viewer.get(signed(SEGMENT, token))).body == b"media"
     answer = await viewer.get(signed(SEGMENT, signer.token(nbf=1)))
     assert (answer.status, answer.headers["Retry-After"]) == (503, "1")

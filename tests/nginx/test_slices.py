@@ -1,6 +1,7 @@
 """Large files are slices in nginx."""
 
 import os
+import re
 import shutil
 
 import pytest
@@ -37,7 +38,7 @@ async def test_warm_ranges_need_no_python_and_purges_find_them_after_a_restart(s
     await site.start_node(running)
     assert (await site.get(FILM, **ACROSS)).body == across(film)
     await stored(site, 2)
-    await running.stop("pune")
+    await running.crash("pune")
     answer = await site.get(FILM, **ACROSS)
     assert (answer.status, answer.body, answer.cache) == (206, across(film), "hit")
     node = await site.start_node(running)
@@ -100,9 +101,7 @@ async def test_without_modules_all_works_and_the_log_says_why_it_is_slower(
     await site.start_nginx(by_script=True, PATH=f"{wrapper.parent}:{os.environ['PATH']}", LOOK_EVERY_S="60")
     try:
         await site.start_node(running)
-        assert not any(
-            word in (site.folder / "running.conf").read_text() for word in ("secure_link", "slice ")
-        )
+        assert not re.search(r"(?m)^ *(secure_link|slice) ", (site.folder / "running.conf").read_text())
         main = await site.get(f"/main.m3u8?{TOKEN_FIELD}={signer.token(cdniuc=claim_for_prefix(f'{HOST}/'))}")
         path = "/" + main.body.split()[-1].decode()
         assert path.startswith("/edge-token=")

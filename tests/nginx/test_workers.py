@@ -62,7 +62,7 @@ async def test_nginx_has_the_hinted_part_before_a_viewer_asks(site, running, ori
     await until(lambda: node.cache.live.is_watched(SEGMENT))
     await site.get(f"{PLAYLIST}?_HLS_msn=8&_HLS_part=0")
     await until(lambda: backend(node)._prefetcher.fetched == 2)
-    await running.stop("pune")
+    await running.crash("pune")
     assert [(await site.get(path)).cache for path in parts] == ["hit", "hit"]
 
 

@@ -1,7 +1,8 @@
 """Requests between nodes, and all their header fields.
 
 A node answers another one as it answers viewers, with additional fields: the exact age, the lifetime
-(CDN-Cache-Control, RFC 9213), the surrogate keys, and the service.
+(CDN-Cache-Control, RFC 9213), the surrogate keys, and the service. A caching proxy between the two must not store the
+response: it would give it to viewers without a token, and to nodes after a purge.
 """
 
 import asyncio
@@ -10,6 +11,8 @@ import math
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import NamedTuple
+
+from multidict import CIMultiDict
 
 from edge.cache.counters import CacheCounters
 from edge.cache.purge import parse_tags
@@ -31,10 +34,13 @@ log = logging.getLogger(__name__)
 # In requests. The node that is asked may not have the playlist, and only it waits for the segment, on behalf of all.
 LISTING_HEADER = "Edge-Listing"  # listing and target duration of an expected segment
 UPCOMING_HEADER = "Edge-Soon"  # for versions before 0.3.0: the target duration, if it is not listed yet
+PRIVATE_HEADER = "Edge-Private"  # the node that asks can undo `hide_lifetime`
 # In responses.
 QUERY_HEADER = "Edge-Query"  # the object is the one with the requested query; earlier versions ignore queries
 HELD_HEADER = "Edge-Held"  # seconds from the request to the moment at which the age was true
 SERVICE_HEADER = "Edge-Service"  # nodes may not know a new service yet, and would then ask another origin
+
+_HIDDEN_AS = {name: f"Edge-{name}" for name in ("Cache-Control", "CDN-Cache-Control")}
 
 WARN_AFTER_S = 30.0  # without a connection to a node
 _WARN_AGAIN_S = 600.0
@@ -93,6 +99,7 @@ class Peers:
             **fetch.viewer_fields,
             **_expected_fields(fetch.expected),
             HEADER: self._header_for(source.node),
+            PRIVATE_HEADER: "1",
         }
         if source.cached_only:
             fields["Cache-Control"] = "only-if-cached"
@@ -143,7 +150,7 @@ class Peers:
         elif self._purges.purged_since(key.target, parse_tags(headers).valid, asked_at + held_s - age_s):
             failure = Failure.PURGED
         else:
-            return replace(response, age_s=age_s)
+            return replace(response, headers=_with_lifetime(headers), age_s=age_s)
         response.discard()
         raise UpstreamError(failure)
 
@@ -189,6 +196,22 @@ def response_fields(service: Service, stored: StoredResponse, now: float, held_s
         control += ", public"
     fields["CDN-Cache-Control"] = control
     return fields | ({"Surrogate-Key": " ".join(stored.tags)} if stored.tags else {})
+
+
+def hide_lifetime(fields: dict[str, str]) -> None:
+    """Change the fields of a response so that only a node finds out that it may be stored."""
+    fields |= {hidden: fields.pop(name, "") for name, hidden in _HIDDEN_AS.items()}
+    fields["Cache-Control"] = "private, no-store"
+
+
+def _with_lifetime(received: CIMultiDict[str]) -> CIMultiDict[str]:
+    """The fields of a response as they were before `hide_lifetime`."""
+    if not any(hidden in received for hidden in _HIDDEN_AS.values()):
+        return received
+    fields = received.copy()
+    fields.popall("Cache-Control", None)
+    fields.update({name: value for name, hidden in _HIDDEN_AS.items() if (value := fields.pop(hidden, ""))})
+    return fields
 
 
 def expected_by(headers: Mapping[str, str]) -> Expected | None:

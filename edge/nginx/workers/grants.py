@@ -13,7 +13,8 @@ from edge.config.services import Service
 from edge.http.body import Body
 from edge.http.request import Client, Request
 from edge.http.response import Response, Reuse, Vary
-from edge.nginx.workers.messages import SHARING_HEADER, Sharing, Uses
+from edge.nginx.protocol import SHARING
+from edge.nginx.workers.messages import Sharing, Uses
 from edge.playlists.parse import Format
 from edge.public.front import Send
 from edge.state.bounded import BoundedDict
@@ -53,7 +54,7 @@ class Grants:
             sharing = self._grant(request, sent, reuse) if reuse else Sharing()
             sharing.has_token, sharing.is_dropped = sent.has_token, response is None
             sharing.is_whole = not isinstance(sent.body, Body)
-            sent.headers[SHARING_HEADER] = msgspec.json.encode(sharing).decode()
+            sent.headers[SHARING] = msgspec.json.encode(sharing).decode()
             return await send(sent)
 
         return send_with_sharing

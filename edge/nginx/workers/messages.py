@@ -24,9 +24,6 @@ from edge.state.token_use import Addresses
 from edge.state.traffic import Batch
 from edge.wire.keys import KeyRing
 
-# In requests: `Setup.secret`, `State.version`, whether the viewer watches, its shard.
-RELAY_HEADER = "Edge-Relay"
-SHARING_HEADER = "Edge-Sharing"  # of responses: `Sharing`, as JSON
 _SIZE = struct.Struct("=I")
 
 
@@ -69,6 +66,8 @@ class State:
     ring: KeyRing
     node_urls: Mapping[str, set[str]]
     sites: Sites
+    has_revocations: bool  # all that the node had missed have their files; until then, requests wait
+    is_volume_full: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,6 +94,7 @@ class Report:
     version: int = 0  # of its `State`
     viewers: int = 0  # now
     lag_s: float = 0.0
+    is_log_full: bool = False  # nginx cannot write to its access log
     arrived: list[str] = field(default_factory=list)  # some of the new viewers
     batch: Batch = field(default_factory=Batch)
     watched: dict[str, int] = field(default_factory=dict)  # requests for segments, by folder/

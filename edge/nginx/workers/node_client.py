@@ -10,14 +10,15 @@ import msgspec
 
 from edge.http.body import PIECE_BYTES, ArrivingBody
 from edge.model import Address
-from edge.nginx.workers.messages import SHARING_HEADER, Sharing
+from edge.nginx.protocol import SHARING
+from edge.nginx.workers.messages import Sharing
 
 HEAD_END = b"\r\n\r\n"
 HEAD_MAX_BYTES = 256 * 1024
 KEPT_MAX_BYTES = 32 * 1024 * 1024  # of one body; a longer one has only those readers that began with it
 _IDLE_MAX, _IDLE_S = 64, 30.0  # connections; the main process closes them after a minute
 _PAUSE_MAX_S = 120.0  # within a body; the main process gives up on an origin sooner
-_SHARING = re.compile(rb"\r\n%b: ([^\r]*)" % SHARING_HEADER.encode())
+_SHARING = re.compile(rb"\r\n%b: ([^\r]*)" % SHARING.encode())
 _LENGTH = re.compile(rb"\r\nContent-Length: (\d+)")
 _decode_sharing = msgspec.json.Decoder(Sharing).decode
 

@@ -19,9 +19,9 @@ from edge.config import Config
 from edge.http.request import Relay
 from edge.model import ConfigError
 from edge.net.backoff import Backoff
-from edge.nginx.shared_folder import FIELD, SharedFolder
+from edge.nginx.protocol import RELAY
+from edge.nginx.shared_folder import FIELD, SharedFolder, bind_socket
 from edge.nginx.workers.messages import (
-    RELAY_HEADER,
     Epoch,
     Question,
     Report,
@@ -125,7 +125,8 @@ class WorkerPool:
             self._tasks.pop().cancel()
             self._on_report(len(self._tasks), Report())
         while (number := len(self._tasks)) < count:
-            listener = _listen(self._folder, number)
+            listener = bind_socket(self._folder, self._folder.worker_socket(number), socket.SOCK_STREAM)
+            listener.listen(BACKLOG)
             self._tasks.append(
                 asyncio.create_task(self._keep_running(number, listener), name=f"worker-{number}")
             )
@@ -180,7 +181,7 @@ class WorkerPool:
 
     def relay(self, headers: Mapping[str, str]) -> Relay | None:
         """What a worker has added to a request; None if it does not come from one."""
-        secret, *fields = headers.get(RELAY_HEADER, "").split(" ")
+        secret, *fields = headers.get(RELAY, "").split(" ")
         if not (fields and self._state and secret.isascii() and compare_digest(secret, self._setup.secret)):
             return None
         version, is_watching, shard = map(int, fields)
@@ -228,19 +229,3 @@ class WorkerPool:
                 for question, answer in self.reports[number].answers.items():
                     if arriving := self._answers.get(question):
                         arriving.put_nowait(answer)
-
-
-def _listen(folder: SharedFolder, number: int) -> socket.socket:
-    path = folder.root / folder.worker_socket(number)
-    path.unlink(missing_ok=True)
-    listener, parent = socket.socket(socket.AF_UNIX), os.open(folder.root, os.O_PATH)
-    try:
-        listener.bind(f"/proc/self/fd/{parent}/{path.name}")  # the path of a socket has at most 107 bytes
-        path.chmod(0o600)
-        listener.listen(BACKLOG)
-    except OSError:
-        listener.close()
-        raise
-    finally:
-        os.close(parent)
-    return listener

@@ -20,15 +20,16 @@ from edge.http.request import Request
 from edge.http.response import Response
 from edge.http.services import ServiceIndex
 from edge.model import Address
-from edge.nginx.addresses import NAME_HEADER, AllowedAddresses
-from edge.nginx.auth_request import AUTHORIZE_PATH, REFUSAL_HEADER
+from edge.nginx.addresses import AllowedAddresses
 from edge.nginx.headers import identify
+from edge.nginx.protocol import ADDRESS_FILE, AUTHORIZE_PATH, RELAY
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers.counting import LogCounter
-from edge.nginx.workers.messages import RELAY_HEADER, Epoch, Setup, State
+from edge.nginx.workers.messages import Epoch, Setup, State
 from edge.nginx.workers.node_client import HEAD_END, NodeClient, Reply
 from edge.nginx.workers.sharing import Answer, SharedReplies
 from edge.nginx.workers.viewer import Headers, Viewer
+from edge.public.authorization import Authorizer
 from edge.public.geo import Locator
 from edge.public.parser import RequestParser
 from edge.public.proxies import Proxies
@@ -72,6 +73,7 @@ class WorkerServer:
 
             self.tokens = tokens.WorkerTokens(setup, state, self._services)
         self._places = PlaceGuard(locator, state.protection.restricted)
+        self._authorizer = Authorizer(self._places, self.tokens.guard if self.tokens else None)
         self._allowed = AllowedAddresses(
             SharedFolder(Path(config.nginx.folder)), setup.number, config.node.capacity
         )
@@ -81,7 +83,7 @@ class WorkerServer:
 
     def update(self, state: State) -> None:
         """Use a new state of the main process."""
-        self.version = state.version
+        self.version, self._is_volume_full = state.version, state.is_volume_full
         self._services.update(state.protection.table)
         self._places.update(state.protection.restricted)
         if self.tokens:
@@ -126,10 +128,10 @@ class WorkerServer:
         with suppress(BadTargetError):
             request = self._parser.parse_head(method, path, query, Headers.parse(lines, self._address_header))
             if self.tokens and path == AUTHORIZE_PATH:
-                writer.write(self._authorize(self.tokens, request))
+                writer.write(self._answer_question(self.tokens, request))
                 return True
-            token = self.tokens.guard.authorize(request) if self.tokens else None
-            if not (isinstance(token, Response) or self._places.authorize(request)):
+            token = self._authorizer.authorize(request)
+            if not isinstance(token, Response):
                 steering = self._setup.config.steering
                 shard = shard_number(request, steering.shards, self._rng) if steering.enabled else 0
                 viewer = Viewer(
@@ -170,17 +172,19 @@ class WorkerServer:
         return True
 
     async def _ask(self, viewer: Viewer) -> Reply | None:
-        relay = f"{RELAY_HEADER}: {self._setup.secret} {self.version} {viewer.is_watching:d} {viewer.shard}\r\n\r\n"
+        relay = f"{RELAY}: {self._setup.secret} {self.version} {viewer.is_watching:d} {viewer.shard}\r\n\r\n"
         return await self._client.request(viewer.head[:-2] + relay.encode())
 
-    def _authorize(self, tokens: "WorkerTokens", request: Request) -> bytes:
+    def _answer_question(self, tokens: "WorkerTokens", question: Request) -> bytes:
         rules = self._places.rules  # a thread may read a new database meanwhile
-        response = tokens.answer(request, self._places)
-        if response.status == 200 and request.query.partition(":")[0] and not request.is_prefetch:
-            self._allowed.add(request.headers.get(NAME_HEADER, ""), rules, time.monotonic())
+        response, allows_address = tokens.answer(
+            self._authorizer, question, may_store=not self._is_volume_full
+        )
+        if allows_address:
+            self._allowed.add(question.headers.get(ADDRESS_FILE, ""), rules, time.monotonic())
         self.replies.counts["authorized"] += 1
-        if reason := response.headers.get(REFUSAL_HEADER):
-            self.refused[reason] += 1
+        if response.refusal:
+            self.refused[response.refusal] += 1
         return _head(response.status, response.headers | {"Content-Length": "0"})
 
 

@@ -4,13 +4,12 @@ import time
 from pathlib import Path
 
 from edge.http.request import Request
-from edge.http.response import Response
 from edge.http.services import ServiceIndex
-from edge.nginx.authorize import authorize
+from edge.nginx.authorize import Answer, answer
 from edge.nginx.revoked import RevokedIds
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers.messages import Setup, State
-from edge.public.restrictions import PlaceGuard
+from edge.public.authorization import Authorizer
 from edge.public.signing.guard import TokenGuard
 from edge.public.signing.uris import SignedUris
 from edge.public.signing.verifier import Verifiers
@@ -36,9 +35,9 @@ class WorkerTokens:
         self._verifiers.use_contents(state.keys)
         self.guard.update_services(state.protection)
 
-    def answer(self, request: Request, places: PlaceGuard) -> Response:
-        """The response to nginx's question about a viewer."""
-        return authorize(self.guard, places, self._services, request)
+    def answer(self, authorizer: Authorizer, question: Request, *, may_store: bool) -> Answer:
+        """The answer to nginx's question about a viewer."""
+        return answer(authorizer, self._services, question, may_store=may_store)
 
     def take_verified(self) -> int:
         """The number of signatures that were verified since the last call."""

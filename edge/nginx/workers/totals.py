@@ -1,19 +1,16 @@
 """Adds the reports of workers to what the main process knows and counts."""
 
 import time
-from typing import TYPE_CHECKING
 
 from edge.cache.cache import EdgeCache
 from edge.nginx import access_log
 from edge.nginx.prefetch import Demand
-from edge.nginx.services import NO_SERVICE
+from edge.nginx.protocol import SHED
 from edge.nginx.workers.grants import Grants
 from edge.nginx.workers.messages import Report
-from edge.public.quality import QualityMonitor
+from edge.public.audience import Audience
+from edge.public.authorization import Authorizer
 from edge.state.traffic import Traffic
-
-if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
-    from edge.public.signing.guard import TokenGuard
 
 
 class Totals:
@@ -22,10 +19,9 @@ class Totals:
     Args:
         cache: has the counters of services, and knows which streams are watched.
         traffic: gets requests and viewers.
-        quality: gets CMCD data.
+        audience: gets CMCD data, and the number of refused recordings.
         grants: count the responses that workers have used again.
-        guard: counts tokens; None: no path needs one.
-        refused: counts viewers in excluded countries and networks, by reason.
+        authorizer: counts tokens and refused viewers.
         log_lines: counts the lines of the access log, by result.
     """
 
@@ -33,24 +29,19 @@ class Totals:
         self,
         cache: EdgeCache,
         traffic: Traffic,
-        quality: QualityMonitor,
+        audience: Audience,
         grants: Grants,
-        guard: "TokenGuard | None",
+        authorizer: Authorizer,
         *,
-        refused: dict[str, int],
         log_lines: dict[str, int],
     ) -> None:
-        self._cache, self._traffic, self._quality, self._grants, self._guard = (
-            cache,
-            traffic,
-            quality,
-            grants,
-            guard,
-        )
-        self._refused, self._log_lines = refused, log_lines
+        self._cache, self._traffic, self._quality, self._grants = cache, traffic, audience.quality, grants
+        self._guard, self._refused = authorizer.tokens, authorizer.places.refused
+        self._shed, self._log_lines = audience.shed, log_lines
         self.demand = Demand()
+        self._unlogged = 0  # requests without a line, for whatever reason
         # By the names of metrics.
-        self.totals = dict.fromkeys(access_log.METRICS, 0)
+        self.totals = dict.fromkeys((*access_log.METRICS, "nginx_log_lost_lines", "nginx_limited"), 0)
         self.reasons = {
             "nginx_served": dict.fromkeys(access_log.CACHE_STATUSES, 0),
             "worker_requests": dict.fromkeys(("forwarded", "shared", "authorized", "dropped"), 0),
@@ -69,18 +60,28 @@ class Totals:
             self._quality.add(place, sample)
         services = self._cache.services
         for name, (hits, size_bytes) in report.service_hits.items():
-            if counters := services.others if name == NO_SERVICE else services.counters.get(name):
+            if counters := services.counters.get(name) if name else services.others:
                 counters.requests += hits
                 counters.hits += hits
                 counters.served_bytes += size_bytes
         for (metric, reason), count in report.counts.items():
             self._count(metric, reason, count)
 
+    def count_lost_lines(self, requests: int, *, is_log_full: bool) -> None:
+        """While nginx cannot write its log, count the lines that are missing for its total of `requests`."""
+        unlogged = requests - self.totals["nginx_log_lines"]
+        if is_log_full:
+            unlogged = max(unlogged, self._unlogged)  # some lines were only late
+            self.totals["nginx_log_lost_lines"] += unlogged - self._unlogged
+        self._unlogged = unlogged
+
     def _count(self, metric: str, reason: str, count: int) -> None:
         if metric in self.totals:
             self.totals[metric] += count
         elif reason in self.reasons.get(metric, ()):
             self.reasons[metric][reason] += count
+        elif reason == SHED:
+            self._shed["recorded"] += count
         elif metric == "tokens_overflowed":
             self._traffic.tokens.overflowed += count
         elif metric == "cache_collapsed":

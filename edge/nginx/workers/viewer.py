@@ -13,7 +13,7 @@ from edge.http.request import STEERING_PREFIX, Request
 from edge.http.response import Vary
 from edge.http.services import ServiceIndex
 from edge.http.variants import preferred_languages
-from edge.nginx.headers import CACHE_FILL
+from edge.nginx.protocol import CACHE_FILL
 from edge.nginx.workers.node_client import HEAD_END, Reply
 from edge.public.compression import choose_encoding, compressed
 from edge.public.geo import Locator

@@ -68,6 +68,7 @@ class _Worker:
             sampler,
             self._request_log,
         )
+        self._has_revocations = asyncio.Event()
         self._server = WorkerServer(setup, state, epoch, self._counter, self._locator)
         self._update(state)
 
@@ -75,21 +76,26 @@ class _Worker:
         self._log.open()
         if self._request_log:
             self._request_log.file.start()
-        accepting = await asyncio.start_unix_server(
-            self._server.serve, sock=listener, limit=HEAD_MAX_BYTES, backlog=BACKLOG
-        )
         jobs = (self._follow(channel), self._count(), self._lag.run(), self._locator.places.files.run())
-        tasks = [asyncio.create_task(job) for job in jobs]
+        tasks = [asyncio.create_task(job) for job in (self._accept(listener), *jobs)]
         try:
             done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
             done.pop().result()
         finally:
             for task in tasks:
                 task.cancel()
-            accepting.close()
             self._close_logs()
             await self._server.close(CLOSE_S)
             await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _accept(self, listener: socket.socket) -> None:
+        """Requests wait at the socket until no revoked token can pass: it would share the response to a valid one."""
+        await self._has_revocations.wait()
+        serve = self._server.serve
+        with closing(
+            await asyncio.start_unix_server(serve, sock=listener, limit=HEAD_MAX_BYTES, backlog=BACKLOG)
+        ):
+            await asyncio.Event().wait()
 
     def _close_logs(self) -> None:
         if self._request_log:
@@ -107,6 +113,8 @@ class _Worker:
                 self._update(message)
 
     def _update(self, state: State) -> None:
+        if state.has_revocations:
+            self._has_revocations.set()
         if state.sites != self._locator.sites:
             self._locator.set_sites(state.sites)
         if self._counter.sampler:
@@ -133,7 +141,7 @@ class _Worker:
     def _report(self) -> Report:
         server, report = self._server, self._counter.take_report()
         server.forget_outdated()
-        report.version, report.lag_s = server.version, self._lag.lag_s
+        report.version, report.lag_s, report.is_log_full = server.version, self._lag.lag_s, self._log.is_full
         report.uses, server.replies.uses = server.replies.uses, {}
         for metric, counts in (
             ("worker_requests", server.replies.counts),

@@ -15,7 +15,7 @@ from edge.config.cdns import Cdn
 from edge.config.protection import Protection
 from edge.config.services import Service
 from edge.http.request import Request
-from edge.http.response import NO_STORE, Response, text_response
+from edge.http.response import Response, text_response
 from edge.public.signing.accepted import AcceptedToken, folder_of
 from edge.public.signing.container import Container
 from edge.public.signing.seals import Seals
@@ -108,7 +108,7 @@ class TokenGuard:
         try:
             accepted = self.accept(request, tokens, request.path, request.query, rule)
         except TokenError as error:
-            return self.refuse(error)
+            return self._refuse(error)
         if accepted.token == key[0] and "%" not in request.path and accepted.covers_folder:
             until = now + rule.verifier.unchanged_for_s(accepted.grant)
             self._folders.put(key, _ForFolder(accepted, until, generation))
@@ -167,11 +167,11 @@ class TokenGuard:
             return AcceptedToken(token, grant, uri, rule.verifier, number == 0, prefix, self.seals)
         raise refused or TokenError("missing")
 
-    def refuse(self, error: TokenError) -> Response:
+    def _refuse(self, error: TokenError) -> Response:
         """The response to a request without a valid token."""
         self.refused[error.reason] += 1
-        response = text_response(403, f"signed URL: {error.reason}: the token {error}\n", NO_STORE)
-        response.holder = error.holder
+        response = text_response(403, f"signed URL: {error.reason}: the token {error}\n")
+        response.holder, response.refusal = error.holder, error.reason
         return response
 
     def _is_revoked(self, holder: Holder) -> bool:

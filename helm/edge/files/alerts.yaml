@@ -101,11 +101,11 @@ groups:
           summary: nginx in {{ $labels.pod }} does not answer; no viewers are sent to this node.
           runbook_url: docs/runbooks/EdgeNginxDown.md
       - alert: EdgeNginxLogLost
-        expr: rate(edge_nginx_log_skipped_bytes_total{job="edge"}[5m]) > 0
+        expr: rate(edge_nginx_log_skipped_bytes_total{job="edge"}[5m]) > 0 or rate(edge_nginx_log_lost_lines_total{job="edge"}[5m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pod }} reads the nginx access log too slowly and reports too little load and popularity."
+          summary: "{{ $labels.pod }} misses lines of the nginx access log and reports too little load and popularity."
           runbook_url: docs/runbooks/EdgeNginxLogLost.md
       - alert: EdgeNginxDiskFull
         expr: edge_nginx_disk_full{job="edge"} == 1

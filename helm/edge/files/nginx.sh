@@ -97,7 +97,8 @@ leave() {
 }
 
 mkdir -p "$folder" || exit 1
-rm -f "$folder/elsewhere.conf"
+# Purges may have been missed since a node last vouched for the cache. One that runs vouches again at once.
+rm -f "$folder/elsewhere.conf" "$folder"/flags/vouched-*
 seen=$(sums "$@") edits=$(edits_for_build) running=$conf
 [ -z "$edits" ] || running=$folder/running.conf
 write_conf || edits="" running=$conf # if the volume is full; every nginx with all modules can read CONF

@@ -2,40 +2,24 @@
 
 import re
 import subprocess
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+from jinja2 import Template
+
 from edge.config import Source, load
 from edge.demo.reserved_ports import reserve_port
 from edge.nginx.config import render
+from edge.nginx.flags import FlagFiles
+from edge.nginx.shared_folder import SharedFolder
 from loadtest.nodes.cluster import nginx_settings, run_nginx
 from loadtest.nodes.program import Program
 
-_MINIMAL = """
-user root;
-worker_processes 1;
-daemon off;
-pid {folder}/nginx.pid;
-error_log stderr warn;
-events {{ worker_connections 16384; }}
-http {{
-    default_type application/octet-stream;
-    server_tokens off;
-    sendfile {sendfile};
-    tcp_nopush off;
-    tcp_nodelay on;
-    keepalive_timeout 65s;
-    keepalive_requests 100000;
-    access_log off;
-    {http}
-    server {{
-        listen 127.0.0.1:{port}{tls} backlog=4096;
-        {server}
-    }}
-}}
-"""
+_MINIMAL = Path(__file__).with_name("minimal_nginx.conf.j2")
+_HOUR_S = 3600
 
 
 class RunningNginx(NamedTuple):
@@ -85,6 +69,8 @@ def same_without_edge(
     lines = render(load(Source.flags(settings | {"cache.origin": origin}))).splitlines()
     config = "\n".join(line for line in lines if not line.lstrip().startswith("access_log /"))
     config = re.sub(r"unix:\S+\.sock", origin.removeprefix("http://"), config)  # of the workers
+    (shared := SharedFolder(folder)).flags.mkdir(parents=True, exist_ok=True)
+    FlagFiles(shared).vouch(time.time(), _HOUR_S)
     with run_nginx(config, folder) as program:
         yield RunningNginx(f"http{'s' if certificate else ''}://127.0.0.1:{port}", program)
 
@@ -94,10 +80,7 @@ def minimal_cache(
     origin: str, folder: Path, certificate: Certificate | None = None
 ) -> Iterator[RunningNginx]:
     """The shortest configuration that caches."""
-    zone = "levels=1:2 use_temp_path=off keys_zone=plain:10m max_size=1g inactive=600s"
-    server = f'location / {{ proxy_cache plain; proxy_cache_key "$uri"; proxy_pass {origin}; }}'
-    http = f"proxy_cache_path {folder}/cache {zone};"
-    with _run_minimal(folder, http=http, server=server, certificate=certificate) as running:
+    with _run_minimal(folder, origin=origin, certificate=certificate) as running:
         yield running
 
 
@@ -107,7 +90,7 @@ def static_file(path: str, body: bytes, folder: Path, sendfile: str = "on") -> I
     file = folder / "files" / path.lstrip("/")
     file.parent.mkdir(parents=True)
     file.write_bytes(body)
-    with _run_minimal(folder, server=f"root {folder}/files;", sendfile=sendfile) as running:
+    with _run_minimal(folder, sendfile=sendfile) as running:
         yield running
 
 
@@ -115,17 +98,14 @@ def static_file(path: str, body: bytes, folder: Path, sendfile: str = "on") -> I
 def _run_minimal(
     folder: Path,
     *,
-    server: str,
-    http: str = "",
+    origin: str = "",
     sendfile: str = "on",
     certificate: Certificate | None = None,
 ) -> Iterator[RunningNginx]:
     port = reserve_port()
-    tls = ""
-    if certificate:
-        tls = " ssl http2"
-        server += f" ssl_certificate {certificate.cert_file}; ssl_certificate_key {certificate.key_file};"
-        server += " ssl_protocols TLSv1.2 TLSv1.3;"  # nginx before 1.23.4 offers no TLS 1.3 by default
-    config = _MINIMAL.format(folder=folder, port=port, server=server, http=http, sendfile=sendfile, tls=tls)
+    template = Template(_MINIMAL.read_text("utf-8"))
+    config = template.render(
+        folder=folder, port=port, origin=origin, sendfile=sendfile, certificate=certificate
+    )
     with run_nginx(config, folder) as program:
         yield RunningNginx(f"http{'s' if certificate else ''}://127.0.0.1:{port}", program)

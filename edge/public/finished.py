@@ -1,0 +1,71 @@
+"""The record of a viewer's request and its response. Counts and the access log follow from it with both backends.
+
+The main process creates it from its own response, and a worker from a line of nginx's log.
+"""
+
+from msgspec import Struct
+
+from edge.http.keys import Kind
+from edge.http.request import Request, client_name
+from edge.http.response import Response
+from edge.state.revocations import Holder
+
+# The viewer was redirected or refused. 444 is nginx's status for a connection that it has closed.
+_NOT_SERVED = frozenset({302, 307, 400, 403, 414, 444, 503})
+_MEDIA_SENT = frozenset({200, 206})
+_NO_HOLDER = Holder()
+
+
+class Finished(Struct, gc=False):
+    """One request. Create it by position, because this happens for each hit."""
+
+    method: str
+    path: str  # inside the cluster, without marks
+    target: str  # the key of the object
+    kind: Kind
+    service: str  # its name; empty if there is none
+    is_routed: bool  # it came to /v1/route/<path>
+    address: str  # of the viewer
+    user_agent: str
+    session: str  # of CMCD
+    token_id: str
+    subscriber_id: str
+    status: int
+    cache_status: str  # the field of the response
+    size_bytes: int  # of the body, as far as it was sent
+
+    @classmethod
+    def of(cls, request: Request, response: Response, size_bytes: int) -> "Finished":
+        """That of a request which this process answers."""
+        key, holder = request.key, response.holder or _NO_HOLDER
+        return cls(
+            request.method, request.path, key.target, key.kind, key.service.name, request.is_routed,
+            request.address, request.headers.get("User-Agent", ""), request.session,
+            holder.token_id, holder.subscriber_id,
+            response.status, response.headers.get("Cache-Status", ""), size_bytes,
+        )  # fmt: skip
+
+    @property
+    def is_served(self) -> bool:
+        """Whether it counts as load of this node, if it was a request for an object."""
+        return self.status not in _NOT_SERVED
+
+    @property
+    def viewer(self) -> str:
+        """The name that tells viewers apart."""
+        return self.session or client_name(self.address, self.user_agent)
+
+    @property
+    def is_guest(self) -> bool:
+        """Whether the viewer gets only its playlists here. It counts at the node that sends its media."""
+        return self.is_routed and self.kind is Kind.PLAYLIST
+
+    @property
+    def segment(self) -> str | None:
+        """The target, if a segment was sent. Only these count for popularity."""
+        return self.target if self.kind is Kind.SEGMENT and self.status in _MEDIA_SENT else None
+
+    @property
+    def client(self) -> str:
+        """Who has sent it, if its target has a query: one that few clients use may be a token."""
+        return client_name(self.address, self.user_agent) if "?" in self.target else ""
