@@ -160,14 +160,14 @@ def _fault(report: Report, repeats: Sequence[Reply]) -> tuple[str, str] | None:
 
 def _personal_fault(reply: Reply, reason: str, directives: list[str]) -> tuple[str, str]:
     remedy = "Let the origin send Cache-Control: public with a max-age"
-    if directives:
-        return (
-            f"the origin sends Cache-Control: {', '.join(directives)}",
-            f"{remedy}. ttl_min_s does not override this.",
-        )
     if "*" in joined_field(reply.headers, "Vary"):
         return "the origin sends Vary: *", "Remove this header at the origin."
     if reason == "credentials":
         fault = "the origin gets the viewer's Cookie or Authorization, and does not call its response public"
         return fault, f"{remedy}, or remove these headers from forward_headers of the service."
+    if directives:  # last, because the node itself makes a paid object private
+        return (
+            f"the origin sends Cache-Control: {', '.join(directives)}",
+            f"{remedy}. ttl_min_s does not override this.",
+        )
     return "the origin sends CDN-Cache-Control with private or no-store", "Give it a max-age instead."

@@ -14,9 +14,9 @@ from pathlib import Path
 import msgspec
 
 TRUNCATE_BYTES = 4 * 1024 * 1024  # a file of at least this size is truncated
+BACKLOG_MAX_BYTES = 64 * 1024 * 1024  # a longer backlog is skipped: it would delay current data too much
 _RESERVED_BYTES = 6 * 1024 * 1024
 _KEEP_SIZE = 1  # FALLOC_FL_KEEP_SIZE: the space is beyond the end of the file, where nginx appends
-BACKLOG_MAX_BYTES = 64 * 1024 * 1024  # a longer backlog is skipped: it would delay current data too much
 _LIBC = ctypes.CDLL(None)
 _READ_BYTES = 256 * 1024  # about 1,000 lines, which take some milliseconds
 _DECODE_ERRORS = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)

@@ -132,7 +132,7 @@ class NginxBackend:
         self._lock_fd = -1
         self._had_files = self._has_revocations = self._is_leaving = False
         self._is_current = False  # the purges and revocations from before this process are complete
-        self._awaits_scan = False  # a later purge does
+        self._awaits_scan = False  # a purge since then cannot be applied before the first scan
         self._may_have_missed_purges = False
         self._evicted_files = self._partial_files = 0
 

@@ -16,9 +16,7 @@ VIEWER_CACHE_CONTROL = "Edge-Control"  # viewers get it as Cache-Control; `NO_CA
 NO_CACHE_CONTROL = "-"
 CACHE_STATUS_DETAIL = "Edge-Detail"  # nginx appends it to Cache-Status
 NODE_URL = "Edge-Node"  # of a stored redirect; nginx adds each viewer's path and query
-PACE = (
-    "Edge-Pace"  # bytes to send at once; bytes per second for the rest of a hit, and of a miss (0: no limit)
-)
+PACE = "Edge-Pace"  # bytes to send at once; bytes per second for the rest of a hit, and of a miss
 IS_LARGE = "Edge-Large"  # with `ASK_NODE`: nginx is to fetch the object in slices
 FOR_NODE = front.FOR_NODE  # another node has sent the request, so the operators' log leaves it out
 
@@ -35,9 +33,7 @@ ADDRESS_FILE = "Edge-Address-File"  # the file to create if the address is allow
 # The answer.
 ANSWER_CACHED_S = 60  # nginx stores it for at most so long
 REFUSAL = "Edge-Refusal"  # the reason for a 403
-REFUSAL_TEXT = (
-    "Edge-Refusal-Text"  # for the viewer. A 403 without it: the node must answer the request itself
-)
+REFUSAL_TEXT = "Edge-Refusal-Text"  # for the viewer; without it, the node must answer the request itself
 COOKIE_ATTRIBUTES = "Edge-Cookie"  # with which a playlist returns the token of its query as a cookie
 RENEWED_COOKIE = "Edge-Renewed"  # a whole cookie with a new token
 TOKEN_ID, SUBSCRIBER_ID = "Edge-Token-Id", "Edge-Subscriber-Id"  # for the log

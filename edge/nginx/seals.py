@@ -32,6 +32,5 @@ class SecretsFile(IncludedFile):
             for name in ((one.service, f"@{one.service}") if one.service else ("", NO_SERVICE))
         ]
         version = hashlib.sha256(" ".join(one.ident for one in ordered).encode()).hexdigest()[:32]
-        self.set_text(
-            *((version, render_template("secrets.conf", secrets=by_service)) if secrets else ("", ""))
-        )
+        text = render_template("secrets.conf", secrets=by_service) if secrets else ""
+        self.set_text(version if secrets else "", text)

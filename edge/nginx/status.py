@@ -87,10 +87,8 @@ class StubStatus:
             self.dropped, self.requests = dropped, int(counts[4]) - self._own_requests
 
     def _read_fields(self, fields: Mapping[str, str]) -> None:
-        self.services, self.secrets = (
-            fields.get(protocol.SERVICES_VERSION, ""),
-            fields.get(protocol.SECRETS_VERSION, ""),
-        )
+        self.services = fields.get(protocol.SERVICES_VERSION, "")
+        self.secrets = fields.get(protocol.SECRETS_VERSION, "")
         found = _SIZING.fullmatch(fields.get(protocol.SIZING, ""))
         self.sizing = (
             NginxSizing(*map(int, found.groups())) if found and 0 < int(found[2]) <= WORKERS_MAX else None
