@@ -343,6 +343,7 @@
     edge_tls_certificate_expiry_timestamp_seconds: 7776000x360
     edge_nginx_up: 1x360
     edge_nginx_log_skipped_bytes_total: 0x120 500x240
+    edge_nginx_log_lost_lines_total: '0x360'
     edge_nginx_disk_full: '0x360'
     edge_nginx_purge_errors_total: '0x360'
     edge_nginx_revocation_errors_total: '0x360'

@@ -2,13 +2,14 @@
 
 import asyncio
 import itertools
+import time
 
 import pytest
 
 from http_client import Viewer
 from needs import needs
 from surface.origin import PLAYLISTS
-from surface.processes import SINCE_0_3, get, node, read_stored, until_joined
+from surface.processes import SINCE_0_3, get, node, read_stored, until, until_joined
 from surface.sessions import SETTINGS, flags_of, forgeries, plays, without_route
 from wait import PATIENCE_S
 
@@ -69,7 +70,9 @@ def test_nginx_checks_the_seals_by_itself(sessions, origin_url, tmp_path_factory
         for segment in segments:
             for what, target in forgeries(segment).items():
                 assert get(first.public, target).status == 403, what
-        first.process.stdin.close()
+        until(lambda: any(folder.glob("flags/vouched-*")), "the node does not vouch for nginx's cache")
+        first.process.kill()  # after a planned stop, nginx would serve nothing
         first.process.wait(PATIENCE_S)
+        time.sleep(1.1)  # nginx has looked for the flags again
         for segment in segments:  # no worker has seen these tokens
             assert plays(segment, get(first.public, without_route(segment))), segment
