@@ -6,7 +6,7 @@ The templates use these names. Configurations of earlier versions use them too, 
 from edge.public import front
 
 # Fields of nginx's requests. nginx overwrites what a viewer sends under these names.
-VIEWER_ADDRESS = "Edge-Viewer"  # who has sent the request to nginx
+VIEWER_ADDRESS = "Edge-Viewer"  # the address of nginx's client
 CACHE_FILL = "Edge-Asked"  # nginx may store the response, under this key (`edge.nginx.keys.Fill`)
 
 # Fields of the node's responses. nginx stores them, and does not send them to viewers.

@@ -67,5 +67,5 @@ class Finished(Struct, gc=False):
 
     @property
     def client(self) -> str:
-        """Who has sent it, if its target has a query: one that few clients use may be a token."""
+        """Address and User-Agent, if the target has a query. A query that few clients use may be a token."""
         return client_name(self.address, self.user_agent) if "?" in self.target else ""
