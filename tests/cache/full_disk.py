@@ -12,6 +12,7 @@ from cache.disk_world import DiskWorld, disk_world, recorded, written
 from cache.fake_origin import Clock, PretendOrigin, ask, body_of
 from edge.cache.cache import EdgeCache
 from edge.cache.purge import Purge
+from volumes import fill_up
 
 HOUR = {"Cache-Control": "max-age=3600, stale-if-error=600", "Surrogate-Key": "all"}
 PAUSE_S = 10.5
@@ -27,17 +28,6 @@ async def fetch(world: DiskWorld, cache: EdgeCache, numbers: range) -> None:
         world.origin.serve(segment(number), body, HOUR)
         answer = await ask(cache, segment(number))
         assert (answer.status, body_of(answer)) == (200, body)
-
-
-def fill_up(folder: Path) -> None:
-    """Leave not a byte free."""
-    with (folder / "ballast").open("ab", buffering=0) as ballast:
-        for size in (65_536, 4096):
-            try:
-                while True:
-                    ballast.write(bytes(size))
-            except OSError:
-                continue
 
 
 async def no_request_fails(world: DiskWorld) -> None:
