@@ -1,4 +1,4 @@
-"""A network on one machine: each host is a network namespace, joined by a router that drops, rejects or limits packets.
+"""A network on one machine: each host is a network namespace, joined by a router that drops, delays or limits packets.
 
 Every packet between two hosts passes the router, which is a namespace too: the machine's own network is not changed.
 Other processes reach the hosts through the Unix sockets of unix_relay.py, which no rule affects.
@@ -11,7 +11,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
@@ -32,6 +32,9 @@ add chain ip edge faults { type filter hook forward priority 0; policy accept; }
 """
 _QUEUE_MS = 100  # of a limited link; packets that would wait longer are dropped
 _BURST_S, _BURST_MIN_BYTES = 0.01, 3028  # at least two packets
+_DELAY_DEVICE, _DELAY_QUEUE_PACKETS = "delay-", 10_000
+_FIRST_DELAY_TABLE = 1000
+_DELAY_PRIORITY = 30_000  # of routing rules; lower ones are tried first, and the main table has 32,766
 
 
 class Host(NamedTuple):
@@ -79,23 +82,27 @@ def run_network(hosts: Hosts, ports: Sequence[int]) -> Iterator["Network"]:
         script = 'mount -t tmpfs none /run && mkdir /run/netns && exec "$@"'
         unshare = ["unshare", *(["--user", "--map-root-user"] if _AS_USER else []), "--net", "--mount"]
         log, deadline = folder / "relay.log", time.monotonic() + _TIMEOUT_S
-        with Program(*unshare, "sh", "-c", script, "sh", *relay, log=log) as router:
+        with Program(*unshare, "sh", "-c", script, "sh", *relay, log=log) as router, ExitStack() as stack:
             while not (folder / "ready").exists():
                 if not router.running or time.monotonic() > deadline:
                     problem = f"cannot be created ({log.read_text().strip()})"
                     raise ConfigError("network namespace", problem, "run it as root, and not in a container")
                 time.sleep(0.02)
-            yield Network(hosts, router.pid, folder)
+            yield Network(hosts, router.pid, folder, stack)
 
 
 class Network:
     """The router and its hosts; `run_network` creates it."""
 
-    def __init__(self, hosts: Hosts, router_pid: int, folder: Path) -> None:
-        self._router_pid, self._folder = router_pid, folder
+    def __init__(self, hosts: Hosts, router_pid: int, folder: Path, stack: ExitStack) -> None:
+        self._router_pid, self._folder, self._stack = router_pid, folder, stack
         self._faults: list[Fault] = []
         self._effective: set[Loss] = set()  # losses that have dropped a packet
         self._limits = 0
+        self._delays = 0
+        self._delay_tables: dict[
+            float, int
+        ] = {}  # the routing table that leads into each delay line, by its ms
         self._connect(hosts)
 
     def command_prefix(self, host: Host, last_signal: str = "KILL") -> list[str]:
@@ -122,6 +129,20 @@ class Network:
                 for source in sources
             ]
         self._run("tc", "-batch", "-", text="\n".join(commands))
+
+    def delay(self, sources: Hosts, targets: Hosts, one_way_ms: float) -> None:
+        """Delay all packets from `sources` to `targets`, in place of earlier delays. Limits and faults apply too.
+
+        Only addresses are compared, so a `Host` can stand for an address that moves between hosts.
+        """
+        if one_way_ms not in self._delay_tables:
+            self._delay_tables[one_way_ms] = self._start_delay_line(one_way_ms)
+        self._delays += 1
+        action = f"priority {_DELAY_PRIORITY - self._delays} table {self._delay_tables[one_way_ms]}"
+        rules = [
+            f"rule add from {one.address} to {other.address} {action}" for one in sources for other in targets
+        ]
+        self._run("ip", "-batch", "-", text="\n".join(rules))
 
     def drop(self, sources: Hosts, targets: Hosts, traffic: str = ALL) -> Fault:
         """Drop packets in one direction; returns the fault."""
@@ -152,7 +173,8 @@ class Network:
 
     def count_bytes(self, *directions: tuple[Hosts, Hosts]) -> None:
         """Count bytes from now on, for pairs of sources and targets; includes bytes that a fault drops."""
-        rules = [f"add rule ip edge traffic {_match(*direction)} counter" for direction in directions]
+        once = f'iifname != "{_DELAY_DEVICE}*"'  # a delayed packet is forwarded twice
+        rules = [f"add rule ip edge traffic {once} {_match(*direction)} counter" for direction in directions]
         self._run("nft", "-f", "-", text="\n".join(["flush chain ip edge traffic", *rules]))
 
     def counted_bytes(self) -> list[int]:
@@ -163,6 +185,25 @@ class Network:
         """End all faults and counters."""
         self.end(*self._faults)
         self.count_bytes()
+
+    def _start_delay_line(self, delay_ms: float) -> int:
+        """Returns the number of a routing table that sends all packets through the new line."""
+        table = _FIRST_DELAY_TABLE + len(self._delay_tables)
+        device, script = f"{_DELAY_DEVICE}{table}", str(Path(__file__).with_name("delay_line.py"))
+        command = [*self._router_prefix(), sys.executable, script, device, str(delay_ms)]
+        if self._stack.enter_context(Program(*command, stdout=subprocess.PIPE)).read_line() != "ready":
+            raise ConfigError(
+                "link delay", "no TUN device can be created", "run it as root, with /dev/net/tun"
+            )
+        commands = [
+            f"link set dev {device} txqueuelen {_DELAY_QUEUE_PACKETS} up",
+            f"route add default dev {device} table {table}",
+            f"rule add iif {device} priority 1 table main",  # packets that have waited go on to their target
+        ]
+        self._run("ip", "-batch", "-", text="\n".join(commands))
+        # Packets return from the line with the source address of a host, which is not behind that device.
+        self._run("sh", "-c", "for one in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 > $one; done")
+        return table
 
     def _add_fault(self, *losses: Loss) -> Fault:
         self._note_effective()
