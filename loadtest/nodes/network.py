@@ -23,6 +23,7 @@ PROGRAMS = ("ip", "mount", "nft", "nsenter", "setpriv", "tc", "unshare")
 ALL = ""  # traffic; a part of it is an expression of nftables
 
 _ROUTER = "10.77.0.1"
+_BRIDGE = "segment"
 _AS_USER = os.geteuid() != 0
 _TIMEOUT_S = 55.0
 _TABLE = """
@@ -143,6 +144,25 @@ class Network:
             f"rule add from {one.address} to {other.address} {action}" for one in sources for other in targets
         ]
         self._run("ip", "-batch", "-", text="\n".join(rules))
+
+    def join_segment(self, hosts: Hosts, floating: Hosts = ()) -> None:
+        """Put hosts on the one layer-2 segment, where each of them can take the `floating` addresses."""
+        commands = [f"link add name {_BRIDGE} up type bridge", f"address add {_ROUTER}/32 dev {_BRIDGE}"]
+        for host in hosts:
+            mac = "02:00:" + ":".join(f"{int(part):02x}" for part in host.address.split("."))
+            self._run("ip", "-netns", host.name, "link", "set", "eth0", "address", mac)
+            commands += [
+                f"link set dev {host.name} master {_BRIDGE}",
+                # The router never learns that a host is gone, so it sends no ICMP error for it.
+                f"neighbour add {host.address} lladdr {mac} dev {_BRIDGE} nud permanent",
+            ]
+        commands += [f"route replace {one.address}/32 dev {_BRIDGE}" for one in (*hosts, *floating)]
+        self._run("ip", "-batch", "-", text="\n".join(commands))
+        self._run("sh", "-c", "for one in /proc/sys/net/ipv4/conf/*/send_redirects; do echo 0 > $one; done")
+
+    def set_cable(self, host: Host, *, plugged: bool) -> None:
+        """Pull the cable of a host on the segment, or plug it in. Without it, nothing answers for that host."""
+        self._run("ip", "link", "set", "dev", host.name, "up" if plugged else "down")
 
     def drop(self, sources: Hosts, targets: Hosts, traffic: str = ALL) -> Fault:
         """Drop packets in one direction; returns the fault."""
