@@ -62,6 +62,7 @@ from edge.node.revocations import Revoker
 from edge.node.schedule import Schedule
 from edge.node.shared_tokens import SharedTokens
 from edge.node.sites import watch_sites
+from edge.public.agent import serve_agent
 from edge.public.connections import ViewerConnections
 
 if TYPE_CHECKING:
@@ -139,7 +140,8 @@ class Node:
                 self.gossip, self.events, self.services, self.cache.origins.configured, self._origins.status
             )
             self._cdn_registry = CdnRegistry(self.gossip, self.events, self.cdns)
-            self._server = serving.create_server(PurgeMethod(self.events, self._admin.authorizer).handle)
+            purge = PurgeMethod(self.events, self._admin.authorizer).handle
+            self._server = serving.create_server(purge, self._takes_no_viewers)
 
             self._lag = LagMeter()
             self._keys = KeyringManager(self.gossip, config, self.events, self._on_event)
@@ -339,6 +341,8 @@ class Node:
             jobs["sites"] = partial(
                 watch_sites, self.gossip.view, self.serving.routes.locator, self.serving.on_event
             )
+        if self.member.zone_url:
+            jobs["shared-viewers"] = self.serving.shared_viewers.run
         if signing:
             jobs["signing-keys"] = signing.verifiers.files.run
         if self._expects_others:
@@ -356,6 +360,9 @@ class Node:
             stack, handler, sockets.public, self._close_s, sockets.proxied
         )
         stack.callback(self._tasks.start("public-connections", accept).cancel)
+        if sockets.agent:
+            agent = await serve_agent(sockets.agent, self.gossip.view, self._takes_no_viewers)
+            stack.callback(agent.close)
         log.info(
             "%s is running: public %s, admin %s, gossip %s",
             *(self.member.name, self.member.public, self.member.admin, self.member.address),
@@ -457,6 +464,10 @@ class Node:
         if self._is_delayed():
             return "waiting for node.ready_delay_s"
         return self.serving.front.trouble if self.serving.front else ""
+
+    def _takes_no_viewers(self) -> str:
+        """As `_not_ready`, for the load balancer of viewers. A full node or one in a partition still takes them."""
+        return self._not_ready() or ("" if self.config.node.capacity else "node.capacity is 0")
 
     def _is_joining(self) -> bool:
         is_alone = self._is_alone() and self._expects_others

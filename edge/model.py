@@ -22,6 +22,7 @@ TOP_SEGMENTS = 5  # segments that a node reports
 TAGS_MAX = 16
 # The tag with `Member.peer_url`. As a tag, older nodes forward it, and the signature covers it.
 PEER_URL_TAG = "edge/url"
+ZONE_URL_TAG = "edge/zone-url"  # with `Member.zone_url`
 PROTOCOL_TAG = "edge/protocol"  # of nodes that know purge streams, and the marks in paths (`edge.http.marks`)
 
 _HOST = re.compile(r"[\w.-]+|[0-9A-Fa-f:.]+(?:%[\w.-]+)?")
@@ -203,6 +204,17 @@ class Member(Struct, frozen=True, array_like=True):
         """URL at which nodes of the same network reach the public port; empty: `public`."""
         url = self.tags.get(PEER_URL_TAG, "")
         return url if is_http_url(url) else ""
+
+    @property
+    def zone_url(self) -> str:
+        """The zone address: a URL that leads to this node or to another one with the same; empty if it has none."""
+        url = self.tags.get(ZONE_URL_TAG)
+        return url.rstrip("/") if url and is_http_url(url) else ""
+
+    @property
+    def viewer_url(self) -> str:
+        """Where new viewers of this node are sent, without a slash at the end."""
+        return self.zone_url or self.public.rstrip("/")
 
     @property
     def address(self) -> Address:

@@ -2,6 +2,7 @@
 
 import ipaddress
 import re
+from urllib.parse import urlsplit
 
 from edge.config.cache import DEFAULT_ORIGIN
 from edge.config.origins import FIELD as ORIGINS
@@ -66,6 +67,8 @@ def _check_addresses(config: Config) -> None:
         if not config.routing.trusted_proxies:
             hint = "list the networks of the load balancers, e.g. 10.0.0.0/8"
             raise ConfigError("routing.trusted_proxies", "is needed with public.proxy_protocol_bind", hint)
+    if public.agent_bind:
+        Address.parse(public.agent_bind, "public.agent_bind")
     for index, seed in enumerate(gossip.seeds):
         Address.parse(seed, f"gossip.seeds[{index}]")
 
@@ -74,6 +77,7 @@ def _check_urls(config: Config) -> None:
     for field, url, example in (
         ("public.advertise", config.public.advertise, "http://10.0.0.7:7780 or http://[2001:db8::7]:7780"),
         ("public.peer_advertise", config.public.peer_advertise, "http://10.0.0.7:7780"),
+        ("public.zone_advertise", config.public.zone_advertise, "https://pune.cdn.example.com"),
         ("admin.advertise", config.admin.advertise, "http://10.0.0.7:7701 or http://[2001:db8::7]:7701"),
         ("cache.origin", config.cache.origin, "http://10.0.0.8:7790 or http://[2001:db8::8]:7790"),
         ("steering.server", config.steering.server, "https://video.example.com"),
@@ -85,6 +89,20 @@ def _check_urls(config: Config) -> None:
             raise ConfigError(field, *explain_url(url, "a valid URL", hint, path_allowed=True))
     if config.public.peer_advertise and len(config.node.tags) >= TAGS_MAX:
         raise ConfigError("node.tags", f"has {TAGS_MAX} labels", "leave one for public.peer_advertise")
+    if config.public.zone_advertise:
+        _check_zone_address(config)
+
+
+def _check_zone_address(config: Config) -> None:
+    public, field = config.public, "public.zone_advertise"
+    if len(config.node.tags) > (tags_max := TAGS_MAX - 2 - bool(public.peer_advertise)):
+        raise ConfigError(
+            "node.tags", f"has {len(config.node.tags)} labels", f"use at most {tags_max} with {field}"
+        )
+    own, of_zone = (urlsplit(url).path.rstrip("/") for url in (public.advertise, public.zone_advertise))
+    if own != of_zone:
+        problem = f"has the path {of_zone or '/'}, but public.advertise has {own or '/'}"
+        raise ConfigError(field, problem, "give both the same path prefix, or none")
 
 
 def _check_tls(config: Config) -> None:

@@ -50,6 +50,24 @@ class PublicConfig:
             title="an HTTP URL of up to 63 characters",
         ),
     ] = ""
+    zone_advertise: Annotated[
+        str,
+        setting(
+            "The zone address: a URL that leads to all nodes of this zone and outlives each of them, e.g. that of a "
+            "load balancer. Viewers are sent there, and not to single nodes. Default: none.",
+            max_length=NAME_MAX_BYTES,
+            examples=["https://pune.cdn.example.com"],
+            title="an HTTP URL of up to 63 characters",
+        ),
+    ] = ""
+    agent_bind: Annotated[
+        str,
+        setting(
+            "TCP address at which HAProxy's agent-check gets the weight of this node, host:port. Default: none.",
+            examples=["10.0.0.7:7781"],
+            title="host:port",
+        ),
+    ] = ""
     proxy_protocol_bind: Annotated[
         str,
         setting(

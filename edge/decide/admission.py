@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 
 from edge.decide.degradation import RESTRICTED_LEVEL, RESTRICTED_LOAD_MAX, is_last_resort
+from edge.decide.zone_address import sharing_address
 from edge.state.view import ClusterView, NodeView
 
 
@@ -70,9 +71,10 @@ def with_capacity(view: ClusterView, pending: Mapping[str, int], limit: float) -
 
 
 def others_with_capacity(view: ClusterView, pending: Mapping[str, int], limit: float) -> ClusterView:
-    """As `with_capacity`, without this node: where to redirect a session that this node rejects."""
+    """As `with_capacity`, without this node and its zone address: where to redirect a session that it rejects."""
+    here = {view.self_name, *(node.name for node in sharing_address(view))}
     available = with_capacity(view, pending, limit)
-    return replace(available, nodes=tuple(node for node in available.nodes if node.name != view.self_name))
+    return replace(available, nodes=tuple(node for node in available.nodes if node.name not in here))
 
 
 def followers_max(viewers: int, capacity: int, limit: float) -> int:

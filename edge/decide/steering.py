@@ -5,6 +5,9 @@ capacity, and an order of the other nodes to fall back on. Then come nodes of ot
 nodes come last; draining and unreachable nodes are left out. A node whose load is above its share hands over some of
 its shards, always the same ones, and gets them back once its load is clearly lower. So an order only changes for a
 reason, and each answer names it.
+
+Nodes with the same zone address count as one node, whose name is made from the address. It keeps the shards of its own
+zone when it is full, because routing sends the new viewers elsewhere. It hands some over only when it is overloaded.
 """
 
 import functools
@@ -22,6 +25,7 @@ from edge.decide.degradation import (
     last_resort_reason,
 )
 from edge.decide.shards import NodeCapacity, Shard, hash_fraction, rank_for_shard, shard_orders
+from edge.decide.zone_address import merge_by_address
 from edge.model import Status
 from edge.state.view import ClusterView, NodeView
 
@@ -48,7 +52,7 @@ class SteeringPolicy:
 
 
 class Pathway(NamedTuple):
-    """A node as a source of media for players."""
+    """A node or a zone address as a source of media for players."""
 
     node: str  # name of the node, which is also the pathway id
     url: str  # its public URL, without a trailing slash
@@ -161,7 +165,8 @@ class SteeringTable:
         self._draining: list[NodeView] = []  # alive, but not to be used if there is any other node
         self._regions: dict[str, str] = {}
         by_zone: dict[str, list[NodeView]] = {}
-        for node in view.nodes:
+        self._nodes = merge_by_address(view.nodes)
+        for node in self._nodes:
             self._regions.setdefault(node.member.zone, node.member.region)
             if not (node.alive and node.member.public and _is_pathway_id(node.name)):
                 continue
@@ -195,7 +200,8 @@ class SteeringTable:
         order = order or self._draining_nodes(shard)
         if not order:
             return None
-        pathways = tuple(Pathway(node.name, node.member.public.rstrip("/")) for node in order[:count])
+        # Several zones may have one address.
+        pathways = tuple(dict.fromkeys(Pathway(node.name, node.member.viewer_url) for node in order[:count]))
         skipped.full += skipped_elsewhere.full
         answer = SteeringAnswer(
             pathways, self.ttl_s(shard), "", skipped.names(), tuple(sorted(distances.items()))
@@ -222,9 +228,13 @@ class SteeringTable:
         nodes: list[NodeView] = []
         for name in shard_orders(zone.capacities, shard.zone, self._policy.shards)[shard.number]:
             one = zone.nodes[name]
-            if self._is_full(one, skipped_before):
+            if one.node.member.zone_url:
+                load_max = self._policy.load_bound * self._policy.full_load
+                is_overloaded = self._hands_over(shard, one, load_max, skipped_before.full)
+                (skipped.full if is_overloaded else nodes).append(one.node)
+            elif self._is_full(one, skipped_before):
                 skipped.full.append(one.node)
-            elif self._hands_over(shard, one, zone.load_max, skipped_before):
+            elif self._hands_over(shard, one, zone.load_max, skipped_before.overloaded):
                 skipped.overloaded.append(one.node)
             else:
                 nodes.append(one.node)
@@ -275,11 +285,11 @@ class SteeringTable:
         return one.load >= one.full_load - hysteresis
 
     def _hands_over(
-        self, shard: Shard, one: _LoadedNode, load_max: float, skipped_before: SkippedNodes
+        self, shard: Shard, one: _LoadedNode, load_max: float, did_before: tuple[str, ...]
     ) -> bool:
-        """Whether a node above its share of the load hands this shard over to the next node."""
+        """Whether a node above a load hands this shard over to the next node; `did_before` names those that did."""
         name = one.node.name
-        if name in skipped_before.overloaded:
+        if name in did_before:
             return one.load >= load_max * (1 - self._policy.hysteresis)
         return one.load > load_max and hash_fraction(f"{shard.number} {name}") < 1 - load_max / one.load
 
@@ -313,7 +323,7 @@ class SteeringTable:
 
     def _why_skipped(self, shard: Shard, name: str, previous: SteeringAnswer) -> str:
         """Why a node of the previous order lost its place; empty if it did not."""
-        node = self.view.node(name)
+        node = next((one for one in self._nodes if one.name == name), None)
         if node is None:
             return "is no longer a member"
         if node.member.status is not Status.ALIVE:
@@ -327,7 +337,7 @@ class SteeringTable:
         if name not in previous.skipped.full and self._is_full(one, _NONE_SKIPPED):
             return f"is full, load {node.ratio:.0%}"
         in_zone = node.member.zone == shard.zone and name not in previous.skipped.overloaded
-        if in_zone and self._hands_over(shard, one, zone.load_max, _NONE_SKIPPED):
+        if in_zone and self._hands_over(shard, one, zone.load_max, ()):
             return f"is above its share of the load, load {node.ratio:.0%}"
         return ""
 

@@ -10,6 +10,7 @@ from edge.http.keys import CacheKey
 from edge.http.marks import Marks, with_token
 
 STEERING_PREFIX = "/v1/steering/"
+READY_PATH = "/v1/ready"
 QUESTION_PREFIX = "/v1/node/"  # of what other nodes ask, besides objects
 READ_METHODS = ("GET", "HEAD")
 CREDENTIALS = ("Authorization", "Cookie")

@@ -55,6 +55,7 @@ from edge.public.node_urls import NodeUrls
 from edge.state.revocations import Revocations
 from edge.state.token_use import Addresses
 from edge.state.traffic import Traffic
+from edge.state.viewers import Sampling, ViewerSample
 
 log = logging.getLogger(__name__)
 
@@ -243,6 +244,10 @@ class NginxBackend:
     async def token_addresses(self, token_ids: Collection[str]) -> list[Addresses]:
         """`TokenUse.addresses` of each worker that answers in time."""
         return await self.workers.ask(token_ids)
+
+    def sample_viewers(self, sampling: Sampling) -> list[ViewerSample]:
+        """`WorkerPool.sample_viewers`."""
+        return self.workers.sample_viewers(sampling)
 
     def holds(self, target: str) -> bool:
         """Whether nginx or this process stores an object for a raw path and query."""

@@ -60,7 +60,7 @@ class Heartbeat:
 def neighbour_url(view: ClusterView) -> str:
     """The URL of the node that takes this node's viewers if this one hangs; empty if there is none.
 
-    It is a near one, and the same as long as that takes viewers.
+    It is a near one, and the same as long as that takes viewers. A node with the same zone address needs no redirect.
     """
     me = view.node(view.self_name)
     if me is None:
@@ -70,4 +70,5 @@ def neighbour_url(view: ClusterView) -> str:
     )
     own, members = me.member, [node.member for node in others]
     members.sort(key=lambda one: (one.zone != own.zone, one.region != own.region))
-    return members[0].public.rstrip("/") if members else ""
+    url = members[0].viewer_url if members else ""
+    return "" if url == own.zone_url else url

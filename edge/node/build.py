@@ -34,6 +34,7 @@ from edge.node.memory import in_flight_bytes
 from edge.node.operator_changes import stored_changes
 from edge.node.s3_keys import s3_key_files
 from edge.node.services import Services
+from edge.node.shared_viewers import SharedViewers
 from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
 from edge.public.caps import CapEnforcer
@@ -108,29 +109,20 @@ class Serving:
         self.cache = self._create_cache(settings, rng)
         node_urls = NodeUrls(view, config.steering.server, config.signing.authority)
         self.signing = self._create_guard(verifiers, node_urls) if verifiers else None
-        locator = Locator(config.routing)
+        locator, live = Locator(config.routing), self.cache.live
         self.places = PlaceGuard(locator, self.services.protection.restricted)
         self.authorizer = Authorizer(self.places, self.signing)
         self.log_lines = dict.fromkeys(log_file.RESULTS, 0)
         self.request_log = self._create_request_log(locator)
         cdns = self._create_cdn_redirects()
-        self.routes = Routes(
-            view,
-            config.routing,
-            self._index,
-            rng,
-            locator=locator,
-            steering=steering_policy(config),
-            cdns=cdns,
-            observer=node.observer,
-        )
-        self.routes.subscribe(gossip.trust.on_redirect)
-        place, live = ViewerPlace(config.node.zone, config.node.isp), self.cache.live
+        self.routes = self._create_routes(rng, locator, cdns)
+        place = ViewerPlace(config.node.zone, config.node.isp)
         quality = QualityMonitor(
             config.quality, node=gossip, locator=locator, own_place=place, on_event=node.on_event
         )
         audience = self.audience = Audience(config, quality)
         self.front = self._create_nginx(node_urls) if config.cache.backend == "nginx" else None
+        self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, audience, self.front)
         self.backend, self.caps = self.front or self.cache, CapEnforcer(config.node.name, audience)
         self.sessions = Sessions(
             config.admission,
@@ -153,12 +145,12 @@ class Serving:
             cdns=cdns,
         )
         self.steering = SteeringApi(view, config.steering, locator, self.routes.shards, rng, cdns=cdns)
-        self._editor = Editor(self.caps, self.steering, gossip.member.public, node_urls)
+        self._editor = Editor(self.caps, self.steering, gossip.member, node_urls)
         self._update_services()
         self.services.subscribe(self._update_services)
 
-    def create_server(self, purge: Purge) -> PublicServer:
-        """Create the public port. `purge` answers PURGE requests."""
+    def create_server(self, purge: Purge, not_ready: Callable[[], str]) -> PublicServer:
+        """Create the public port. The arguments are those of `PublicFeatures`."""
         parser = RequestParser(
             self._index,
             self.proxies,
@@ -180,6 +172,7 @@ class Serving:
                 self.proxies.header,
                 self.routes.locator.country_of,
             ),
+            not_ready=not_ready,
             on_media=self.audience.quality.on_request,
             purge=purge,
             answer_node=self.queries.answer,
@@ -247,6 +240,22 @@ class Serving:
         return EdgeCache(
             origins, cluster if config.cache.peer_fill else None, observer=observer, monsoon=config.monsoon
         )
+
+    def _create_routes(self, rng: random.Random, locator: Locator, cdns: CdnRedirects) -> Routes:
+        config, gossip = self._node.config, self._node.gossip
+        routes = Routes(
+            gossip.view,
+            config.routing,
+            self._index,
+            rng,
+            locator=locator,
+            steering=steering_policy(config),
+            cdns=cdns,
+            observer=self._node.observer,
+            zone_url=gossip.member.zone_url,
+        )
+        routes.subscribe(gossip.trust.on_redirect)
+        return routes
 
     def _create_cdn_redirects(self) -> CdnRedirects:
         cdns, view = self.cdns, self._node.gossip.view

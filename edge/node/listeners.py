@@ -7,7 +7,16 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 
 from edge.config import Config
-from edge.model import PEER_URL_TAG, PROTOCOL_TAG, TAGS_MAX, Address, Member, Status, first_incarnation
+from edge.model import (
+    PEER_URL_TAG,
+    PROTOCOL_TAG,
+    TAGS_MAX,
+    ZONE_URL_TAG,
+    Address,
+    Member,
+    Status,
+    first_incarnation,
+)
 from edge.net.sockets import bind, local_address, resolve
 
 log = logging.getLogger(__name__)
@@ -22,6 +31,7 @@ class Sockets:
     public: socket.socket
     proxied: socket.socket | None  # for the PROXY protocol
     admin: socket.socket
+    agent: socket.socket | None  # for HAProxy's agent-check
 
 
 def bind_sockets(config: Config, undo: ExitStack) -> Sockets:
@@ -47,6 +57,9 @@ def bind_sockets(config: Config, undo: ExitStack) -> Sockets:
         bound(*public, socket.SOCK_STREAM),
         bound(proxied, "public.proxy_protocol_bind", socket.SOCK_STREAM) if proxied else None,
         bound(config.admin.bind, "admin.bind", socket.SOCK_STREAM),
+        bound(agent, "public.agent_bind", socket.SOCK_STREAM)
+        if (agent := config.public.agent_bind)
+        else None,
     )
 
 
@@ -60,8 +73,8 @@ def create_member(config: Config, sockets: Sockets) -> Member:
     address = _advertised(gossip.advertise, "gossip.advertise", sockets.gossip)
     backup = _advertised(gossip.backup_advertise, "gossip.backup_advertise", sockets.backup)
     public = public_address(config, sockets)
-    peer_url = {PEER_URL_TAG: config.public.peer_advertise} if config.public.peer_advertise else {}
-    tags = node.tags | peer_url
+    urls = {PEER_URL_TAG: config.public.peer_advertise, ZONE_URL_TAG: config.public.zone_advertise}
+    tags = node.tags | {tag: url for tag, url in urls.items() if url}
     if len(tags) < TAGS_MAX:
         tags[PROTOCOL_TAG] = "1"
     else:

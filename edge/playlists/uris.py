@@ -96,21 +96,22 @@ def map_uris(body: bytes, form: Format, hosts: Hosts, change: Change) -> bytes:
 def follows_its_base(mpd: bytes, hosts: Hosts) -> bool:
     """Whether all URIs of an MPD that lead to `hosts` stay below the BaseURLs of its root, and these below its folder.
 
-    Then `map_mpd_bases` can move all of them.
+    Then `map_mpd_bases` can move all of them. Its Location may lead anywhere.
     """
     if b"ContentSteering" in mpd or b"serviceLocation" in mpd:
         return False
     return all(
-        name in (b"BaseURL", *_SEGMENTS) and _STAYS_BELOW.fullmatch(uri[1])
+        name == b"Location" or (name in (b"BaseURL", *_SEGMENTS) and _STAYS_BELOW.fullmatch(uri[1]))
         for uri, name, _ in _own_mpd_uris(mpd, hosts, is_patch=False)
     )
 
 
-def map_mpd_bases(mpd: bytes, hosts: Hosts, change: Change) -> bytes:
-    """As `map_uris`, only for the Locations of an MPD and the BaseURLs of its root."""
+def map_mpd_bases(
+    mpd: bytes, hosts: Hosts, change: Change, names: Collection[bytes] = (b"BaseURL", b"Location")
+) -> bytes:
+    """As `map_uris`, only for the Locations of an MPD and the BaseURLs of its root, or one of these `names`."""
     uris = _own_mpd_uris(mpd, hosts, is_patch=False)
-    bases = [one for one in uris if one[1] in (b"BaseURL", b"Location") and one[2].parent is None]
-    return _replace(mpd, bases, change)
+    return _replace(mpd, [one for one in uris if one[1] in names and one[2].parent is None], change)
 
 
 def has_absolute_uris(body: bytes, form: Format) -> bool:

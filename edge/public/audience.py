@@ -36,6 +36,7 @@ class Audience:
         self.shed = dict.fromkeys(REFUSALS, 0)  # requests that the node or nginx has refused, by reason
         self.quality = quality
         self.policy = DegradationPolicy()  # set by monsoon mode
+        self.others_cap_kbps: int | None = None  # the lowest cap of the nodes that serve the same viewers
         # Targets of live media playlists whose segments do not fit through the link to the origin.
         self.withdrawn: Collection[str] = ()
         self.safe_load = SafeLoad(config.node.capacity, "streams")
@@ -103,7 +104,10 @@ class Audience:
         return self._lowest(self.quality.zone_kbps)
 
     def _lowest(self, quality_kbps: int | None) -> int | None:
-        policy_kbps = self.policy.cap_kbps
-        if quality_kbps is None or policy_kbps is None:
-            return policy_kbps if quality_kbps is None else quality_kbps
-        return min(quality_kbps, policy_kbps)
+        return _lower(_lower(quality_kbps, self.policy.cap_kbps), self.others_cap_kbps)
+
+
+def _lower(cap_kbps: int | None, other_kbps: int | None) -> int | None:
+    if cap_kbps is None or other_kbps is None:
+        return other_kbps if cap_kbps is None else cap_kbps
+    return min(cap_kbps, other_kbps)

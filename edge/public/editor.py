@@ -1,17 +1,20 @@
 """The phase `edit`: adapts a whole playlist, or the Location of a redirect, to its viewer."""
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from edge.http.keys import Kind, object_target
 from edge.http.marks import route_of
 from edge.http.request import Request
 from edge.http.response import NO_STORE, Response
+from edge.model import Member
 from edge.playlists.parse import Format
 from edge.playlists.steered_mpd import with_base_and_location
 from edge.playlists.uris import Hosts, follows_its_base, has_absolute_uris, map_mpd_bases, map_uris
 from edge.public.caps import CapEnforcer
 from edge.public.links import MarkedLinks, add_token, with_query_token
 from edge.public.node_urls import NodeUrls, split_url
+from edge.public.shards import QUERY, is_reload
 from edge.public.steering import SteeringApi
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
@@ -28,7 +31,7 @@ class Editor:
     Args:
         caps: knows the bitrate caps.
         steering: knows the order of nodes.
-        public_url: where viewers reach this node.
+        member: this node.
         node_urls: of all nodes.
     """
 
@@ -36,23 +39,22 @@ class Editor:
         self,
         caps: CapEnforcer,
         steering: SteeringApi,
-        public_url: str,
+        member: Member,
         node_urls: NodeUrls,
     ) -> None:
         self._caps = caps
         self._steering = steering
         self._node_urls = node_urls
         # Behind a proxy that removes a prefix, an absolute path leads here only with that prefix, and at its host.
-        self._root = public_url.rstrip("/").encode() if split_url(public_url)[1] else b""
+        self._root = member.viewer_url.encode() if split_url(member.viewer_url)[1] else b""
+        self._has_zone_address = member.zone_url != ""
 
     def can_mark(self, request: Request, response: Response) -> bool:
         """Whether the playlist that begins a session can lead its player to paths with marks."""
         stored = response.stored
         if stored is None or stored.format not in _BEGIN_SESSIONS or not _is_editable(response):
             return False
-        if not (
-            self._node_urls.all_know_marks and request.path == request.key.path and "//" not in request.path
-        ):
+        if not (self._node_urls.all_know_marks and _has_normal_path(request)):
             return False
         assert isinstance(response.body, bytes)
         return stored.format is not Format.MPD or (
@@ -79,15 +81,22 @@ class Editor:
         folder = self._token_folder(request, response, token)
         body = self._caps.without_capped(request, response) if form is Format.MULTIVARIANT else original
         is_capped = body is not original
-        if form is Format.MPD:  # below the BaseURLs of several nodes, no one prefix would be right
+        route = route_of(node) if node else self._route_of(request, form)
+        leaves_route = request.is_routed and not route
+        if (
+            form is Format.MPD and not route
+        ):  # below the BaseURLs of several nodes, no one prefix would be right
             body = self._rooted(body, form)
-        steered = self._steering.add(request, form, body, response)
-        if is_capped or node or steered is not body:
+        steered = body if route else self._steering.add(request, form, body, response)
+        is_steered = steered is not body
+        if is_capped or node or is_steered or leaves_route:
             response.headers |= NO_STORE
             response.is_personal = True
-        if node or folder:
-            links = self._links(request, token, node, folder)
-            steered = self._marked(request, steered, form, links, is_steered=steered is not body)
+        if form is Format.MPD and self._has_zone_address and not route:
+            steered = self._with_reloads_marked(request, steered)
+        if folder or (request.is_routed and _has_normal_path(request)):
+            links = self._links(request, token, route, folder, moves_all=bool(node))
+            steered = self._marked(request, steered, form, links, is_steered=is_steered)
         body = self._rooted(steered, form)
         if token:
             is_covered = form is Format.MEDIA and body == steered and token.has_cookie_for_segments(request)
@@ -114,8 +123,34 @@ class Editor:
         # Only nginx gains by the exchange: this process checks a known token as fast as a seal.
         return token.folder_for_path(request) if request.relay and self.can_mark(request, response) else ""
 
-    def _links(self, request: Request, token: "AcceptedToken | None", node: str, folder: str) -> MarkedLinks:
-        route = route_of(node) if node else request.marks.route if request.marks else ""
+    def _route_of(self, request: Request, form: Format) -> str:
+        """What the paths in a document are to begin with. A session at a zone address is routed only once."""
+        marks = request.marks
+        if marks is None or (self._has_zone_address and form in _BEGIN_SESSIONS and not marks.node):
+            return ""
+        return marks.route
+
+    def _with_reloads_marked(self, request: Request, mpd: bytes) -> bytes:
+        """A live MPD whose Location tells other nodes that the session is admitted."""
+        # A player keeps a Location, but the cache in front would give this response to new sessions as well.
+        if b"dynamic" not in mpd or (is_reload(request) and not request.relay):
+            return mpd
+        mpd = with_base_and_location(mpd, _own_name(request)) or mpd
+        return map_mpd_bases(mpd, self._own_hosts(request), _as_reload, (b"Location",))
+
+    def _links(
+        self,
+        request: Request,
+        token: "AcceptedToken | None",
+        route: str,
+        folder: str,
+        *,
+        moves_all: bool = False,
+    ) -> MarkedLinks:
+        # A proxy in front may send other paths to other servers, such as those with decryption keys.
+        own_paths = request.key.service.paths or (
+            request.viewer_path[: request.viewer_path.find("/", 1) + 1] or "/",
+        )
         return MarkedLinks(
             request,
             route,
@@ -123,27 +158,33 @@ class Editor:
             token=token.for_path(request) if token and folder else "",
             query_token=token.for_uris(request) if token and folder else "",
             node_urls=self._node_urls(),
+            moved=("/",) if moves_all or folder else own_paths,
         )
 
     def _marked(
         self, request: Request, body: bytes, form: Format, links: MarkedLinks, *, is_steered: bool
     ) -> bytes:
         hosts = self._own_hosts(request)
-        if form is not Format.MPD:
+        if form not in (Format.MPD, Format.PATCH):
             is_right = not (links.base or b".." in body or has_absolute_uris(body, form))
             return body if is_right else map_uris(body, form, hosts, links.link)
+        if form is Format.PATCH or not (is_steered or follows_its_base(body, hosts)):
+            return map_uris(body, form, hosts, links.keep_routed) if links.route else body
         if links.base and not is_steered:
-            name = object_target(request.path.rpartition("/")[2], request.query)
-            body = with_base_and_location(body, name) or body
-        return map_mpd_bases(body, hosts, links.link)
+            body = with_base_and_location(body, _own_name(request)) or body
+        return map_mpd_bases(body, hosts, partial(links.link, separator=b"&amp;"))
 
     def _edit_location(self, request: Request, response: Response, token: "AcceptedToken | None") -> None:
         location = response.headers["Location"].encode(errors="surrogateescape")
         jwt = token.for_uris(request) if token and self._own_hosts(request).has(location) else ""
-        if jwt and request.marks and request.marks.token:
-            location = self._links(request, token, "", request.marks.folder).link(location)
-        elif jwt:
-            location = with_query_token(location, jwt.encode(), b"&")
+        marks = request.marks
+        if jwt and marks and marks.token:
+            location = self._links(request, token, marks.route, marks.folder).link(location)
+        else:
+            if marks and marks.route and _has_normal_path(request) and self._own_hosts(request).has(location):
+                location = self._links(request, None, marks.route, "").link(location)
+            if jwt:
+                location = with_query_token(location, jwt.encode(), b"&")
         response.headers["Location"] = self._with_root(location).decode(errors="surrogateescape")
         response.has_token = bool(jwt)
         response.is_personal |= token is not None
@@ -161,6 +202,23 @@ class Editor:
 
     def _own_hosts(self, request: Request) -> Hosts:
         return Hosts(self._node_urls(), (request.host.lower(), *request.key.service.hosts))
+
+
+def _has_normal_path(request: Request) -> bool:
+    """Whether players resolve relative URIs against the path as this node does."""
+    return request.path == request.key.path and "//" not in request.path
+
+
+def _own_name(request: Request) -> str:
+    """A relative URI of the requested object."""
+    return object_target(request.path.rpartition("/")[2], request.query)
+
+
+def _as_reload(location: bytes) -> bytes:
+    field = f"{QUERY}=".encode()
+    return (
+        location if field in location else location + (b"&amp;" if b"?" in location else b"?") + field + b"0"
+    )
 
 
 def _is_editable(response: Response) -> bool:

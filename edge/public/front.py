@@ -9,6 +9,7 @@ from edge.decide.safe_load import Strain
 from edge.http.request import Relay, Request
 from edge.http.response import Response
 from edge.state.token_use import Addresses
+from edge.state.viewers import Sampling, ViewerSample
 
 FOR_NODE = "Edge-For-Node"  # marks responses to other nodes, for the log of the cache in front
 
@@ -64,6 +65,9 @@ class FrontCache(Backend, Protocol):
 
     async def token_addresses(self, token_ids: Collection[str]) -> list[Addresses]:
         """`TokenUse.addresses` of each process that counts its requests."""
+
+    def sample_viewers(self, sampling: Sampling) -> list[ViewerSample]:
+        """Ask each process that counts its viewers for a `Viewers.sample`, and return those of the last call."""
 
     def update_services(self, protection: Protection) -> None:
         """Select these services, and require these tokens, for viewers' requests from now on."""

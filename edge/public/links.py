@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping
 from urllib.parse import urljoin
 
 from edge.config import TOKEN_FIELD
-from edge.http.marks import with_token
+from edge.http.marks import ROUTE_PATH, with_token
 from edge.http.request import STEERING_PREFIX, Request
 from edge.playlists.parse import Format
 from edge.playlists.uris import Hosts, has_own_base, map_uris, normal_authority
@@ -30,6 +30,7 @@ class MarkedLinks:
         token: for paths.
         query_token: for the URIs that lead elsewhere; may be empty.
         node_urls: see `NodeUrls`.
+        moved: what the absolute paths begin with that are changed; by default all are.
     """
 
     def __init__(
@@ -41,9 +42,10 @@ class MarkedLinks:
         token: str,
         query_token: str,
         node_urls: Mapping[str, Collection[str]],
+        moved: tuple[str, ...] = ("/",),
     ) -> None:
-        self._route, self._folder, self._token, self._query_token = route, folder, token, query_token
-        self._node_urls = node_urls
+        self.route, self._folder, self._token, self._query_token = route, folder, token, query_token
+        self._node_urls, self._moved = node_urls, moved
         self._path, self._scope = request.viewer_path, request.scope
         marks = request.marks
         here = with_token(self._path, marks.folder, token) if marks and marks.token else self._path
@@ -51,7 +53,7 @@ class MarkedLinks:
         # For URIs that stay in the folder.
         self.base = self._relative(self._path[: self._path.rfind("/") + 1])
 
-    def link(self, uri: bytes) -> bytes:
+    def link(self, uri: bytes, separator: bytes = b"&") -> bytes:
         """What to write in place of a URI that leads to this cluster."""
         if _STEERING in uri or not (parts := _URI.fullmatch(uri.decode(errors="surrogateescape"))):
             return uri
@@ -59,9 +61,7 @@ class MarkedLinks:
         if server:
             linked = self._at_node(server, path)
         elif path.startswith("/"):
-            linked = (
-                self._marked(path.removeprefix(self._scope)) if path.startswith(f"{self._scope}/") else None
-            )
+            linked = self._marked(path.removeprefix(self._scope)) if self._is_moved(path) else None
         elif path and ".." not in path:
             linked = self.base + path.removeprefix("./") if self.base else path
         else:
@@ -70,7 +70,15 @@ class MarkedLinks:
                 server, path = "", self._relative(urljoin(self._path, path))
         written = ((server + path if linked is None else linked) + rest).encode(errors="surrogateescape")
         needs_query = linked is None and self._query_token
-        return with_query_token(written, self._query_token.encode(), b"&") if needs_query else written
+        return with_query_token(written, self._query_token.encode(), separator) if needs_query else written
+
+    def keep_routed(self, uri: bytes) -> bytes:
+        """As `link`, for a URI whose base is not known: an absolute path stays absolute, and gets no marks."""
+        is_moved = _STEERING not in uri and self._is_moved(uri.decode(errors="surrogateescape"))
+        return ROUTE_PATH.encode() + uri if is_moved and not uri.startswith(b"//") else uri
+
+    def _is_moved(self, path: str) -> bool:
+        return path.startswith(f"{self._scope}/") and path.removeprefix(self._scope).startswith(self._moved)
 
     def _marked(self, path: str) -> str | None:
         """The relative URI of a path; None if the token is not for it."""
@@ -85,7 +93,7 @@ class MarkedLinks:
     def _relative(self, path: str) -> str:
         if self._folder and path.startswith(self._folder):
             path = with_token(path, self._folder, self._token)
-        path = self._route + path
+        path = self.route + path
         common = os.path.commonprefix((self._here, path)).rfind("/") + 1  # noqa: RUF071
         relative = "../" * self._here.count("/", common) + path[common:]
         return f"./{relative}" if relative.startswith("/") or ":" in relative.partition("/")[0] else relative

@@ -8,7 +8,7 @@ from edge.state.view import ClusterView
 
 
 class NodeUrls:
-    """Scheme and host of all nodes in normal form, each with the path prefixes of its nodes; "" for one without.
+    """Scheme and host of all nodes and zone addresses in normal form, each with its path prefixes; "" for one without.
 
     Args:
         view: the current state of the cluster.
@@ -33,7 +33,8 @@ class NodeUrls:
         """The URLs for the current view."""
         if (view := self._view()) is not self._seen:
             self._seen, self._urls = view, {}
-            for url in filter(None, (*self._others, *(node.member.public for node in view.nodes))):
+            of_nodes = {url for node in view.nodes for url in (node.member.public, node.member.zone_url)}
+            for url in filter(None, (*self._others, *of_nodes)):
                 authority, prefix = split_url(url)
                 self._urls.setdefault(authority, set()).add(prefix)
         return self._urls

@@ -30,6 +30,7 @@ from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.request import Request
 from edge.http.response import Response, Reuse, Vary, text_response
 from edge.http.services import ServiceIndex
+from edge.model import Member
 from edge.net.text import printable
 from edge.public.cdns import CdnAnswer, CdnRedirects
 from edge.public.geo import Locator
@@ -53,6 +54,7 @@ _SAFE = "/._~!$&'()*+,;=:@%?-"
 _CONTROL = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]")  # surrogates stand for bytes that are not UTF-8
 _NAME = re.compile(r"[^\x00-\x1f\x7f\ud800-\udfff]{0,63}")
 _MOVED = re.compile(rf"(?:^|&){MOVED}=(\d{{1,12}})(?=&|$)")
+_PLACE_FIELD = re.compile(r"(?:^|&)(zone|region|isp)=([^&]*)")
 _SECONDS = (1e-05, 2.5e-05, 5e-05, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1)
 _FIELDS = frozenset(("path", "zone", "region", "isp", "node", "format"))
 _EXAMPLE = f"{ROUTE_PATH}?path=/live/main.m3u8&zone=mumbai"
@@ -89,6 +91,7 @@ class Routes:
         steering: how to distribute shards of viewers.
         cdns: other CDNs, for viewers that no node takes.
         observer: of the choices.
+        zone_url: the zone address of this node, if it has one.
 
     Raises:
         ConfigError: a file that the settings name cannot be used.
@@ -105,7 +108,9 @@ class Routes:
         steering: SteeringPolicy | None = None,
         cdns: CdnRedirects | None = None,
         observer: Observer = NO_OBSERVER,
+        zone_url: str = "",
     ) -> None:
+        self.zone_url = zone_url
         self.router = Router(view, policy_from_config(config))
         self.locator = locator or Locator(config)
         self.shards = Shards(view, steering or SteeringPolicy())
@@ -148,14 +153,29 @@ class Routes:
 
     def begin_session(self, request: Request, admit: Admit | None) -> RouteAnswer | Response | None:
         """Choose the node for a viewer at `ROUTE_PATH`/<path>; else a redirect to another CDN, or a refusal."""
-        route = RouteQuery(
-            request.path, new=True, viewer=request.viewer, **self.locator.place(request)._asdict()
-        )
+        place = self.locator.place(request, place_in_query(request.query))
+        if self.zone_url and not (place.zone or place.region) and (me := self._member()):
+            place = place._replace(zone=me.zone)  # the viewer has been led to this zone
+        route = RouteQuery(request.path, viewer=request.viewer, prefers_asked=True, **place._asdict())
         found = self._find(request, route, _with_query(request.path_at_nodes, request.query), admit)
         return text_response(302, "", found.headers) if isinstance(found, CdnAnswer) else found
 
+    def move_session(self, request: Request, chosen: RouteAnswer, *, is_markable: bool) -> Response | None:
+        """A redirect for the first request of a session; None if this node is to answer it.
+
+        A zone address takes the whole session. A node without one gets only the media, by a mark in their URIs.
+        """
+        if chosen.url == self.zone_url:
+            is_moved = self._is_at_own_url(request)  # which ends with this machine
+        else:
+            is_moved = self._has_zone_address(chosen.node) or bool(self.zone_url and not is_markable)
+        target = _with_query(request.path_at_nodes, request.query)
+        return self._redirect(request, chosen, target) if is_moved else None
+
     def redirect_object(self, request: Request) -> Response | None:
-        """A redirect to the viewer's node, for an object at `ROUTE_PATH`/<path>; None if the path names this node."""
+        """A redirect to the viewer's node, for an object at `ROUTE_PATH`/<path>; None if this node serves it."""
+        if self.zone_url and not (request.marks and request.marks.node):
+            return None
         chosen, by_place = self._sticky.find(request)
         target = _with_query(request.path_at_nodes, request.query)
         if chosen is None:
@@ -191,14 +211,13 @@ class Routes:
     def redirect_when_draining(self, request: Request) -> Response | None:
         """A redirect away from this draining node; None if there is no other one, or the viewer was just moved.
 
-        A viewer that uses the name of a Service is served as well: it may be unable to reach single nodes, and the
-        Service will send its next connection elsewhere.
+        A viewer that uses the name of a Service or a zone address is served as well: it may be unable to reach single
+        nodes, and its next connection will lead to another one.
         """
-        view, query = self._view(), mark_as_moved(request.query)
-        node = view.node(view.self_name)
-        if node is None or query is None or not is_host_of(node.member.public, request.host):
+        me, query = self._member(), mark_as_moved(request.query)
+        if me is None or query is None or not self._is_at_own_url(request):
             return None
-        place = Place(node.member.zone, node.member.region, node.member.isp)
+        place = Place(me.zone, me.region, me.isp)
         route = _route_query(request.path, place, "", request.viewer)
         target = _with_query(request.path_at_nodes, query)
         found = self._find(request, route, target)
@@ -237,10 +256,25 @@ class Routes:
         )
         if is_followed and isinstance(found, RouteAnswer):
             self.redirects[found.node] = self.redirects.get(found.node, 0) + 1
-            self.last_paths[found.node] = route.path
-            for on_redirect in self._subscribers:
-                on_redirect(found.node, route.viewer, now)
+            if not self._has_zone_address(found.node):  # else the viewer may arrive at another node
+                self.last_paths[found.node] = route.path
+                for on_redirect in self._subscribers:
+                    on_redirect(found.node, route.viewer, now)
         return found
+
+    def _member(self) -> Member | None:
+        view = self._view()
+        node = view.node(view.self_name)
+        return node.member if node else None
+
+    def _has_zone_address(self, name: str) -> bool:
+        return name in self.router.table(time.monotonic()).with_zone_address
+
+    def _is_at_own_url(self, request: Request) -> bool:
+        """Whether the viewer has used a host that leads only to this node."""
+        me, host = self._member(), request.host
+        is_of_zone = bool(self.zone_url) and is_host_of(self.zone_url, host)
+        return me is not None and is_host_of(me.public, host) and not is_of_zone
 
     def _find_cdn(self, request: Request, target: str, need: Need) -> CdnAnswer | None:
         return self._cdns.find(need, request, target) if self._cdns else None
@@ -298,6 +332,12 @@ def redirect_target(request: Request, services: ServiceIndex) -> str:
         return _with_query(_inside(services, request.host, fields.path), fields.rest)
     query = request.query if request.is_routed else mark_as_moved(request.query) or request.query
     return _with_query(request.path_at_nodes, query)
+
+
+def place_in_query(raw_query: str) -> Place:
+    """What the query of a request at `ROUTE_PATH`/<path> says about the viewer's place. Invalid names do not count."""
+    given = {name: unquote_plus(value) for name, value in _PLACE_FIELD.findall(raw_query)}
+    return Place(**{name: value for name, value in given.items() if _NAME.fullmatch(value)})
 
 
 def wants_json(request: Request, fields: RouteRequest) -> bool:

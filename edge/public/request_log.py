@@ -12,6 +12,7 @@ from edge.config import Config
 from edge.config.services import SCOPE
 from edge.decide.networks import parse_address
 from edge.http.marks import without_tokens
+from edge.http.request import READY_PATH
 from edge.net.log_file import LogFile
 from edge.public.finished import Finished
 from edge.public.geo import Locator
@@ -58,6 +59,8 @@ class RequestLog:
 
     def add(self, request: Finished, ended_s: float, duration_s: float) -> None:
         """Write the line of a request, if its viewer is in the sample. `ended_s` is in seconds since 1970."""
+        if request.path.endswith(READY_PATH):  # load balancers ask several times a second
+            return
         if self._sample < 1 and zlib.crc32(request.viewer.encode(errors="replace")) >= self._sample * 2**32:
             return
         second, ms = divmod(round(1000 * ended_s), 1000)

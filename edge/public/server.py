@@ -1,8 +1,9 @@
 """The public port, and the phases of a request.
 
 GET /v1/route?path=/live/main.m3u8[&zone=Z]   302 to the best node for the viewer, or JSON (`edge.public.redirects`)
-GET /v1/route/<path>                          a playlist itself; a 302 to the viewer's node for every other object
+GET /v1/route/<path>                          the object, or a 302 to the viewer's zone address or node
 GET /v1/steering/…                            the order of nodes, for players (`edge.public.steering`)
+GET /v1/ready                                 whether this node should get viewers, for load balancers
 GET /v1/echo                                  how the node sees the caller (`edge.public.echo`)
 GET /<path>                                   the object
 GET /v1/node/…                                answers to other nodes (`edge.node.member_queries`)
@@ -25,7 +26,7 @@ from edge.http.body import Body
 from edge.http.keys import BadTargetError, Kind
 from edge.http.marks import ROUTE_PATH, TokenParameterError, without_tokens
 from edge.http.observer import NO_OBSERVER, Observer
-from edge.http.request import QUESTION_PREFIX, READ_METHODS, STEERING_PREFIX, Client, Request
+from edge.http.request import QUESTION_PREFIX, READ_METHODS, READY_PATH, STEERING_PREFIX, Client, Request
 from edge.http.response import Response, text_response
 from edge.net.connections import SERVER
 from edge.public.authorization import Authorizer
@@ -68,6 +69,7 @@ class PublicFeatures:
     editor: Editor | None = None
     steering: SteeringApi | None = None
     echo: EchoApi | None = None
+    not_ready: Callable[[], str] = str  # why this node should get no viewers; empty if it is ready
     on_media: Callable[[Request], None] | None = None  # evaluates the CMCD data of a request for a segment
     purge: Purge | None = None  # answers PURGE requests
     answer_node: AnswerNode | None = None
@@ -210,6 +212,9 @@ class PublicServer:
             return Response(204, cors.preflight_fields(request.headers))
         if path == ROUTE_PATH:
             return self.routes.answer(request, features.sessions.place if features.sessions else None)
+        if path == READY_PATH:
+            reason = features.not_ready()
+            return text_response(503 if reason else 200, f"{reason or 'ready'}\n")
         if path == ECHO_PATH and features.echo:
             return features.echo.answer(request)
         is_routed_object = request.is_routed and request.key.kind is not Kind.PLAYLIST

@@ -2,7 +2,8 @@
 
 A session starts with a multivariant playlist or an MPD. A full node redirects the viewer to a node with capacity, and
 refuses only if there is none. Requests for media playlists and segments belong to sessions that were admitted already;
-they are never refused for lack of capacity.
+they are never refused for lack of capacity. Behind the proxy of a zone address, a session is admitted if any node of
+that address has room: the proxy decides which of them get its requests.
 """
 
 import random
@@ -25,7 +26,9 @@ from edge.decide.admission import (
     with_capacity,
 )
 from edge.decide.cdns import Need
-from edge.decide.routing import RouteAnswer, RouteQuery, Router
+from edge.decide.degradation import is_last_resort
+from edge.decide.routing import UNKNOWN_PLACE, RouteAnswer, RouteQuery, Router
+from edge.decide.zone_address import sharing_address
 from edge.http.cors import CORS, EXPOSE_HEADERS
 from edge.http.keys import without_directives
 from edge.http.request import Request
@@ -35,7 +38,8 @@ from edge.playlists.parse import Format
 from edge.public.audience import Audience
 from edge.public.caps import CapEnforcer
 from edge.public.cdns import CdnAnswer, CdnRedirects
-from edge.public.redirects import FindCdn, Routes, mark_as_moved
+from edge.public.redirects import FindCdn, Routes, mark_as_moved, place_in_query
+from edge.public.shards import is_reload
 from edge.state.traffic import Traffic
 from edge.state.view import ClusterView
 
@@ -119,24 +123,25 @@ class Sessions:
         return "" if found is None or found is response else found
 
     def is_watching(self, request: Request) -> bool:
-        """Whether the viewer of a request has a session here."""
-        if request.relay and request.relay.is_watching:
+        """Whether the viewer of a request has a session here, or has been admitted by another node."""
+        if (request.relay and request.relay.is_watching) or is_reload(request):
             return True
         return self._traffic.is_watching(request.viewer, time.monotonic())
 
     def place(
-        self, query: RouteQuery, chosen: RouteAnswer, find_cdn: FindCdn
+        self, query: RouteQuery, chosen: RouteAnswer, find_cdn: FindCdn, *, is_proxied: bool = True
     ) -> RouteAnswer | CdnAnswer | Response:
         """Admission at `/v1/route`: the `chosen` node, another node or CDN, or a 503 if there is no room.
 
-        A query that names the viewer's previous node does not start a session.
+        A query that names the viewer's previous node does not start a session. Unless the request `is_proxied`, a
+        viewer who is kept at the zone address stays with this very node, which then needs room itself.
         """
         if not query.new or query.previous:
             return chosen
         if (shared := find_cdn(Need.SHARE)) or not self._config.enabled:
             return shared or chosen
         limit = load_limit(self._priority(query.path), self._config.safe_load)
-        return self._find_room(limit, partial(self._chosen_or_other, query, chosen), find_cdn)
+        return self._find_room(limit, partial(self._chosen_or_other, query, chosen, is_proxied), find_cdn)
 
     def refusals(self) -> dict[str, int]:
         """How many requests were refused: for a new session (`full`), and for a bitrate (`capped`)."""
@@ -185,25 +190,48 @@ class Sessions:
         """`admit` at `/v1/route/<path>`. It is the load of the chosen node that counts, not that of this one."""
         if request.marks and request.marks.node:
             return ""
+        routes = self._routes
+        if is_watching and routes.zone_url and place_in_query(request.query) == UNKNOWN_PLACE:
+            return ""
         is_markable = can_mark(request, response)
         if is_watching and not is_markable:
             return ""
-        found = self._routes.begin_session(request, None if is_watching else self.place)
+        admit = None if is_watching else partial(self.place, is_proxied=request.is_proxied)
+        found = routes.begin_session(request, admit)
         if not isinstance(found, RouteAnswer):
             return found or ""
-        response.reuse = self._routes.allow_reuse(found)
-        return found.node if is_markable else ""
+        if redirect := routes.move_session(request, found, is_markable=is_markable):
+            return redirect
+        response.reuse = routes.allow_reuse(found)
+        return found.node if is_markable and found.url != routes.zone_url else ""
 
     def _count_redirected(self, number: int) -> None:
         self.redirected += number
 
-    def _chosen_or_other(self, query: RouteQuery, chosen: RouteAnswer, limit: float) -> RouteAnswer | None:
+    def _chosen_or_other(
+        self, query: RouteQuery, chosen: RouteAnswer, is_proxied: bool, limit: float
+    ) -> RouteAnswer | None:
         """The chosen node if its load is below a limit, or else another one."""
+        found = chosen if self._has_room(chosen.node, limit) else self._find_node(query, limit, or_this=True)
+        stays_here = found and found.url == self._routes.zone_url and not is_proxied
+        if stays_here and not self._has_room(self._view().self_name, limit):
+            return self._find_node(query, limit, or_this=False)
+        return found
+
+    def _view(self) -> ClusterView:
+        return self._routes.router.table(time.monotonic()).view
+
+    def _has_room(self, name: str, limit: float) -> bool:
+        """Whether a node is below a load limit, with the viewers who are on their way there."""
         table = self._routes.router.table(time.monotonic())
-        node = table.view.node(chosen.node)
-        if node is None or node_has_capacity(node, table.pending.get(chosen.node, 0), limit):
-            return chosen
-        return self._find_node(query, limit, or_this=True)
+        node = table.view.node(name)
+        return node is None or node_has_capacity(node, table.pending.get(name, 0), limit)
+
+    def _room_behind_proxy(self, request: Request, limit: float) -> str:
+        """Another node of this zone address that has room, if a proxy can give it the viewer's requests; else ""."""
+        others = sharing_address(self._view()) if request.is_proxied else ()
+        usable = (one.name for one in others if one.takes_viewers and not is_last_resort(one))
+        return next((name for name in usable if self._has_room(name, limit)), "")
 
     def _here_or_redirect(
         self, request: Request, session: Session, response: Response, limit: float
@@ -213,6 +241,10 @@ class Sessions:
         if admits(session, viewers := self._traffic.viewer_count(now), capacity, limit):
             self._traffic.add_viewer(request.viewer, request.address, now)
             response.reuse = Reuse(viewers_max=followers_max(viewers, capacity, limit), starts_session=True)
+            return response
+        if other := self._room_behind_proxy(request, limit):
+            self._routes.router.add(other, now, 1)
+            response.reuse = self._routes.allow_reuse(RouteAnswer(other, self._routes.zone_url, ""))
             return response
         query = mark_as_moved(request.query)
         route = RouteQuery(request.path, self.audience.quality.place(request).zone, viewer=request.viewer)

@@ -12,7 +12,9 @@ from edge.decide.steering import SteeringAnswer, SteeringPolicy, SteeringTable
 from edge.http.request import Request
 from edge.state.view import ClusterView
 
-QUERY = "edge-shard"  # query field that keeps the viewer of a live MPD in its shard
+QUERY = (
+    "edge-shard"  # query field in the Location of a live MPD: the session is running, and this is its shard
+)
 WATCHED_S = 5.0  # players and caches keep an order for less than this
 STORED_S = WATCHED_S - 1  # by a cache in front, which forgets it when it changes
 SHARDS_MAX = 16_384
@@ -137,6 +139,11 @@ def shard_number(request: Request, shards: int, rng: random.Random) -> int:
     if (number := _NUMBER.search(request.query)) and int(number[1]) < shards:
         return int(number[1])
     return hashed_shard(request.session, shards) if request.session else rng.randrange(shards)
+
+
+def is_reload(request: Request) -> bool:
+    """Whether a request is for the next version of a live MPD, by a viewer that some node has admitted."""
+    return QUERY in request.query and _NUMBER.search(request.query) is not None
 
 
 def hashed_shard(name: str, shards: int) -> int:

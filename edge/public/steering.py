@@ -115,9 +115,8 @@ class SteeringApi:
         """A multivariant playlist or MPD with steering, for a response; `body` itself if it gets none."""
         if not (self.enabled and request.key.service.steering and form in (Format.MULTIVARIANT, Format.MPD)):
             return body
-        if request.is_routed:  # its URIs lead to the router
-            return body
-        zone = self._locator.place(request).zone
+        # Routing has chosen a zone address for the viewer, perhaps because the nearest one was full.
+        zone = "" if self._has_zone_address() else self._locator.place(request).zone
         shard = Shard(
             zone if self.shards.table.has_zone(zone) and zone else self._own_zone(),
             shard_number(request, self.shards.policy.shards, self._rng),
@@ -181,19 +180,23 @@ class SteeringApi:
         Shaka Player cannot use a relative URL.
         """
         node = self._this_node()
-        here = node.member.public.rstrip("/") if node and node.takes_viewers else steering.pathways[0].url
+        here = node.member.viewer_url if node and node.takes_viewers else steering.pathways[0].url
         return (self._server or here) + manifest_id.path
 
     def _clone_bases(self, pathways: tuple[Pathway, ...]) -> tuple[Pathway, ...]:
         """One URL for each port and scheme, if possible that of this node."""
         node = self._this_node()
-        urls = [node.member.public.rstrip("/")] if node else []
+        urls = [node.member.viewer_url] if node else []
         by_base = {clone_base_id(url): url for url in reversed([*urls, *(one.url for one in pathways)])}
         return tuple(Pathway(base, by_base[base]) for base in sorted(by_base) if base)
 
     def _this_node(self) -> NodeView | None:
         view = self._view()
         return view.node(view.self_name)
+
+    def _has_zone_address(self) -> bool:
+        node = self._this_node()
+        return bool(node and node.member.zone_url)
 
     def _own_zone(self) -> str:
         node = self._this_node()

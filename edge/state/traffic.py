@@ -8,7 +8,7 @@ from itertools import islice
 from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, HotSegment, Load, TopSegments
 from edge.state.decaying_sum import RATE_TAU_S, DecayingSum
 from edge.state.token_use import TokenUse
-from edge.state.viewers import Viewers
+from edge.state.viewers import Sampling, Viewers, ViewerSample
 
 SEGMENTS_MAX = 1024
 _LAG_STEPS_MS = (0, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000)
@@ -203,6 +203,10 @@ class Traffic:
         """Return the number of active viewers."""
         self._guests.count(now)  # forgets those who have left
         return self._viewers.count(now) + sum(self._counted_by.values())
+
+    def sample_viewers(self, sampling: Sampling, now: float) -> ViewerSample:
+        """`Viewers.sample` of the viewers that this process counts."""
+        return self._viewers.sample(sampling, now)
 
     def was_requested(self, path: str) -> bool:
         """Whether viewers requested a segment lately."""

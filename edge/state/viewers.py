@@ -3,10 +3,16 @@
 Players name their sessions themselves (CMCD), so one client can invent any number. Of the viewers at one address, at
 most `UNPROVEN_MAX` count whatever they receive. The others count as far as the address receives enough data for them,
 as the viewers behind a carrier's NAT or a load balancer do.
+
+A proxy may spread a viewer's requests over several nodes. Each of them then counts only a share of its viewers, which
+follows from samples that the nodes compare (`edge.decide.zone_address.own_share`).
 """
 
+import heapq
 import math
 from collections import OrderedDict
+from typing import NamedTuple
+from zlib import crc32
 
 from edge.state.decaying_sum import DecayingSum
 
@@ -16,7 +22,19 @@ VIEWERS_MAX = 1 << 20  # each takes some 300 bytes, and a request every `VIEWER_
 UNPROVEN_MAX = 16
 VIEWER_MIN_KBPS = 100  # less than the lowest bitrate of usual video
 PER_ADDRESS_MAX = 4096  # viewers kept of an address that receives too little data for them
+SAMPLE_SIZE, HASHES = 256, 2**32
 _UPDATE_EVERY_S = 0.25
+
+# The `SAMPLE_SIZE` lowest hashes of the viewers' names, so that all nodes select the same viewers. Each has the share
+# of its address's viewers that count.
+ViewerSample = dict[int, float]
+
+
+class Sampling(NamedTuple):
+    """What a process that counts viewers gets when it is asked for a sample."""
+
+    share: float  # for how much each viewer counts at this node
+    secret: int  # the same on all nodes; without it, a client could choose names that fill the sample
 
 
 class Viewers:
@@ -32,6 +50,7 @@ class Viewers:
         self._uncounted = 0  # viewers of crowds that receive too little data
         self._updated_at = -math.inf
         self.overflowed = 0
+        self._share = 1.0
 
     def record(self, viewer: str, now: float, address: str = "", size_bytes: int = 0) -> bool:
         """Note a request; return whether its viewer is new.
@@ -78,11 +97,30 @@ class Viewers:
             self._updated_at = now
             excess = [self._sizes[address] - self._credible(address, now) for address in self._crowds]
             self._uncounted = sum([count for count in excess if count > 0])
-        return max(0, len(self._last) - self._uncounted)
+        counted = len(self._last) - self._uncounted
+        return max(1, round(counted * self._share)) if counted > 0 else 0
+
+    def sample(self, sampling: Sampling, now: float) -> ViewerSample:
+        """Count with a new share from now on, and return a sample of the active viewers."""
+        self._share, factor = sampling.share, sampling.secret | 1
+        self.count(now)
+
+        def hashed(viewer: str) -> int:
+            return crc32(viewer.encode(errors="surrogateescape")) * factor % HASHES
+
+        def weight(address: str) -> float:
+            return (
+                min(1.0, self._credible(address, now) / self._sizes[address])
+                if address in self._crowds
+                else 1.0
+            )
+
+        lowest = heapq.nsmallest(SAMPLE_SIZE, self._last, key=hashed)
+        return {hashed(viewer): weight(self._addresses.get(viewer, "")) for viewer in lowest}
 
     def _credible(self, address: str, now: float) -> int:
-        """How many viewers of a crowd count."""
-        return UNPROVEN_MAX + int(self._crowds[address].rate(now) / VIEWER_MIN_KBPS)
+        """How many viewers of a crowd count. They receive only a share of their data here."""
+        return UNPROVEN_MAX + int(self._crowds[address].rate(now) / VIEWER_MIN_KBPS / self._share)
 
     def _add(self, viewer: str, address: str, now: float) -> bool:
         """Add a viewer to its address; False if there are too many."""

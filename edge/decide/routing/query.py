@@ -24,13 +24,16 @@ class RouteQuery(NamedTuple):
     isp: str = ""  # provider of the viewer: within a zone its nodes are preferred
     previous: str = ""  # the viewer's current node, which is kept unless another one is clearly better
     viewer: str = ""  # identifies the viewer, so that a crowd for one path can be spread over several nodes
+    prefers_asked: bool = (
+        False  # whether the node that answers keeps the viewer, if it is as near as any and has room
+    )
 
 
 class RouteAnswer(NamedTuple):
     """The chosen node."""
 
     node: str
-    url: str  # public URL of the node, without a trailing slash
+    url: str  # its zone address or else its public URL, without a trailing slash
     reason: str
 
 

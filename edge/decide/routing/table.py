@@ -38,6 +38,7 @@ class RoutingTable:
         self.pending = pending  # set it with `set_pending`
         nodes = [node for node in view.nodes if _is_placed(node)]
         self._layout: Layout = _build_layout(view, nodes, previous._layout if previous else None)
+        self.with_zone_address = {node.name for node in nodes if node.member.zone_url}
         normal: list[NodeView | None] = []
         last_resort: list[NodeView | None] = []
         for node in nodes:
@@ -66,7 +67,9 @@ class RoutingTable:
         for new in (True, False)[: 1 if query.new else 2]:
             for candidates in self.candidates:
                 if choice := candidates.choose_nearest(query, new) or candidates.choose_any(query, new):
-                    return self._prefer_current_node(query, choice, new) if query.previous else choice
+                    if query.previous:
+                        return self._prefer_current_node(query, choice, new)
+                    return self._prefer_asked_node(query, choice) if query.prefers_asked else choice
         return choice
 
     def add(self, node: str) -> None:
@@ -84,7 +87,7 @@ class RoutingTable:
             f"{self.scope(query, choice)}; choice {choice.rank} by hash, load {load:.0%}, "
             f"limit {choice.load_limit:.0%}{choice.note}"
         )
-        return RouteAnswer(node.member.name, node.member.public.rstrip("/"), reason)
+        return RouteAnswer(node.member.name, node.member.viewer_url, reason)
 
     def scope(self, query: RouteQuery, choice: Choice) -> str:
         """Which nodes the choice was made from, and why not from nearer ones."""
@@ -95,6 +98,18 @@ class RoutingTable:
             return f"{label} (none was requested)" if label == "any zone" else label
         problem = "is full" if choice.candidates.has_nodes(zone) else "has no nodes"
         return f"zone {zone} {problem}, {label}"
+
+    def _prefer_asked_node(self, query: RouteQuery, best: Choice) -> Choice:
+        """This node, if it is as near as the best one and below the load limit. Its viewers need no redirects."""
+        candidates, asked = best.candidates, self._layout.index.get(self.view.self_name)
+        if asked is None or asked == best.node:
+            return best
+        group = next(group for group in best.tier.groups if best.node in group.nodes)
+        limit = min(best.load_limit, candidates.new_viewer_limits[asked])
+        if asked not in group.nodes or candidates.loads[asked] >= limit:
+            return best
+        rank = self._layout.order(group, query.path).index(asked) + 1
+        return Choice(candidates, best.tier, group, asked, rank, best.load_limit, "; this node was asked")
 
     def _prefer_current_node(self, query: RouteQuery, best: Choice, new: bool) -> Choice:
         """The viewer's current node, unless the best one is nearer and not nearly full, or clearly less loaded."""

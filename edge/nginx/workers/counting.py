@@ -17,7 +17,7 @@ from edge.public.quality import Sampler, sample_of
 from edge.public.request_log import RequestLog
 from edge.state.token_use import TokenUse
 from edge.state.traffic import CLIENTS_MIN
-from edge.state.viewers import Viewers
+from edge.state.viewers import Sampling, Viewers, ViewerSample
 
 # Of one report, so that the main process has the same work with any number of viewers.
 SEGMENTS_MAX, FOLDERS_MAX, ARRIVED_MAX = 64, 1024, 128
@@ -48,6 +48,7 @@ class LogCounter:
         self._request_log = request_log
         self.viewers = Viewers()
         self._guests = Viewers()  # get only their playlists here, and count where they get their media
+        self._viewer_sample = ViewerSample()
         self._tokens = TokenUse()
         self._report = Report()
         self._segments = Counter[str]()  # requests by target
@@ -82,11 +83,15 @@ class LogCounter:
         """Put the answer to a question of the main process into the next report."""
         self._report.answers[question.number] = self._tokens.addresses(question.token_ids, time.monotonic())
 
+    def sample_viewers(self, sampling: Sampling) -> None:
+        """Put a new `Viewers.sample` into the next reports."""
+        self._viewer_sample = self.viewers.sample(sampling, time.monotonic())
+
     def take_report(self) -> Report:
         """What was counted since the last call."""
         report, now = self._report, time.monotonic()
         self._guests.count(now)  # forgets those who have left
-        report.viewers = self.viewers.count(now)
+        report.viewers, report.viewer_sample = self.viewers.count(now), self._viewer_sample
         if self._tokens.overflowed:
             report.counts["tokens_overflowed", ""], self._tokens.overflowed = self._tokens.overflowed, 0
         report.batch.segments = dict(self._segments.most_common(SEGMENTS_MAX))

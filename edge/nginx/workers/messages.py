@@ -22,6 +22,7 @@ from edge.http.response import Vary
 from edge.state.quality import Sample
 from edge.state.token_use import Addresses
 from edge.state.traffic import Batch
+from edge.state.viewers import Sampling, ViewerSample
 from edge.wire.keys import KeyRing
 
 _SIZE = struct.Struct("=I")
@@ -96,6 +97,7 @@ class Report:
     lag_s: float = 0.0
     is_log_full: bool = False  # nginx cannot write to its access log
     arrived: list[str] = field(default_factory=list)  # some of the new viewers
+    viewer_sample: ViewerSample = field(default_factory=dict)  # as of the last `Sampling`
     batch: Batch = field(default_factory=Batch)
     watched: dict[str, int] = field(default_factory=dict)  # requests for segments, by folder/
     samples: list[tuple[Place, Sample]] = field(default_factory=list)
@@ -123,7 +125,7 @@ class Epoch(NamedTuple):
         os.lseek(self.fd, 1, os.SEEK_CUR)
 
 
-def send_message(writer: asyncio.StreamWriter, message: Setup | State | Question | Report) -> None:
+def send_message(writer: asyncio.StreamWriter, message: Setup | State | Question | Sampling | Report) -> None:
     """Write a message to the other process."""
     data = pickle.dumps(message)
     writer.write(_SIZE.pack(len(data)) + data)

@@ -32,6 +32,7 @@ from edge.nginx.workers.messages import (
 )
 from edge.nginx.workers.worker import BACKLOG, CLOSE_S, Files
 from edge.state.token_use import Addresses
+from edge.state.viewers import Sampling, ViewerSample
 
 log = logging.getLogger(__name__)
 
@@ -173,6 +174,13 @@ class WorkerPool:
         finally:
             del self._answers[question.number]
         return answers
+
+    def sample_viewers(self, sampling: Sampling) -> list[ViewerSample]:
+        """Ask all workers for a `Viewers.sample`, and return those of the last call."""
+        for channel in self._channels.values():
+            if not channel.is_closing():
+                send_message(channel, sampling)
+        return [report.viewer_sample for report in self.reports.values()]
 
     def end_reuse(self) -> None:
         """Make workers ask again for every response."""

@@ -21,9 +21,11 @@ from edge.public.redirects import (
     BadRouteRequestError,
     mark_as_moved,
     parse_route_request,
+    place_in_query,
     redirect_target,
     wants_json,
 )
+from edge.public.shards import is_reload
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.public.signing.accepted import AcceptedToken
@@ -93,6 +95,7 @@ class Viewer:
             return group
         if Vary.PLACE in vary:
             group += (self.locator.place(request), self.is_watching, mark_as_moved(request.query) is None)
+            group += (request.is_routed and place_in_query(request.query), is_reload(request))
         if Vary.SHARD in vary:
             group += (self.shard,)
         if Vary.FIELDS in vary:

@@ -22,6 +22,7 @@ from edge.public.geo import Locator
 from edge.public.proxies import Proxies
 from edge.public.quality import SAMPLES_PER_S, Sampler
 from edge.public.request_log import RequestLog
+from edge.state.viewers import Sampling
 
 REPORT_EVERY_S = 0.1
 REPORT_AT_LEAST_S = 1.0
@@ -108,6 +109,8 @@ class _Worker:
             message = await receive_message(channel)
             if isinstance(message, Question):
                 self._counter.answer(message)
+            elif isinstance(message, Sampling):
+                self._counter.sample_viewers(message)
             else:
                 self._server.update(message)
                 self._update(message)

@@ -1,0 +1,93 @@
+"""Decisions about nodes that share a zone address. A proxy or the network decides which of them gets a request."""
+
+import re
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+
+import msgspec
+
+from edge.decide.degradation import is_last_resort
+from edge.state.view import ClusterView, NodeView
+from edge.state.viewers import HASHES, SAMPLE_SIZE, ViewerSample
+
+_BUSY_LOAD = 0.5  # below this load a node keeps its whole weight
+_LOAD_BOUND = 1.1  # and also below this multiple of the mean load of its address
+_WEIGHT_STEP = 5  # percent; a proxy that hashes viewers moves some of them at each change
+_NOT_IN_NAMES = re.compile(r"[^A-Za-z0-9._-]+")
+
+
+def sharing_address(view: ClusterView) -> list[NodeView]:
+    """The other live nodes that have this node's zone address."""
+    me = view.node(view.self_name)
+    url = me.member.zone_url if me else ""
+    return [one for one in view.alive if one is not me and one.member.zone_url == url] if url else []
+
+
+def merge_by_address(nodes: Sequence[NodeView]) -> list[NodeView]:
+    """The nodes, with one in place of all that have the same zone and zone address. Its name is the address's host."""
+    merged, groups = list[NodeView](), dict[tuple[str, str], list[NodeView]]()
+    for node in nodes:
+        url = node.member.zone_url
+        (groups.setdefault((node.member.zone, url), []) if url else merged).append(node)
+    return merged + [_merge(group) for group in groups.values()]
+
+
+def own_share(own: ViewerSample, others: Iterable[Collection[int]]) -> float | None:
+    """For how much each viewer counts at this node, so that the counts of all nodes add up to the distinct viewers.
+
+    A viewer that n nodes have seen counts 1/n at each. This is the mean over a sample; None if that is empty.
+
+    Args:
+        own: the sample of this node.
+        others: the hashes in the samples of the other nodes.
+    """
+    samples = [own, *others]
+    # Above the highest hash of a full sample, nothing is known about its node.
+    known_max = min((max(one) for one in samples if len(one) >= SAMPLE_SIZE), default=HASHES)
+    nodes = Counter(viewer for one in samples for viewer in dict.fromkeys(one))
+    weights = {viewer: weight for viewer, weight in own.items() if viewer <= known_max}
+    total = sum(weights.values())
+    return sum(weight / nodes[viewer] for viewer, weight in weights.items()) / total if total else None
+
+
+def proxy_weight(view: ClusterView) -> int:
+    """The weight that a proxy should give this node, 1 to 100: never 0, because all nodes may be full or failing.
+
+    It follows the capacity, relative to the largest one. It falls while the node is fuller than the others.
+    """
+    me = view.node(view.self_name)
+    others = [one.load.value for one in sharing_address(view) if one.load and _fitness(one) == 0]
+    if me is None or me.load is None or not others:
+        return 100
+    if is_last_resort(me):
+        return 1
+    own = me.load.value
+    mean_load = sum(one.streams for one in (own, *others)) / sum(one.capacity for one in (own, *others))
+    weight = own.capacity / max(one.capacity for one in (own, *others))
+    if own.ratio > (load_max := max(_BUSY_LOAD, _LOAD_BOUND * mean_load)):
+        weight *= load_max / own.ratio
+    return max(1, _WEIGHT_STEP * round(100 * weight / _WEIGHT_STEP))
+
+
+def _fitness(node: NodeView) -> int:
+    """0 for a node that serves normally, and more the less it is of use to viewers."""
+    if node.takes_viewers:
+        return int(is_last_resort(node))
+    return 2 + node.member.status
+
+
+def _merge(nodes: list[NodeView]) -> NodeView:
+    """One node with the sums of the fittest ones, and the shortest link."""
+    best = min(map(_fitness, nodes))
+    fittest = [one for one in nodes if _fitness(one) == best]
+    first = min(fittest, key=lambda one: (one.load is None, one.level))
+    name = _NOT_IN_NAMES.sub("-", first.member.zone_url.partition("://")[2]).strip("-.")
+    loads, report = [one.load.value for one in fittest if one.load], first.load
+    if report:
+        streams, capacity = sum(one.streams for one in loads), sum(one.capacity for one in loads)
+        report = replace(
+            report, value=msgspec.structs.replace(report.value, streams=streams, capacity=capacity)
+        )
+    link = min((one.link for one in fittest if one.link), key=lambda one: one.rtt_s, default=None)
+    return replace(first, member=msgspec.structs.replace(first.member, name=name), load=report, link=link)

@@ -1,0 +1,91 @@
+"""Viewers whose requests a proxy spreads over the nodes of a zone address count once, and get one bitrate cap.
+
+The nodes ask each other for samples of their viewers, which are too large for gossip.
+"""
+
+import asyncio
+import hmac
+import math
+import time
+from typing import Annotated
+
+import msgspec
+
+from edge.decide.zone_address import own_share, sharing_address
+from edge.gossip import GossipNode
+from edge.node.member_queries import MemberQueries
+from edge.public.audience import Audience
+from edge.public.front import FrontCache
+from edge.state.traffic import Traffic
+from edge.state.viewers import SAMPLE_SIZE, VIEWER_TTL_S, Sampling, ViewerSample
+
+EVERY_S = 1.0
+ASKED_MAX = 8  # nodes in one round; in a larger zone they take turns
+_QUESTION = "viewers"
+_SPREAD_SHARE = 0.9  # below this share, the viewers of this node use others as well
+
+
+class _Answer(msgspec.Struct):
+    hashes: Annotated[list[int], msgspec.Meta(max_length=SAMPLE_SIZE)]
+    cap_kbps: Annotated[int, msgspec.Meta(gt=0)] | None  # that the node has set because of its own shortage
+
+
+class SharedViewers:
+    """Compares this node's viewers with those of the others.
+
+    Args:
+        gossip: has the state of the cluster, and its keys.
+        queries: asks the other members.
+        traffic: counts viewers.
+        audience: has the bitrate caps.
+        front: counts viewers too, if there is one.
+    """
+
+    def __init__(
+        self,
+        gossip: GossipNode,
+        queries: MemberQueries,
+        traffic: Traffic,
+        audience: Audience,
+        front: FrontCache | None,
+    ) -> None:
+        self._gossip, self._queries, self._traffic = gossip, queries, traffic
+        self._audience, self._front = audience, front
+        self.share = 1.0  # for how much each viewer counts here
+        self._sample = ViewerSample()
+        self._answers: dict[str, tuple[float, _Answer]] = {}  # with the time, by node
+        self._asked_at: dict[str, float] = {}
+        queries.handlers[_QUESTION] = self._answer
+
+    async def run(self) -> None:
+        """Compare every `EVERY_S` until cancelled."""
+        while True:
+            await asyncio.gather(self._compare(), asyncio.sleep(EVERY_S))
+
+    async def _compare(self) -> None:
+        self._take_sample()
+        others = [one for one in sharing_address(self._gossip.view()) if one.load and one.load.value.streams]
+        self._asked_at = {one.name: self._asked_at.get(one.name, -math.inf) for one in others}
+        asked = sorted(others, key=lambda one: self._asked_at[one.name])[:ASKED_MAX] if self._sample else []
+        self._asked_at |= dict.fromkeys((one.name for one in asked), now := time.monotonic())
+        answers = await self._queries.ask(asked, _QUESTION, "", _Answer, EVERY_S)
+        oldest = now - VIEWER_TTL_S - EVERY_S * len(others) / ASKED_MAX
+        self._answers = {
+            name: kept for name, kept in self._answers.items() if name in self._asked_at and kept[0] > oldest
+        } | {name: (now, answer) for name, answer in answers.items()}
+        known = [answer for _, answer in self._answers.values()]
+        self.share = own_share(self._sample, [one.hashes for one in known]) or self.share
+        caps = [one.cap_kbps for one in known if one.cap_kbps and self.share < _SPREAD_SHARE]
+        self._audience.others_cap_kbps = min(caps, default=None)
+
+    def _take_sample(self) -> None:
+        """Give the share to all processes that count viewers, and merge their samples."""
+        key = min(self._gossip.keys.ring.keys)  # it changes at most once in a rotation
+        sampling = Sampling(self.share, int.from_bytes(hmac.digest(key, b"samples of viewers", "sha256")[:4]))
+        merged = self._traffic.sample_viewers(sampling, time.monotonic())
+        for sample in self._front.sample_viewers(sampling) if self._front else ():
+            merged |= sample
+        self._sample = dict(sorted(merged.items())[:SAMPLE_SIZE])
+
+    async def _answer(self, _: str) -> _Answer:
+        return _Answer(list(self._sample), self._audience.policy.cap_kbps)
