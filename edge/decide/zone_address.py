@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 
-import msgspec
+from msgspec import structs
 
 from edge.decide.degradation import is_last_resort
 from edge.state.view import ClusterView, NodeView
@@ -86,8 +86,8 @@ def _merge(nodes: list[NodeView]) -> NodeView:
     loads, report = [one.load.value for one in fittest if one.load], first.load
     if report:
         streams, capacity = sum(one.streams for one in loads), sum(one.capacity for one in loads)
-        report = replace(
-            report, value=msgspec.structs.replace(report.value, streams=streams, capacity=capacity)
+        report = structs.replace(
+            report, value=structs.replace(report.value, streams=streams, capacity=capacity)
         )
     link = min((one.link for one in fittest if one.link), key=lambda one: one.rtt_s, default=None)
-    return replace(first, member=msgspec.structs.replace(first.member, name=name), load=report, link=link)
+    return replace(first, member=structs.replace(first.member, name=name), load=report, link=link)

@@ -22,7 +22,7 @@ VIEWERS_MAX = 1 << 20  # each takes some 300 bytes, and a request every `VIEWER_
 UNPROVEN_MAX = 16
 VIEWER_MIN_KBPS = 100  # less than the lowest bitrate of usual video
 PER_ADDRESS_MAX = 4096  # viewers kept of an address that receives too little data for them
-SAMPLE_SIZE, HASHES = 256, 2**32
+SAMPLE_SIZE, HASHES = 1024, 2**32
 _UPDATE_EVERY_S = 0.25
 
 # The `SAMPLE_SIZE` lowest hashes of the viewers' names, so that all nodes select the same viewers. Each has the share
