@@ -18,7 +18,7 @@ from loadtest.report.experience import findings, warnings
 from loadtest.report.files import holds, write_report
 
 _LOG_EVERY_S = 10  # if the output is no terminal
-_COUNTS = "sessions", "segments", "parts", "rerouted", "steered", "capped", "skipped", "abandoned"
+_COUNTS = "sessions", "segments", "parts", "rerouted", "gave_up", "steered", "capped", "skipped", "abandoned"
 _PERCENTILES = {"p50": "p50", "p90": "p90", "p99": "p99", "p999": "p99.9", "max": "max"}
 
 
@@ -125,7 +125,9 @@ def _summary(report: dict[str, Any]) -> list[str]:
     lines = [
         f"{counts['requests']:,.0f} requests in {report['seconds']:.0f} s, {busiest:,.0f} in the busiest second; "
         f"{counts['bytes'] / 1e6:,.0f} MB",
-        ", ".join(f"{counts.get(name, 0):,.0f} {name}" for name in _COUNTS if counts.get(name)),
+        ", ".join(
+            f"{counts.get(name, 0):,.0f} {name.replace('_', ' ')}" for name in _COUNTS if counts.get(name)
+        ),
     ]
     if report["faults"]:
         during, grace_s = report["failed_in_faults"], report["grace_s"]

@@ -12,7 +12,8 @@ from edge.model import ConfigError
 from loadtest.drive.run import Setting
 from loadtest.player.access import Ticket, without_secrets
 from loadtest.player.counters import Counters
-from loadtest.player.requester import SILENCE_S, RateLimit, RequestError
+from loadtest.player.load_policy import PLAYLIST
+from loadtest.player.requester import RateLimit, RequestError
 from loadtest.player.stream import InvalidStreamError
 from loadtest.player.viewer import Viewer, ViewerProfile
 
@@ -20,7 +21,7 @@ _URLS_MAX = 32
 _RATE = 1000
 _RECOVERY_S, _RETRY_S = 180.0, 5.0
 _POLL_S = 0.05
-_START_S = 3 * SILENCE_S  # for a playlist, another one and a segment
+_START_S = 3 * PLAYLIST.first_byte_s  # for a playlist, another one and a segment
 _ACCESS_HINT = "give a signed URL, or use --key-file, --tokens, --cookie or --header"
 _HINTS = {
     "unreachable": "check the host and the port, and that this machine can reach them",

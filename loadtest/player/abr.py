@@ -24,6 +24,7 @@ class Adaptation:
     _cap_kbps: float = math.inf
     _refused_kbps: float = 0.0
     _refused_until: float = -math.inf
+    _failed_kbps: set[float] = field(default_factory=set)  # at the current pathway
 
     @property
     def is_lowered(self) -> bool:
@@ -50,6 +51,20 @@ class Adaptation:
         """Avoid this bitrate and higher ones for some time."""
         self._refused_kbps, self._refused_until = kbps, now + _CAPPED_S
 
+    def switch_after_error(self, pathway: Pathway, now: float) -> bool:
+        """Leave the current bitrate for good: for the next lower one, or else the highest. False if it is the last."""
+        rates = self._allowed(pathway, now)
+        failed = rates[self._index_in(rates)]
+        others = [rate for rate in rates if rate != failed]
+        if others:
+            self._failed_kbps.add(failed)
+            self._kbps = max((rate for rate in others if rate < failed), default=others[-1])
+        return bool(others)
+
+    def forget_errors(self) -> None:
+        """Allow the bitrates that have failed, since the viewer is at another server now."""
+        self._failed_kbps.clear()
+
     def on_too_slow(self, kbits: float, seconds: float) -> None:
         """Go to the lowest bitrate, because a segment was given up after some time. Assumes that half had come."""
         self.throughput.restart(round(1000 * kbits / 8 / 2), seconds)
@@ -58,6 +73,7 @@ class Adaptation:
     def _allowed(self, pathway: Pathway, now: float) -> list[float]:
         highest = highest_for_screen(*self.screen, len(pathway.variants))
         rates = [one.kbps for one in pathway.variants[: highest + 1]]
+        rates = [rate for rate in rates if rate not in self._failed_kbps] or rates[:1]
         rates = [rate for rate in rates if rate <= self._cap_kbps] or rates[:1]
         if now < self._refused_until:
             return [rate for rate in rates if rate < self._refused_kbps] or rates[:1]

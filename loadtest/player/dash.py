@@ -6,6 +6,7 @@ import time
 from email.utils import parsedate_to_datetime
 
 from edge.demo.player import START_BEHIND, TARGET_MAX_S, TARGET_MIN_S, resolve_url
+from loadtest.player.load_policy import PLAYLIST
 from loadtest.player.mpd import Listed, Mpd, Period, Representation, parse_mpd
 from loadtest.player.requester import Request, Requester, Response, sleep_until
 from loadtest.player.segment_index import add_index
@@ -36,6 +37,7 @@ class DashStream:
         self._indexed: dict[tuple[str, str], Representation] = {}
         self._reloading = asyncio.Lock()
         self._requested, self._has_changed = time.monotonic(), True
+        self.updates = 0
         self._keep(response)
 
     async def next_segment(self, track: Track, choose: Choice, other: Track | None) -> Segment:
@@ -62,6 +64,13 @@ class DashStream:
                     return self._segment(rendition, representation, listed, end_s)
                 await asyncio.sleep(min(wait_s, track.target_s))
 
+    async def refresh(self, track: Track) -> None:
+        """See `Stream`."""
+        await self._reload_after(max(self._mpd.update_s, track.target_s))
+
+    def forget(self, track: Track) -> None:
+        """See `Stream`. Nothing ties a track to a representation."""
+
     def _segment(self, rendition: Rendition, source: Representation, listed: Listed, end_s: float) -> Segment:
         resource, *needs = (
             Resource(resolve_url(rendition.url, one.url), one.byte_range)
@@ -70,8 +79,16 @@ class DashStream:
         )
         may_be_late = self.is_live and not listed.is_listed and self._now_s() - end_s < listed.seconds
         next_position = end_s - listed.seconds / 2  # other representations may have slightly other times
+        can_skip = self.is_live and self._now_s() - end_s >= listed.seconds
         return Segment(
-            resource, listed.seconds, rendition.kbps, next_position, tuple(needs), False, may_be_late
+            resource,
+            listed.seconds,
+            rendition.kbps,
+            next_position,
+            tuple(needs),
+            False,
+            may_be_late,
+            can_skip,
         )
 
     async def _find(
@@ -131,7 +148,10 @@ class DashStream:
             now = time.monotonic()
             if self.is_live and now - self._requested >= age_s - 0.01:
                 before, self._requested = self._mpd, now
-                self._keep(await self._requester.send(Request(Resource(self._url), "playlist")))
+                self._keep(
+                    await self._requester.send(Request(Resource(self._url), "playlist", policy=PLAYLIST))
+                )
+                self.updates += 1
                 self._has_changed = self._mpd.periods != before.periods
 
     def _keep(self, response: Response) -> None:

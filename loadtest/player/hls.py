@@ -14,7 +14,8 @@ from loadtest.player.hls_playlists import (
     read_variables,
     resolve_uri,
 )
-from loadtest.player.requester import CappedError, Request, Requester, Response, sleep_until, with_query
+from loadtest.player.load_policy import PLAYLIST, part_reload_policy
+from loadtest.player.requester import Request, Requester, Response, sleep_until, with_query
 from loadtest.player.stream import (
     DEFAULT_PATHWAY,
     Choice,
@@ -27,7 +28,6 @@ from loadtest.player.stream import (
 )
 
 _NEAR = 2  # segments by which the live edges of audio and video may differ
-_HELD_TARGETS = 3  # for which a server may hold a blocking reload
 
 
 @dataclass(slots=True)
@@ -71,19 +71,11 @@ class HlsStream:
     variables: dict[str, str]
     protocol: str = "HLS"
     is_live: bool = True
+    updates: int = 0
     _loaded: dict[str, _Loaded] = field(default_factory=dict)  # by kind of track
 
     async def next_segment(self, track: Track, choose: Choice, other: Track | None) -> Segment:
         """See `Stream`."""
-        try:
-            return await self._next_segment(track, choose, other)
-        except CappedError:
-            self._loaded.pop(
-                track.kind, None
-            )  # so that the track leaves this rendition even within a segment
-            raise
-
-    async def _next_segment(self, track: Track, choose: Choice, other: Track | None) -> Segment:
         loaded = self._loaded.get(track.kind) or await self._load(track, choose())
         while True:
             playlist = loaded.playlist
@@ -101,19 +93,34 @@ class HlsStream:
                     await self._load(track, loaded.rendition)  # so that a slow viewer sees the window move
                 return _segment(entry, loaded)
 
+    async def refresh(self, track: Track) -> None:
+        """See `Stream`."""
+        before, now = self._loaded.get(track.kind), time.monotonic()
+        if before and not before.playlist.has_ended:
+            response = await self._request(before.rendition)
+            if self._loaded.get(track.kind) is before:  # otherwise the track has gone on meanwhile
+                self._keep(track, before.rendition, response, now)
+
+    def forget(self, track: Track) -> None:
+        """See `Stream`."""
+        self._loaded.pop(track.kind, None)
+
     async def _load(self, track: Track, rendition: Rendition) -> _Loaded:
         now = time.monotonic()
-        response = await self.requester.send(
-            Request(Resource(rendition.url), "playlist", kbps=rendition.kbps)
-        )
-        return self._keep(track, rendition, response, now)
+        return self._keep(track, rendition, await self._request(rendition), now)
+
+    async def _request(self, rendition: Rendition) -> Response:
+        request = Request(Resource(rendition.url), "playlist", kbps=rendition.kbps, policy=PLAYLIST)
+        return await self.requester.send(request)
 
     async def _reload(self, track: Track, before: _Loaded) -> _Loaded:
         now = time.monotonic()
         directives = before.directives(track.position or 0.0, now)
-        held_s = _HELD_TARGETS * before.playlist.target_s if "_HLS_msn" in directives else 0.0
+        is_held, policy = "_HLS_msn" in directives, PLAYLIST
+        if "_HLS_part" in directives:
+            policy = part_reload_policy(before.playlist.part_s, before.playlist.target_s)
         resource = Resource(with_query(before.url, directives))
-        request = Request(resource, "playlist", kbps=before.rendition.kbps, held_s=held_s)
+        request = Request(resource, "playlist", kbps=before.rendition.kbps, is_held=is_held, policy=policy)
         loaded = self._keep(track, before.rendition, await self.requester.send(request), now)
         loaded.url, loaded.has_changed = before.url, loaded.playlist.end != before.playlist.end
         has_restarted = loaded.playlist.end < (track.position or 0.0) - len(loaded.playlist.segments)
@@ -125,6 +132,7 @@ class HlsStream:
         playlist = parse_media(response.body)
         variables = read_variables(response.body, response.url, self.variables)
         track.target_s, self.is_live = playlist.target_s, not playlist.has_ended
+        self.updates += track.kind != "a"
         loaded = self._loaded[track.kind] = _Loaded(rendition, response.url, playlist, variables, requested)
         return loaded
 
@@ -164,4 +172,8 @@ def _segment(entry: Entry, loaded: _Loaded) -> Segment:
         return Resource(resolve_uri(loaded.url, resource.url, loaded.variables), resource.byte_range)
 
     resource, needs = entry.resource and resolve(entry.resource), tuple(map(resolve, entry.needs))
-    return Segment(resource, entry.seconds, loaded.rendition.kbps, entry.next_position, needs, entry.is_part)
+    can_skip = not loaded.playlist.has_ended and math.floor(entry.position) + 1 < loaded.playlist.end
+    kbps = loaded.rendition.kbps
+    return Segment(
+        resource, entry.seconds, kbps, entry.next_position, needs, entry.is_part, can_skip=can_skip
+    )

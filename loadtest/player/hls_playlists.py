@@ -23,6 +23,7 @@ from loadtest.player.stream import (
 
 PART = 1 / 1024  # the position of a part is the number of its segment, plus its index times this
 _AUDIO_CODECS = ("mp4a", "ac-3", "ec-3", "ac-4", "opus", "flac", "alac")
+_SAME_IN_COPIES = "bandwidth", "resolution", "frame_rate", "codecs", "video_range", "hdcp_level"
 _DEFINE = re.compile(rb"^#EXT-X-DEFINE:(.*)$", re.MULTILINE)
 _ATTRIBUTE = re.compile(r'([A-Z]+)="([^"]*)"')
 _VARIABLE = re.compile(r"\{\$([\w-]+)\}")
@@ -113,15 +114,23 @@ def resolve_uri(base: str, uri: str, variables: Mapping[str, str]) -> str:
 
 
 def parse_multivariant(body: bytes, url: str, variables: Mapping[str, str]) -> Presentation:
-    """The renditions of a multivariant playlist. Variants without a picture are left out if there are others."""
+    """The renditions of a multivariant playlist. Variants without a picture are left out if there are others.
+
+    Redundant variants, which differ only in their URL, become pathways.
+    """
     playlist = _parse(body)
     listed = [one for one in playlist["playlists"] if one.get("uri")]
     variants: dict[str, list[Rendition]] = {}
+    copies: dict[tuple[Any, ...], list[str]] = {}  # the URLs of each variant
     for one in [one for one in listed if _has_picture(one["stream_info"])] or listed:
         info = one["stream_info"]
         kbps, address = max(0, info.get("bandwidth", 0)) / 1000, resolve_uri(url, one["uri"], variables)
         variant = Rendition(kbps, address, info.get("audio", ""))
-        variants.setdefault(info.get("pathway_id", DEFAULT_PATHWAY), []).append(variant)
+        urls = copies.setdefault(tuple(info.get(name) for name in _SAME_IN_COPIES), [])
+        if address not in urls:
+            urls.append(address)
+        redundant = DEFAULT_PATHWAY * (urls.index(address) + 1)  # hls.js names them ".", ".." and so on
+        variants.setdefault(info.get("pathway_id", redundant), []).append(variant)
     if not variants:
         raise InvalidStreamError("the multivariant playlist has no variants")
     audios: dict[str, tuple[Rendition, ...]] = {}

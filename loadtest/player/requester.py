@@ -15,16 +15,19 @@ from edge.demo.cmcd import PlayerState, cmcd_headers, cmcd_query
 from edge.demo.player import CMSD, PlaybackError, read_cap_kbps
 from loadtest.player.cache_status import cache_result
 from loadtest.player.counters import KINDS, Counters
+from loadtest.player.load_policy import FRAGMENT, LoadPolicy, is_temporary
 from loadtest.player.stream import Resource
 
 CmcdMode = Literal["headers", "query", "off"]
-CONNECT_S, SILENCE_S, TOTAL_S = 3.0, 10.0, 60.0  # timeouts
 EXHAUSTED = "no sockets left"  # at this machine
 REFUSALS = "status 429", "status 503"
 _BODY_MAX_BYTES = 32 * 1024 * 1024  # of what is kept; media are only counted
 _EXHAUSTED_ERRORS = errno.EMFILE, errno.ENFILE, errno.EADDRNOTAVAIL, errno.ENOBUFS
 _NOT_FOUND = 404
 _EXCERPT_BYTES = 120
+_NO_TIMEOUT = (
+    aiohttp.ClientTimeout()
+)  # aiohttp has none for the first byte, so `LoadPolicy` is applied around it
 
 
 class RequestError(PlaybackError):
@@ -52,7 +55,8 @@ class Request(NamedTuple):
     kbps: float = 0.0  # of the rendition
     due: float | None = None  # when it should have been sent, monotonic seconds; None: now
     expected: tuple[int, ...] = ()  # statuses that are no failures; a redirect among them is not followed
-    held_s: float = 0.0  # for which the server may hold it; such a wait is no latency
+    is_held: bool = False  # by the server, until there is news; such a wait is no latency
+    policy: LoadPolicy = FRAGMENT
 
 
 class Response(NamedTuple):
@@ -96,6 +100,8 @@ class Requester:
     query: str = ""  # fields that every request gets, unless it has them
     lowest_kbps: float = field(default=float("inf"), init=False)  # playlists above it may be capped
     cap_kbps: int | None = field(default=None, init=False)  # as the server has announced last
+    has_failed: bool = field(default=False, init=False)  # whether any request for the stream has
+    was_refused: bool = field(default=False, init=False)  # whether one of them has got one of `REFUSALS`
 
     async def send(self, request: Request) -> Response:
         """The response; raises CappedError, or RequestError after counting a failure."""
@@ -112,29 +118,51 @@ class Requester:
         except RequestError as error:
             if error.problem == "timeout":
                 self._count_latency(request, due)
+            if request.kind != "steering":
+                self.has_failed = True
+                self.was_refused |= error.problem in REFUSALS
             counters.on_failure(str(error), due)
             raise
         self._count_latency(request, due)
         return response
 
+    async def send_with_retries(self, request: Request) -> Response:
+        """Like `send`, for a request without an alternative. Its policy says how often it is repeated."""
+        retries = 0
+        while True:
+            try:
+                return await self.send(request)
+            except RequestError as error:
+                delay_s = request.policy.retry_delay_s(error.problem, retries)
+                if delay_s is None or not is_temporary(error.problem):
+                    raise
+            await asyncio.sleep(delay_s)
+            request, retries = request._replace(due=None), retries + 1
+
     def count_failure(self, error: Exception) -> None:
         """Count that a response could not be used, unless `send` has counted it."""
         if not isinstance(error, RequestError):
+            self.has_failed = True
             self.counters.on_failure(str(error), time.monotonic())
 
     def _count_latency(self, request: Request, due: float) -> None:
-        if not request.held_s:
+        if not request.is_held:
             kind = request.kind if request.kind in KINDS else "segment"
             self.counters.on_response(kind, time.monotonic() - due)
 
     async def _fetch(self, request: Request, sent: float) -> Response:
         url, headers = self._url_and_headers(request)
         follow = not any(300 <= status < 400 for status in request.expected)
-        timeout = aiohttp.ClientTimeout(TOTAL_S, sock_connect=CONNECT_S, sock_read=SILENCE_S + request.held_s)
+        policy, began = request.policy, asyncio.get_running_loop().time()
         try:
-            async with self.session.get(
-                url, headers=headers, allow_redirects=follow, timeout=timeout
-            ) as response:
+            async with (
+                asyncio.timeout_at(began + min(policy.first_byte_s, policy.load_s)) as timeout,
+                self.session.get(
+                    url, headers=headers, allow_redirects=follow, timeout=_NO_TIMEOUT
+                ) as response,
+            ):
+                if not timeout.expired():
+                    timeout.reschedule(began + policy.load_s)
                 self.counters.on_served(response.url.host_port_subcomponent or "")
                 await self._check(request, response)
                 body, size = await self._read(request, response)

@@ -1,7 +1,8 @@
-"""Content steering in a player (RFC 8216bis §7, ETSI TS 103 998)."""
+"""Content steering in a player (RFC 8216bis §7, ETSI TS 103 998), and the change of pathway after errors."""
 
+import math
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 from urllib.parse import quote
 
@@ -9,11 +10,13 @@ import orjson
 from yarl import URL
 
 from edge.demo.player import PlaybackError, Throughput, resolve_url
+from loadtest.player.load_policy import STEERING_MANIFEST
 from loadtest.player.requester import Request, Requester, sleep_until, with_query
 from loadtest.player.stream import Pathway, Presentation, Rendition, Resource
 
 _TTL_S = 300.0  # default
 _TTL_MIN_S, _TTL_MAX_S = 1.0, 3600.0
+_PENALTY_S = 300.0  # for which hls.js avoids a pathway that has failed
 _GONE, _TOO_MANY = 410, 429
 _INVALID = AttributeError, KeyError, TypeError, ValueError
 
@@ -25,6 +28,8 @@ class Steering:
         self._protocol = protocol
         self._listed = self._pathways = presentation.pathways
         self._clones: list[Any] = []
+        self._priority: list[str] = []  # of the last manifest
+        self._failed_at: dict[str, float] = {}  # by pathway, monotonic seconds
         self.current = presentation.first
         self.server_url = presentation.steering_url
         self.ttl_s = _TTL_S
@@ -36,14 +41,23 @@ class Steering:
             self._pathways = _with_clones(self._listed, self._clones)
         return self._pathways.get(self.current) or self._pathways[presentation.first]
 
-    async def follow(self, requester: Requester, throughput: Throughput) -> None:
+    def switch_after_error(self) -> bool:
+        """Avoid the current pathway for five minutes; whether another one is left."""
+        before = self.current
+        self._failed_at[before] = time.monotonic()
+        self.current = self._first_usable(self._priority or self._pathways)
+        return self.current != before
+
+    async def follow(
+        self, requester: Requester, throughput: Throughput, on_switch: Callable[[], None]
+    ) -> None:
         """Request steering manifests as often as the server says, until it answers 410. Failures are only counted."""
         while True:
             due, pause_s = time.monotonic(), None
             resource = Resource(self.request_url(throughput.kbps))
             try:
-                response = await requester.send(
-                    Request(resource, "steering", "o", expected=(_GONE, _TOO_MANY))
+                response = await requester.send_with_retries(
+                    Request(resource, "steering", "o", expected=(_GONE, _TOO_MANY), policy=STEERING_MANIFEST)
                 )
                 if response.status == _GONE:
                     return
@@ -52,6 +66,7 @@ class Steering:
                     pause_s = float(retry_after) if retry_after.isdecimal() else None
                 elif self.apply(response.body, response.url.partition("?")[0]):
                     requester.counters.counts["steered"] += 1
+                    on_switch()
             except PlaybackError as error:
                 requester.count_failure(error)
             await sleep_until(due + (pause_s or self.ttl_s))
@@ -77,11 +92,19 @@ class Steering:
         self._pathways, self._clones = _with_clones(self._listed, clones), clones
         self.ttl_s = min(max(ttl_s, _TTL_MIN_S), _TTL_MAX_S)
         self.server_url = resolve_url(url, reload_uri) if reload_uri else self.server_url
-        before = self.current
-        self.current = next((one for one in priority if one in self._pathways), before)
+        before, self._priority = self.current, priority
+        self.current = self._first_usable(priority)
         if self.current not in self._pathways:  # a clone that the server no longer describes
             self.current = next(iter(self._pathways))
         return self.current != before
+
+    def _first_usable(self, names: Iterable[str]) -> str:
+        """The first pathway that is known and has not failed lately; the current one if there is none."""
+        since = time.monotonic() - _PENALTY_S
+        usable = (
+            one for one in names if one in self._pathways and self._failed_at.get(one, -math.inf) < since
+        )
+        return next(usable, self.current)
 
 
 def _with_clones(pathways: dict[str, Pathway], clones: Iterable[Any]) -> dict[str, Pathway]:

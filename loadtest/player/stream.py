@@ -62,6 +62,7 @@ class Segment(NamedTuple):
     needs: tuple[Resource, ...] = ()  # initialization section and key
     is_part: bool = False
     may_be_late: bool = False  # only the clock says that it exists, so it may be missing for a moment
+    can_skip: bool = False  # the stream is live, and has a newer segment
 
 
 @dataclass(slots=True)
@@ -75,7 +76,8 @@ class Track:
     first: float | None = None  # position at which it began
     position: float | None = None  # of the next segment
     target_s: float = 2.0  # duration of a segment
-    skipped: int = 0  # times that it fell behind the stream's window and went on at the live edge
+    skipped: int = 0  # times that it left out a failed segment, or fell behind the stream's window
+    waits_since: float | None = None  # for its next segment, with all retries; monotonic seconds
 
 
 Choice = Callable[[], Rendition]
@@ -87,9 +89,16 @@ class Stream(Protocol):
     protocol: str  # HLS or DASH
     presentation: Presentation  # the newest
     is_live: bool
+    updates: int  # times that the MPD or a playlist of the video was loaded
 
     async def next_segment(self, track: Track, choose: Choice, other: Track | None) -> Segment:
         """Wait for the segment at a track's position, in the rendition that `choose` returns by then.
 
         A new track begins where `other` has begun. A stream that has ended begins again.
         """
+
+    async def refresh(self, track: Track) -> None:
+        """Reload the playlist or the MPD of a live stream, while the track waits for a segment."""
+
+    def forget(self, track: Track) -> None:
+        """Let a track change its rendition at once, even within a segment."""

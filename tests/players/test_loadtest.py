@@ -17,6 +17,7 @@ from hatchling.builders.wheel import WheelBuilder
 
 from conformance.zone import started_zone
 from live_demo.browser import wait_for
+from loadtest.player import load_policy
 from needs import CHROMIUM, needs
 from players import streams
 from players.browser import start_player
@@ -154,6 +155,21 @@ async def test_the_wheel_plays_mediamtx(installed, mediamtx, running, http, tmp_
     assert page.index("time to start") < page.index("hit ratio") < page.index("Verdicts")
 
 
+def assert_same_limits(config):
+    """`config` is the default configuration of hls.js."""
+    for name, ours in (
+        ("manifest", load_policy.MANIFEST),
+        ("playlist", load_policy.PLAYLIST),
+        ("frag", load_policy.FRAGMENT),
+        ("steeringManifest", load_policy.STEERING_MANIFEST),
+    ):
+        theirs = config[f"{name}LoadPolicy"]["default"]
+        times_s = theirs["maxTimeToFirstByteMs"] / 1000, theirs["maxLoadTimeMs"] / 1000
+        assert ours == (*times_s, theirs["timeoutRetry"]["maxNumRetry"], theirs["errorRetry"]["maxNumRetry"])
+        for problem, retry in (("timeout", theirs["timeoutRetry"]), ("status 502", theirs["errorRetry"])):
+            assert ours.retry_delay_s(problem, 0) == retry["retryDelayMs"] / 1000
+
+
 @needs(CHROMIUM)
 async def test_viewers_stall_as_long_as_hls_js(files, origin, running, page, speed_limit):
     files.mkdir()
@@ -165,6 +181,7 @@ async def test_viewers_stall_as_long_as_hls_js(files, origin, running, page, spe
         url = f"{node.member.public}/live/main.m3u8"
         await encoder.wait_for_segments(4)
         await start_player(page, origin, "hls.js", url)
+        assert_same_limits(await page.evaluate("Hls.DefaultConfig"))
         viewer, counters = await stack.enter_async_context(watching(url))
         await wait_for(page, "video.currentTime > 0 && !video.seeking && video.readyState > 2")
         await page.evaluate(MEASURE_STALLS)

@@ -8,9 +8,9 @@ from datetime import UTC, datetime
 import pytest
 from aiohttp import web
 
-from cache.fake_origin import PretendOrigin
 from certificates import Authority
 from edge.model import ConfigError
+from live_origin import MAIN, LiveOrigin
 from loadtest.drive.run import Setting
 from loadtest.drive.trial import Trial, try_streams, wait_for_recovery
 from loadtest.player.access import Access
@@ -18,44 +18,10 @@ from loadtest.scenario.load import steady
 from viewers import watching
 from wait import until
 
-MAIN = (
-    b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=8000\nlow/a.m3u8\n#EXT-X-STREAM-INF:BANDWIDTH=32000\nhigh/a.m3u8\n"
-)
 MPD = """<MPD type="dynamic" availabilityStartTime="{}" minimumUpdatePeriod="PT4S" timeShiftBufferDepth="PT20S">
 <Period start="PT0S">{}</Period><Period start="PT110S"><BaseURL>break/</BaseURL>{}</Period></MPD>"""
 VIDEO = """<AdaptationSet contentType="video"><SegmentTemplate media="$Number$.m4s" duration="2"/>
 <Representation id="a" bandwidth="8000"/></AdaptationSet>"""
-
-
-class LiveOrigin(PretendOrigin):
-    """A mock with segments of 2 s, of which the playlist has ten."""
-
-    def __init__(self):
-        super().__init__()
-        self.began, self.frozen_at = time.monotonic() - 100, None
-        self.refuse = lambda _request: None
-        self.headers = {}  # of media playlists
-        self.delay_s = {}  # by folder
-        self.otherwise = self._respond
-
-    @property
-    def segments(self):
-        return [one.path for one in self.seen if one.path.endswith((".ts", ".m4s"))]
-
-    async def _respond(self, request):
-        if status := self.refuse(request):
-            return web.Response(status=status, text="no\x1b[2J")
-        if request.path == "/main.m3u8":
-            return web.Response(body=MAIN, headers={"Set-Cookie": f"seen={request.query.get('t', '')}"})
-        if request.path.endswith(".m3u8"):
-            end = int(((self.frozen_at or time.monotonic()) - self.began) // 2)
-            entries = "".join(f"#EXTINF:2,\n{one}.ts\n" for one in range(end - 10, end))
-            return web.Response(
-                text=f"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MEDIA-SEQUENCE:{end - 10}\n{entries}",
-                headers=self.headers,
-            )
-        await asyncio.sleep(self.delay_s.get(request.path.split("/")[1], 0))
-        return web.Response(body=bytes(8000 if "high" in request.path else 2000))
 
 
 @pytest.fixture
@@ -154,14 +120,27 @@ async def test_a_low_latency_viewer_leaves_a_capped_bitrate_within_a_segment(ori
     assert origin.segments[-1].startswith("/low/")
 
 
-@pytest.mark.parametrize(("refused_s", "failed"), [(3, 0), (12, 1), (60, 1)])
-async def test_a_start_fails_after_ten_seconds(origin, refused_s, failed):
+@pytest.mark.parametrize(("refused_s", "failed", "waited_s"), [(0.5, 0, 1), (3, 1, 20)])
+async def test_a_refused_start_is_repeated_once(origin, refused_s, failed, waited_s):
     until = time.monotonic() + refused_s
     origin.refuse = lambda _request: 503 * (time.monotonic() < until)
     async with watching(f"{origin.url}/main.m3u8") as (_, counters):
         await asyncio.sleep(20)
     assert (counters.counts["failed_starts"], counters.counts["refused_sessions"]) == (failed, 1)
-    assert counters.counts["waited_s"] == pytest.approx(min(20, refused_s + 1.5), abs=1.6)
+    assert counters.counts["waited_s"] == pytest.approx(waited_s, abs=0.2)
+
+
+@pytest.mark.parametrize(("delay_s", "failed"), [(9, 0), (11, 1)])
+async def test_a_start_fails_after_ten_seconds(origin, delay_s, failed):
+    async def slow(_request):
+        await asyncio.sleep(delay_s)
+        return web.Response(body=MAIN)
+
+    origin.on("/main.m3u8", slow)
+    async with watching(f"{origin.url}/main.m3u8") as (_, counters):
+        await asyncio.sleep(20)
+    assert counters.counts["failed_starts"] == failed
+    assert counters.counts["watched_s"] == pytest.approx(20 - delay_s, abs=0.2)
 
 
 async def test_a_viewer_changes_to_the_next_url_if_theirs_is_unreachable(origin):
