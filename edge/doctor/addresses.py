@@ -7,7 +7,10 @@ from edge.doctor.transport import NoReplyError
 from edge.doctor.urls import host_of, origin_of, shown
 
 LOOPBACK, PRIVATE, PUBLIC = range(3)  # from how far an address can be reached
-_REMEDY = "Set public.advertise of that node (or steering.server) to a URL that viewers reach"
+REDIRECT = "a redirect"
+_REMEDY = (
+    "Set public.advertise of that node (or its zone address, or steering.server) to a URL that viewers reach"
+)
 
 
 def reach_of(address: str) -> int | None:
@@ -42,6 +45,11 @@ class Addresses:
                 f"{_REMEDY} with https. If the origin writes such URLs into playlists, make them relative.",
                 cause=f"scheme {origin}",
             )
+        elif self._entry.startswith("http:") and origin.startswith("https:") and source == REDIRECT:
+            text = (
+                f"Viewers begin with http, but {source} names {origin}. Media3 does not follow it by default."
+            )
+            self._report.add("warning", "addresses", text, "Give players a URL with https.", cause="to https")
         return self._is_within_reach(origin, host_of(url), source)
 
     def on_reply(self, url: str, server_address: str, source: str) -> None:

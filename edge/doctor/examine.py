@@ -11,8 +11,9 @@ import aiohttp
 
 from edge.doctor import clocks, proxies
 from edge.doctor.addresses import Addresses
-from edge.doctor.members import AdminError, check_members, fetch_members
-from edge.doctor.nodes import Nodes
+from edge.doctor.failover import check_failover
+from edge.doctor.members import AdminError, Member, check_members, fetch_members
+from edge.doctor.nodes import NodeAnswer, Nodes
 from edge.doctor.playback import Playback
 from edge.doctor.report import Report
 from edge.doctor.transport import open_client
@@ -82,8 +83,17 @@ async def _within(limit_s: float, report: Report, name: str, checks: Awaitable[N
 
 
 async def _ask_nodes(viewer: Viewer, nodes: Nodes, admin: Admin) -> None:
-    report = viewer.report
     await asyncio.gather(*(nodes.behind(url) for url in viewer.servers.values()))
+    used = nodes.answers
+    members = await _list_members(viewer.report, used, admin)
+    if members is not None:
+        await check_members(viewer.report, nodes, members)
+    alive = [one for one in members or () if one.status == "alive"]
+    await check_failover(viewer.report, nodes, viewer.entry, used, alive)
+
+
+async def _list_members(report: Report, used: list[NodeAnswer], admin: Admin) -> list[Member] | None:
+    """The members of the cluster that has answered the player; None if they are not known."""
     try:
         members = await fetch_members(admin.http, admin.url)
     except AdminError as error:
@@ -94,12 +104,12 @@ async def _ask_nodes(viewer: Viewer, nodes: Nodes, admin: Admin) -> None:
             report.add(
                 "note", "cluster", f"The default admin port {error}. With --admin, all members are checked."
             )
-        return
-    if admin.is_given or {one.name for one in members} & {one.echo.node for one in nodes.answers}:
-        await check_members(report, nodes, members)
-    else:
-        text = "The default admin port may be of another cluster. With --admin, all members are checked."
-        report.add("note", "cluster", text)
+        return None
+    if admin.is_given or {one.name for one in members} & {one.echo.node for one in used}:
+        return members
+    text = "The default admin port may be of another cluster. With --admin, all members are checked."
+    report.add("note", "cluster", text)
+    return None
 
 
 def _secrets(options: Options) -> list[str]:

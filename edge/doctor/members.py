@@ -10,8 +10,17 @@ from edge.doctor.nodes import Nodes
 from edge.doctor.report import Report
 from edge.doctor.transport import ERRORS, read_body
 from edge.doctor.urls import resolve, shown
+from edge.model import ZONE_URL_TAG
 
 MEMBERS_MAX = 64  # that are asked, all at once
+
+
+class Load(msgspec.Struct):
+    """What is read of a member's load."""
+
+    streams: int
+    capacity: int
+    health: int
 
 
 class Member(msgspec.Struct):
@@ -20,6 +29,13 @@ class Member(msgspec.Struct):
     name: str
     status: str
     public: str
+    tags: dict[str, str] = {}
+    load: Load | None = None
+
+    @property
+    def zone_url(self) -> str:
+        """Its zone address; empty if it has none."""
+        return self.tags.get(ZONE_URL_TAG, "").rstrip("/")
 
 
 class _View(msgspec.Struct):
@@ -51,7 +67,7 @@ async def fetch_members(http: aiohttp.ClientSession, admin: str) -> list[Member]
 
 
 async def check_members(report: Report, nodes: Nodes, members: list[Member]) -> None:
-    """Check that all members are alive, and that their public URLs lead to them."""
+    """Check that all members are alive, and that their public URLs lead to them if viewers need these."""
     alive = [one for one in members if one.status == "alive"]
     for one in members:
         if one.status != "alive":
@@ -62,7 +78,11 @@ async def check_members(report: Report, nodes: Nodes, members: list[Member]) -> 
     uses = Counter(one.public for one in members)
     asked = alive[:MEMBERS_MAX]
     await asyncio.gather(
-        *(_check_member(report, nodes, one, is_shared=uses[one.public] > 1) for one in asked)
+        *(
+            _check_member(report, nodes, one, is_shared=uses[one.public] > 1)
+            for one in asked
+            if not one.zone_url
+        )
     )
     report.add("ok", "cluster", f"All members are alive ({len(alive)}).")
     if len(asked) < len(alive):

@@ -8,7 +8,17 @@ from edge.net.text import printable
 
 Level = Literal["ok", "note", "warning", "problem"]
 Topic = Literal[
-    "playback", "access", "origin", "cache", "addresses", "certificates", "cors", "proxy", "clocks", "cluster"
+    "playback",
+    "access",
+    "origin",
+    "cache",
+    "addresses",
+    "certificates",
+    "cors",
+    "proxy",
+    "clocks",
+    "cluster",
+    "failover",
 ]
 LEVELS: tuple[Level, ...] = ("ok", "note", "warning", "problem")
 FINDINGS_MAX = 8  # of one topic and level

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 import aiohttp
 
 from edge.doctor import certificates, cors
-from edge.doctor.addresses import Addresses
+from edge.doctor.addresses import REDIRECT, Addresses
 from edge.doctor.report import Report
 from edge.doctor.transport import NoReplyError, Reply, send
 from edge.doctor.urls import origin_of, resolve, shown
@@ -63,7 +63,7 @@ class Viewer:
             except (KeyError, ValueError):
                 return self._bad_redirect(f"{shown(url)} redirects to something that is not a URL for HTTP.")
             origin = cors.origin_after_redirect(self.site, origin, url, location)
-            url, source = location, "a redirect"
+            url, source = location, REDIRECT
         return self._bad_redirect(f"{shown(url)} is still redirected after {REDIRECTS_MAX} redirects.")
 
     async def request(self, method: str, url: str, headers: Mapping[str, str], source: str) -> Reply | None:

@@ -106,7 +106,7 @@ class NodeCollector(Collector):
         yield from cache.service_metrics(serving.cache.services, _services_files(sources))
         yield from cache.prewarm_metrics(sources.prewarm)
         yield from cdn_metrics(serving.cdns, sources.cdn_purges)
-        yield from viewers.routing_metrics(serving.traffic, serving.routes)
+        yield from viewers.routing_metrics(serving.traffic, serving.routes, serving.shared_viewers.share)
         yield from viewers.admission_metrics(serving.sessions)
         yield from viewers.quality_metrics(serving.audience)
         yield from viewers.connection_metrics(sources.viewer_connections)

@@ -23,13 +23,18 @@ if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs n
 PLACES_MAX = 64  # limits the number of series
 
 
-def routing_metrics(traffic: Traffic, routes: Routes) -> Iterator[Metric]:
+def routing_metrics(traffic: Traffic, routes: Routes, viewer_share: float) -> Iterator[Metric]:
     """Requests served, and where viewers are sent."""
     networks = routes.locator.places
     yield counter("edge_requests", "Media requests answered.", traffic.requests_total)
     yield counter("edge_sent_bytes", "Media bytes sent.", traffic.bytes_total)
     yield counter(
         "edge_redirects", "Viewers redirected or assigned to a node, by that node.", routes.redirects, "to"
+    )
+    yield gauge(
+        "edge_viewer_share",
+        "For how much each viewer counts at this node: 1/3 if a proxy spreads its requests over three nodes.",
+        viewer_share,
     )
     yield counter("edge_unroutable", "Viewers for whom no node had capacity.", routes.unroutable)
     yield counter(

@@ -167,7 +167,7 @@ class Serving:
             editor=self._editor,
             steering=self.steering,
             echo=EchoApi(
-                self._node.config.node.name,
+                self._node.gossip.member,
                 lambda: self._node.gossip.wall_s(time.monotonic()),
                 self.proxies.header,
                 self.routes.locator.country_of,

@@ -6,6 +6,7 @@ import msgspec
 
 from edge.http.request import Request
 from edge.http.response import NO_STORE, Response
+from edge.model import Member
 
 ECHO_PATH = "/v1/echo"
 _ADDRESS_HEADERS = ("X-Forwarded-For", "Forwarded", "X-Real-IP")
@@ -23,22 +24,23 @@ class Echo(msgspec.Struct, frozen=True):
     ignored_headers: tuple[
         str, ...
     ]  # names of those in which a proxy names the viewer, and that do not count
+    zone_address: str = ""  # of the node; empty if it has none
 
 
 class EchoApi:
     """Answers requests for `ECHO_PATH`.
 
     Args:
-        name: of this node.
+        member: this node.
         wall: seconds since 1970.
         address_header: the one that counts from trusted proxies.
         country_of: an address.
     """
 
     def __init__(
-        self, name: str, wall: Callable[[], float], address_header: str, country_of: Callable[[str], str]
+        self, member: Member, wall: Callable[[], float], address_header: str, country_of: Callable[[str], str]
     ) -> None:
-        self._name = name
+        self._member = member
         self._wall = wall
         self._address_header = address_header
         self._country_of = country_of
@@ -47,7 +49,8 @@ class EchoApi:
         """The response. It has no CORS headers, so that pages cannot use it to locate their visitors."""
         is_read = request.is_proxied and self._address_header in request.headers
         echo = Echo(
-            node=self._name,
+            node=self._member.name,
+            zone_address=self._member.zone_url,
             time=round(self._wall(), 3),
             address=request.address.encode(errors="replace").decode(),
             scheme=request.scheme,

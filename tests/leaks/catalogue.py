@@ -7,7 +7,6 @@ import re
 from urllib.parse import urljoin, urlsplit
 from xml.etree import ElementTree
 
-from aiohttp import web
 from yarl import URL
 
 HLS = {"Content-Type": "application/vnd.apple.mpegurl"}
@@ -145,24 +144,3 @@ def _segments(element, bases):
     uris = [element.get("initialization"), *(element.get("media", "").replace("$Number$", n) for n in "12")]
     found = [urljoin(base, uri) for base in own for uri in uris if uri]
     return found + [url for child in element for url in _segments(child, own)]
-
-
-class ReverseProxy:
-    """Offers a node below a path prefix, which it removes, as an ingress controller does."""
-
-    def __init__(self, http, prefix):
-        self.node_url = ""
-        self._http, self._prefix = http, prefix
-
-    async def __call__(self, request):
-        if not request.raw_path.startswith(f"{self._prefix}/"):
-            return web.Response(status=404, text="outside of the proxy's prefix")
-        if not self.node_url:
-            return web.Response(status=502, text="the node has not started")
-        url = URL(self.node_url + request.raw_path.removeprefix(self._prefix), encoded=True)
-        headers = {**request.headers, "X-Forwarded-For": "203.0.113.7", "X-Forwarded-Proto": "http"}
-        async with self._http.get(
-            url, headers=headers, allow_redirects=False, auto_decompress=False
-        ) as answer:
-            fields = [one for one in answer.headers.items() if one[0].lower() != "transfer-encoding"]
-            return web.Response(status=answer.status, headers=fields, body=await answer.read())

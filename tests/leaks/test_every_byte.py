@@ -13,10 +13,11 @@ import pytest
 from aiohttp.test_utils import RawTestServer
 
 from conformance.conftest import BACKENDS
+from conformance.proxies import ReverseProxy, SpreadingProxy
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_prefix
-from leaks.catalogue import FORMATS, Catalogue, ReverseProxy, play
+from leaks.catalogue import FORMATS, Catalogue, play
 from leaks.deployment import HOST
 from public.signing.signer import Signer
 
@@ -85,11 +86,17 @@ def settings_for(folder, signer, signing, rule):
 
 @pytest.mark.parametrize("backend", BACKENDS)
 @pytest.mark.parametrize(
-    ("signing", "steering", "rule", "proxy"),
-    all_pairs(("unsigned", "signed prefix", "signed service"), ("steered", "unsteered"), RULES, PROXIES),
+    ("signing", "steering", "rule", "proxy", "address"),
+    all_pairs(
+        ("unsigned", "signed prefix", "signed service"),
+        ("steered", "unsteered"),
+        RULES,
+        PROXIES,
+        ("nodes", "zone address"),
+    ),
 )
 async def test_a_player_that_follows_its_uris_gets_every_byte(
-    backend, signing, steering, rule, proxy, origin, running, http, tmp_path, monkeypatch
+    backend, signing, steering, rule, proxy, address, origin, running, http, tmp_path, monkeypatch
 ):
     monkeypatch.setenv("LOOK_EVERY_S", "0.1")  # of nginx.sh
     catalogue, signer = Catalogue(origin, "/out" if rule == "hosts" else ""), Signer(tmp_path)
@@ -105,11 +112,17 @@ async def test_a_player_that_follows_its_uris_gets_every_byte(
         proxies = [ReverseProxy(http, prefix) for _ in hosts if prefix is not None]
         servers = [await stack.enter_async_context(RawTestServer(one, host="127.0.0.1")) for one in proxies]
         urls = [f"http://{host}:{server.port}{prefix}" for host, server in zip(hosts, servers, strict=False)]
+        if address == "zone address":
+            spreading = SpreadingProxy(http, prefix or "")
+            server = await stack.enter_async_context(RawTestServer(spreading, host="127.0.0.1"))
+            settings["public__zone_advertise"] = f"http://localhost:{server.port}{prefix or ''}"
         zone = started_zone(backend, running, http, tmp_path, hosts, public_urls=urls, **settings)
         nodes = await stack.enter_async_context(zone)
         for one, node in zip(proxies, nodes, strict=False):
             one.node_url = f"http://{node.node.config.public.bind}"
-        site = nodes[0].node.member.public.replace("localhost", HOST if rule == "hosts" else "localhost")
+        if address == "zone address":
+            spreading.node_urls = [f"http://{one.node.config.public.bind}" for one in nodes]
+        site = nodes[0].node.member.viewer_url.replace("localhost", HOST if rule == "hosts" else "localhost")
         connector = await stack.enter_async_context(aiohttp.TCPConnector(resolver=Loopback()))
         for form, player, entry in all_pairs(FORMATS, PLAYERS, ENTRIES):
             path, (headers, keeps_cookies) = f"/live/{form}/{FORMATS[form]}", PLAYERS[player]

@@ -16,6 +16,9 @@ PLAYLISTS = {
     "main.m3u8": b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=250000\nv240/playlist.m3u8\n",
     "playlist.m3u8": b"#EXTM3U\n#EXT-X-VERSION:7\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\n7.m4s\n#EXT-X-ENDLIST\n",
     "main.mpd": MPD,
+    "ladder.m3u8": b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=250000\nv240/live.m3u8\n"
+    b"#EXT-X-STREAM-INF:BANDWIDTH=3000000\nv720/live.m3u8\n",
+    "live.m3u8": b"#EXTM3U\n#EXT-X-VERSION:7\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\n7.m4s\n",
 }
 
 

@@ -1,0 +1,92 @@
+"""Says whether viewers would go on watching if one machine lost power."""
+
+from collections.abc import Sequence
+
+from edge.doctor.members import Member
+from edge.doctor.nodes import NodeAnswer, Nodes
+from edge.doctor.report import Report
+from edge.doctor.urls import origin_of, resolve, shown
+from edge.http.marks import ROUTE_PATH
+
+ADDRESSES_MAX = 16  # that are checked
+_STALLS = "The stream would stall if a machine lost power:"
+_SET_ADDRESS = (
+    "Put a load balancer or floating addresses in front of each zone (`edge failover-config`), and set "
+    "public.zone_advertise."
+)
+
+
+async def check_failover(
+    report: Report, nodes: Nodes, entry: str, used: Sequence[NodeAnswer], members: Sequence[Member]
+) -> None:
+    """Check the zone addresses.
+
+    Args:
+        report: gets the findings.
+        nodes: asks the addresses.
+        entry: the URL that the player was given.
+        used: the nodes that have answered the player.
+        members: all that are alive; empty if they are not known.
+    """
+    by_node = {one.echo.node: one.echo.zone_address for one in used} | {
+        one.name: one.zone_url for one in members
+    }
+    addresses = sorted(set(by_node.values()) - {""})
+    if without := sorted(name for name, url in by_node.items() if not url):
+        text = f"{_STALLS} {report.quote(without[0])} has no zone address, so its viewers wait for a timeout."
+        report.add("warning" if addresses else "note", "failover", text, _SET_ADDRESS)
+    for one in members:
+        if one.zone_url and origin_of(entry) == _origin(one.public) != _origin(one.zone_url):
+            effect = (
+                "new viewers could not start" if ROUTE_PATH in entry else "its viewers depend on that machine"
+            )
+            text = f"The URL leads only to {report.quote(one.name)}. If that lost power, {effect}."
+            report.add(
+                "warning", "failover", text, f"Give players {report.quote(one.zone_url)}{ROUTE_PATH}/…."
+            )
+    for address in addresses[:ADDRESSES_MAX]:
+        if await _leads_to_its_nodes(report, nodes, address) and members:
+            _check_reserve(report, address, [one for one in members if one.zone_url == address])
+    if addresses and not members:
+        text = "Nodes have a zone address. With --admin, it is checked that each could lose a node."
+        report.add("note", "failover", text)
+    elif addresses:
+        text = (
+            "The stream would survive the loss of a node: each zone address has others with room for its viewers. "
+            "Whether a second machine would take over from a load balancer cannot be seen from here."
+        )
+        report.add("ok", "failover", text)
+
+
+async def _leads_to_its_nodes(report: Report, nodes: Nodes, address: str) -> bool:
+    found = await nodes.ask(address, "public.zone_advertise") if _origin(address) else None
+    if found and found.echo.zone_address == address:
+        return True
+    what = (
+        f"leads to {report.quote(found.echo.node)}, which has another one"
+        if found
+        else "does not lead to a node"
+    )
+    remedy = "Check public.zone_advertise, and the servers of the load balancer. It must pass /v1/."
+    report.add("problem", "failover", f"The zone address {report.quote(address)} {what}.", remedy)
+    return False
+
+
+def _check_reserve(report: Report, address: str, members: Sequence[Member]) -> None:
+    loads = [one.load for one in members if one.load and one.load.capacity and one.load.health]
+    viewers = sum(one.streams for one in loads)
+    left = sum(one.capacity for one in loads) - max((one.capacity for one in loads), default=0)
+    if len(loads) < 2:
+        text = f"{_STALLS} fewer than two nodes take viewers at {shown(address)}."
+        report.add("warning", "failover", text, "Add a node with the same public.zone_advertise.")
+    elif viewers > left:
+        text = f"{_STALLS} {shown(address)} has {viewers:,} viewers, and room for {left:,} without its largest node."
+        report.add("warning", "failover", text, "Add a node to that zone.")
+
+
+def _origin(url: str) -> str:
+    """Scheme and host of a URL that a node has named; empty if it is none."""
+    try:
+        return origin_of(resolve("", url))
+    except ValueError:
+        return ""

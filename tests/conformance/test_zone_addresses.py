@@ -1,0 +1,267 @@
+"""Sessions at zone addresses, behind a proxy that gives each request to another node."""
+
+import asyncio
+import html
+import random
+import re
+from contextlib import AsyncExitStack
+from types import SimpleNamespace
+from urllib.parse import urljoin
+
+import aiohttp
+import orjson
+import pytest
+from aiohttp.test_utils import RawTestServer
+from yarl import URL
+
+from cache.fake_origin import SEGMENT
+from cluster import reserve_address
+from conformance.conftest import BACKENDS, started
+from conformance.proxies import SpreadingProxy
+from http_client import fetch
+from nginx.site import Site, nodes_for_viewers
+from public.test_sessions import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
+from wait import until
+
+pytestmark = pytest.mark.parametrize("backend", BACKENDS)
+
+MPD_PATH = "/live/main.mpd"
+MPD = b"""<MPD xmlns="urn:mpeg:dash:schema:mpd:2011" type="dynamic" minimumUpdatePeriod="PT2S">%b
+<Period><AdaptationSet><Representation id="v240"><SegmentTemplate media="v240/$Number$.m4s"/></Representation>
+</AdaptationSet></Period></MPD>"""
+
+
+@pytest.fixture
+def origin(origin):
+    origin.serve(MAIN, MULTIVARIANT, HLS)
+    for path in (LOW, HIGH):
+        origin.serve(path, MEDIA, HLS)
+    origin.serve(SEGMENT, bytes(40_000), {"Cache-Control": "max-age=600"})
+    origin.serve(MPD_PATH, MPD % b"", {"Cache-Control": "max-age=1"})
+    return origin
+
+
+@pytest.fixture
+async def start(backend, origin, running, http, tmp_path):
+    """Starts a zone, and returns its `url` and `nodes`. Without `has_address`, `url` is that of its first node."""
+    everyone = []
+
+    async def start(zone, count=1, *, has_address=True, **settings):
+        proxy = SpreadingProxy(for_proxies)
+        server = await stack.enter_async_context(RawTestServer(proxy, host="127.0.0.1"))
+        url, nodes = f"http://127.0.0.1:{server.port}", []
+        for number in range(count):
+            own = {
+                "node__name": f"{zone}-{number}",
+                "node__zone": zone,
+                "public__zone_advertise": url * has_address,
+                "routing__trusted_proxies": "127.0.0.1",
+                **settings,
+            }
+            site = Site(tmp_path / own["node__name"], origin.url, http, **own)
+            nodes.append(await stack.enter_async_context(started(backend, site, running, http, **own)))
+        proxy.node_urls = [one.url for one in nodes]
+        everyone.extend(nodes)
+        await until(lambda: all(nodes_for_viewers(one.node) == len(everyone) for one in everyone))
+        await asyncio.sleep(0.1)  # routing uses a view of the cluster for 50 ms
+        return SimpleNamespace(url=url if has_address else nodes[0].url, nodes=nodes)
+
+    async with AsyncExitStack() as stack:
+        for_proxies = await stack.enter_async_context(aiohttp.ClientSession())
+        yield start
+
+
+@pytest.fixture
+def get(http):
+    """Requests a URL as a viewer; the answer has the last `url`, and the number of `redirects`."""
+
+    async def get(url, viewer="a"):
+        for redirects in range(4):
+            headers = {"CMCD-Session": f'sid="{viewer}"'}
+            answer = await fetch(http, URL(url, encoded=True), headers=headers, allow_redirects=False)
+            if answer.status != 302:
+                answer.url, answer.redirects = url, redirects
+                return answer
+            url = urljoin(url, answer.headers["Location"])
+        raise AssertionError(f"{url} is redirected again and again")
+
+    return get
+
+
+async def play(get, url, viewer="a"):
+    """The answers for a playlist, for the first one that it lists, and so on down to a segment."""
+    answers = [await get(url, viewer)]
+    while answers[-1].body.startswith(b"#EXTM3U"):
+        uri = re.search(r"(?m)^[^#\s]\S*", answers[-1].body.decode())[0]
+        answers.append(await get(urljoin(answers[-1].url, uri), viewer))
+    assert [one.status for one in answers] == [200] * len(answers), answers
+    return answers
+
+
+def location_of(mpd):
+    return urljoin(mpd.url, html.unescape(re.search(r"<Location>(.*?)<", mpd.body.decode())[1]))
+
+
+def counted(zone):
+    """The viewers of a zone, as its first node knows them."""
+    view = zone.nodes[0].node.gossip.view()
+    return sum(view.node(one.node.member.name).load.value.streams for one in zone.nodes)
+
+
+async def test_only_the_first_request_of_a_session_is_redirected(start, get):
+    pune, delhi = await start("pune", 2), await start("delhi")
+    for entry, zone, redirects in (
+        (f"{pune.url}/v1/route{MAIN}", pune, 0),
+        (f"{pune.url}/v1/route{MAIN}?zone=pune", pune, 0),
+        (f"{pune.url}/v1/route{MAIN}?zone=delhi", delhi, 1),
+        (f"{delhi.url}/v1/route{MAIN}", delhi, 0),
+        (f"{delhi.url}/v1/route?path={MAIN}&zone=pune", pune, 1),
+        (f"{pune.nodes[0].url}/v1/route{MAIN}", pune, 1),  # this address ends with its machine
+    ):
+        first, *later = await play(get, entry, viewer=str(random.random()))
+        assert [first.redirects, *(one.redirects for one in later)] == [redirects, 0, 0], entry
+        assert [one.url for one in later] == [zone.url + LOW, zone.url + SEGMENT], entry
+    assert [one.redirects for one in await play(get, f"{pune.url}/v1/route{LOW}")] == [0, 0]
+
+
+async def test_zones_with_and_without_an_address_send_viewers_to_each_other(start, get):
+    pune, delhi = await start("pune"), await start("delhi", has_address=False)
+    to_pune = await play(get, f"{delhi.url}/v1/route{MAIN}?zone=pune", "a")
+    assert [(one.redirects, one.url.startswith(pune.url)) for one in to_pune] == [
+        (1, True),
+        (0, True),
+        (0, True),
+    ]
+    *_, segment = await play(get, f"{pune.url}/v1/route{MAIN}?zone=delhi", "b")
+    assert segment.url == delhi.url + SEGMENT
+
+
+async def test_viewers_that_a_proxy_spreads_count_once(start, get, http):
+    pune = await start("pune", 3)
+
+    async def watch(urls, expected):
+        async def is_counted():
+            for viewer in range(90):
+                for url in urls(viewer):
+                    await get(url + SEGMENT, f"viewer-{viewer}")
+            await asyncio.sleep(1)
+            shares = [one.node.serving.shared_viewers.share for one in pune.nodes]
+            return shares == pytest.approx([expected] * 3, rel=0.05) and abs(counted(pune) - 90) <= 0.05 * 90
+
+        await until(is_counted)
+
+    await watch(lambda viewer: [pune.nodes[viewer % 3].url], 1.0)
+    await watch(lambda _: [pune.url] * 3, 1 / 3)
+
+
+async def test_viewers_that_a_proxy_spreads_get_one_cap(start, get):
+    pune = await start("pune", 2)
+    pune.nodes[0].node.monsoon.order_override({"scope": "node", "name": "pune-0", "level": 1})
+
+    async def caps_are(expected):
+        await get(pune.url + MAIN), await get(pune.url + MAIN)
+        fields = [(await get(pune.url + HIGH)).headers.get("CMSD-Dynamic", "") for _ in pune.nodes]
+        await asyncio.sleep(0.2)
+        return [one.partition("mb=")[2] for one in fields] == [expected] * 2
+
+    await until(lambda: caps_are("800"))
+    assert pune.nodes[1].node.monsoon.level == 0
+    pune.nodes[0].node.monsoon.order_override({"scope": "node", "name": "pune-0", "level": None})
+    await until(lambda: caps_are("1000000"))
+
+
+async def test_full_zone_sends_new_viewers_on_and_keeps_its_own(start, get, origin):
+    origin.serve(
+        "/live/own.mpd", MPD % b"<Location>/live/own.mpd?a=1</Location>", {"Cache-Control": "max-age=1"}
+    )
+    pune, delhi = await start("pune", 2, node__capacity="3"), await start("delhi")
+    reloads = [
+        location_of(await get(pune.url + path, path))
+        for path in (f"/v1/route{MPD_PATH}", MPD_PATH, "/v1/route/live/own.mpd")
+    ]
+
+    async def is_full():
+        for viewer in range(8):
+            await get(pune.url + SEGMENT, f"viewer-{viewer}")
+        await asyncio.sleep(0.3)
+        view = pune.nodes[1].node.gossip.view()
+        return counted(pune) >= 8 and all(view.node(f"pune-{number}").ratio > 1 for number in range(2))
+
+    await until(is_full)
+    for number, entry in enumerate((f"/v1/route{MAIN}", f"/v1/route{MPD_PATH}", MAIN) * 2):
+        answer = await get(pune.url + entry, f"new-{number}")
+        assert (answer.status, answer.redirects, answer.url.startswith(delhi.url)) == (200, 1, True), entry
+    await asyncio.sleep(1.1)  # nginx asks the node for the MPDs again
+    for number, url in enumerate(reloads * 2):  # no node knows these viewers
+        answer = await get(url, f"admitted-{number}")
+        assert (answer.status, answer.redirects, url.startswith(f"{pune.url}/live/")) == (200, 0, True), url
+
+
+async def test_steering_pathways_are_zone_addresses(start, get, running):
+    pune = await start("pune", 2, steering__enabled="true")
+    delhi = await start("delhi", steering__enabled="true")
+    pathways = [zone.url.removeprefix("http://").replace(":", "-") for zone in (pune, delhi)]
+    main = await get(f"{pune.url}/v1/route{MAIN}")
+    assert all(f"\n{zone.url}{LOW}\n".encode() in main.body for zone in (pune, delhi))
+    assert not any(one.url.encode() in main.body for one in pune.nodes)
+    server = urljoin(main.url, re.search(r'SERVER-URI="(.*?)"', main.body.decode())[1])
+    manifest = orjson.loads((await get(server)).body)
+    assert (manifest["PATHWAY-PRIORITY"], manifest["RELOAD-URI"]) == ([*pathways, "."], server)
+
+    async def order_at_delhi():
+        return orjson.loads((await get(server.replace(pune.url, delhi.url))).body)["PATHWAY-PRIORITY"]
+
+    await running.stop("pune-0")
+    await until(lambda: nodes_for_viewers(delhi.nodes[0].node) == 2)
+    assert await order_at_delhi() == [*pathways, "."]
+    await running.stop("pune-1")
+
+    async def has_moved():
+        return await order_at_delhi() == [pathways[1], "."]
+
+    await until(has_moved)
+
+
+async def test_node_tells_its_health_and_weight_without_token_or_origin(
+    start, get, origin, running, tmp_path
+):
+    agent, log = reserve_address(), tmp_path / "access.log"
+    own = {"public__agent_bind": str(agent), "node__drain_s": "30", "log__access_path": str(log)}
+    pune = await start("pune", node__capacity="100", **own)
+    await start("west", node__capacity="400", public__zone_advertise=pune.url)
+    asked = dict(origin.counts)
+
+    async def told():
+        reader, writer = await asyncio.open_connection(*agent)
+        line, ready = await reader.read(), await get(f"{pune.nodes[0].url}/v1/ready")
+        writer.close()
+        return ready.status, ready.body, line
+
+    assert await told() == (200, b"ready\n", b"ready 25%\n")
+    assert origin.counts == asked
+    stopping = asyncio.create_task(running.stop("pune-0"))
+    await until(lambda: pune.nodes[0].node._server.draining)
+    assert await told() == (503, b"draining\n", b"drain\n")
+    served = await get(pune.url + SEGMENT)
+    assert (served.status, served.redirects) == (200, 0)
+    await until(lambda: log.exists() and SEGMENT in log.read_text())
+    assert "/v1/ready" not in log.read_text()
+    stopping.cancel()
+
+
+async def test_absolute_paths_and_redirects_of_the_origin_stay_in_a_routed_session(start, get, origin):
+    key = b'#EXT-X-KEY:METHOD=AES-128,URI="/keys/1"\n#EXTINF'
+    origin.serve(LOW, MEDIA.replace(b"7.m4s", SEGMENT.encode()).replace(b"#EXTINF", key), HLS)
+    origin.serve("/live/moved.m3u8", b"", {"Location": MAIN, "Cache-Control": "max-age=1"}, status=302)
+    origin.serve(MPD_PATH, (MPD % b"").replace(b'"v240/', b'"/live/v240/'), {"Cache-Control": "max-age=1"})
+    pune, delhi = await start("pune", has_address=False), await start("delhi", has_address=False)
+    _, playlist, segment = await play(get, f"{pune.url}/v1/route{MAIN}?zone=delhi")
+    assert segment.url == delhi.url + SEGMENT
+    assert b'URI="/keys/1"' in playlist.body  # a proxy may send it to another server
+    assert (await get(f"{pune.url}/v1/route/live/moved.m3u8")).url == f"{pune.url}/v1/route{MAIN}"
+    assert b'media="/v1/route/live/v240/' in (await get(f"{pune.url}/v1/route{MPD_PATH}")).body
+    origin.serve("/live/own.mpd", MPD % b"<Location>/live/own.mpd</Location>", {"Cache-Control": "max-age=1"})
+    url = f"{pune.url}/v1/route/live/own.mpd?zone=delhi"
+    for _ in range(2):
+        url = location_of(await get(url, "b"))
+        assert url == f"{pune.url}/v1/route/edge-node=delhi-0/live/own.mpd"
