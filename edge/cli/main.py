@@ -17,6 +17,7 @@ NAMES = (
     "doctor",
     "event",
     "events",
+    "failover-config",
     "init",
     "keygen",
     "keys",
@@ -100,6 +101,8 @@ def _service_command(name: str) -> click.Command | None:
             from edge.cli.config import config as command
         case "init":
             from edge.cli.init import init as command
+        case "failover-config":
+            from edge.cli.failover import failover_config as command
         case "origin":
             from edge.cli.origin import origin as command
         case "demo":

@@ -1,0 +1,183 @@
+"""`edge failover-config`: prints the configuration of HAProxy or keepalived for a zone's address."""
+
+from pathlib import Path
+
+import click
+
+from edge.cli.examples import examples
+from edge.front.haproxy import AGENT_PORT, haproxy_config
+from edge.front.keepalived import FIRST_ROUTER_ID, keepalived_config
+from edge.model import ConfigError
+
+_PORT = click.IntRange(1, 65535)
+_to_option = click.option("--to", metavar="FILE", help="Write it to this file [default: standard output].")
+
+_HAPROXY_STEPS = """
+Next steps:
+1. Give each node these settings, and restart it:
+     [public]
+     zone_advertise = "{scheme}://ZONE-NAME{port}"
+     agent_bind = "NODE-ADDRESS:{agent_port}"
+     [routing]
+     trusted_proxies = ["HAPROXY-ADDRESS"]   # with those of zones that have this one as --backup
+2. Point ZONE-NAME in DNS to this machine, and reload HAProxy: sudo systemctl reload haproxy
+3. So that HAProxy is no single point of failure, run it on two machines: edge failover-config keepalived --help"""
+
+_KEEPALIVED_STEPS = """
+Next steps:
+1. Run this command on each other host, with its own --address.
+2. If the hosts are nodes, give each these settings, and restart it:
+     [public]
+     bind = "{everywhere}:{port}"
+     advertise = "{scheme}://NODE-NAME:{port}"   # leads to the node's fixed address
+     zone_advertise = "{scheme}://ZONE-NAME:{port}"
+     [cache]
+     backend = "nginx"   # with TLS it has HTTP/2, by which players notice at once that an address has moved
+   If they run HAProxy, it must listen on {everywhere}:{port}.
+3. Point ZONE-NAME in DNS to {floating}.
+4. Allow VRRP (IP protocol 112) between the hosts, install curl, and run: sudo systemctl restart keepalived"""
+
+
+@click.group("failover-config")
+def failover_config() -> None:
+    """Print the configuration that keeps a zone's address alive."""
+
+
+@failover_config.command(
+    epilog=examples(
+        "edge failover-config haproxy --node http://10.0.0.1:7780 --node http://10.0.0.2:7780 \\",
+        "  --cert-file /etc/haproxy/pune.pem --to /etc/haproxy/haproxy.cfg",
+    )
+)
+@click.option(
+    "--node", "nodes", metavar="URL", multiple=True, required=True, help="Public port of a node; repeat it."
+)
+@click.option("--bind", metavar="HOST:PORT", help="For viewers [default: 0.0.0.0:443, or :80 without TLS].")
+@click.option(
+    "--cert-file", metavar="FILE", default="", help="Certificate and key for viewers: TLS and HTTP/2."
+)
+@click.option(
+    "--ca-file", metavar="FILE", default="", help="Authorities of nodes and backups [default: the system's]."
+)
+@click.option(
+    "--tls-name", metavar="NAME", default="", help="Name in the nodes' certificates [default: their host]."
+)
+@click.option(
+    "--backup", "backups", metavar="URL", multiple=True, help="Another zone, used if no node is ready."
+)
+@click.option(
+    "--agent-port", type=_PORT, default=AGENT_PORT, show_default=True, help="Port of public.agent_bind."
+)
+@click.option(
+    "--stats-bind", metavar="HOST:PORT", default="", help="Serve /stats and /metrics, without a password."
+)
+@click.option(
+    "--user", default="haproxy", show_default=True, help="User that HAProxy runs as; '' for no change."
+)
+@_to_option
+def haproxy(
+    nodes: tuple[str, ...],
+    bind: str | None,
+    cert_file: str,
+    ca_file: str,
+    tls_name: str,
+    backups: tuple[str, ...],
+    agent_port: int,
+    stats_bind: str,
+    user: str,
+    to: str | None,
+) -> None:
+    """Print haproxy.cfg, for a proxy in front of a zone's nodes.
+
+    HAProxy checks the nodes, and sends a request that fails to another one. Nodes tell it how full they are, and when
+    they drain.
+    """
+    scheme, default_port = ("https", ":443") if cert_file else ("http", ":80")
+    bind = bind or f"0.0.0.0{default_port}"  # noqa: S104
+    text = haproxy_config(
+        nodes,
+        bind=bind,
+        cert_file=cert_file and str(Path(cert_file).absolute()),
+        ca_file=ca_file and str(Path(ca_file).absolute()),
+        tls_name=tls_name,
+        backups=backups,
+        agent_port=agent_port,
+        stats_bind=stats_bind,
+        user=user,
+    )
+    _output(text, to)
+    port = "" if bind.endswith(default_port) else bind[bind.rindex(":") :]
+    click.echo(_HAPROXY_STEPS.format(scheme=scheme, port=port, agent_port=agent_port), err=True)
+
+
+@failover_config.command(
+    epilog=examples(
+        "edge failover-config keepalived --address 10.0.0.1 --interface eth0 --port 443 --tls \\",
+        "  --host 10.0.0.1 --host 10.0.0.2 --floating 203.0.113.1 --floating 203.0.113.2",
+    )
+)
+@click.option("--address", metavar="IP", required=True, help="Fixed address of this machine.")
+@click.option("--interface", metavar="NAME", required=True, help="Its network interface, e.g. eth0.")
+@click.option(
+    "--host", "hosts", metavar="IP", multiple=True, required=True, help="Fixed address of a host; repeat it."
+)
+@click.option(
+    "--floating", metavar="IP", multiple=True, required=True, help="Address for viewers; repeat it."
+)
+@click.option("--port", type=_PORT, default=7780, show_default=True, help="Port for viewers.")
+@click.option("--tls", is_flag=True, help="That port has TLS.")
+@click.option(
+    "--first-router-id",
+    type=int,
+    default=FIRST_ROUTER_ID,
+    show_default=True,
+    help="First of the VRRP ids, one for each floating address. Others on the network must not use them.",
+)
+@click.option("--user", default="nobody", show_default=True, help="User that runs the check.")
+@_to_option
+def keepalived(
+    address: str,
+    interface: str,
+    hosts: tuple[str, ...],
+    floating: tuple[str, ...],
+    port: int,
+    tls: bool,
+    first_router_id: int,
+    user: str,
+    to: str | None,
+) -> None:
+    """Print keepalived.conf, for addresses that move between hosts.
+
+    The hosts are the nodes of a zone, with one floating address each, or two HAProxy machines. They must be on one
+    layer-2 network. If a host is lost or not ready, another one takes its addresses.
+    """
+    text = keepalived_config(
+        hosts,
+        floating,
+        address=address,
+        interface=interface,
+        port=port,
+        tls=tls,
+        first_router_id=first_router_id,
+        user=user,
+    )
+    _output(text, to)
+    steps = _KEEPALIVED_STEPS.format(
+        everywhere="[::]" if ":" in address else "0.0.0.0",  # noqa: S104
+        port=port,
+        scheme="https" if tls else "http",
+        floating=", ".join(floating),
+    )
+    click.echo(steps, err=True)
+
+
+def _output(text: str, to: str | None) -> None:
+    if to is None:
+        click.echo(text, nl=False)
+        return
+    try:
+        Path(to).write_text(text, encoding="utf-8")
+    except OSError as error:
+        hint = "use sudo, or choose a file in a writable folder"
+        raise ConfigError("--to", f"{to} cannot be written: {error.strerror}", hint) from None
+    click.echo(f"wrote {to}", err=True)
