@@ -1,0 +1,206 @@
+"""The configuration in a real HAProxy, in front of servers whose answers the test chooses, and of a real node."""
+
+import asyncio
+import csv
+import ssl
+from contextlib import AsyncExitStack, suppress
+
+import aiohttp
+import pytest
+from aiohttp import web
+
+from certificates import Authority
+from edge.demo.reserved_ports import reserve_port
+from edge.front.haproxy import haproxy_config
+from needs import needs
+from programs import FREE_PORTS, Node, Process
+from wait import until
+
+pytestmark = [pytest.mark.integration, needs("haproxy")]
+
+
+class Server:
+    """Answers as a node does. A response to /slow ends when `finish` is set."""
+
+    def __init__(self, host):
+        self.host, self.url = host, ""
+        self.ready, self.agent, self.status = "ready\n", "ready 100%\n", 200
+        self.requests, self.finish = [], asyncio.Event()
+
+    async def respond(self, request):
+        if request.path == "/v1/ready":
+            return web.Response(status=200 if self.ready == "ready\n" else 503, text=self.ready)
+        self.requests.append(request)
+        if request.path == "/slow":
+            await self.finish.wait()
+        return web.Response(status=self.status, text=self.host)
+
+    def respond_as_agent(self, _, writer):
+        writer.write(self.agent.encode())
+        writer.close()
+
+
+class Zone:
+    """HAProxy, and the servers behind it."""
+
+    def __init__(self, folder, stack):
+        self.port, self.agent_port, self._stats_port = reserve_port(), reserve_port(), reserve_port()
+        self._folder, self._stack = folder, stack
+
+    async def add_server(self, host, tls=None):
+        server = Server(host)
+        runner = web.ServerRunner(web.Server(server.respond), shutdown_timeout=0.1)
+        await runner.setup()
+        self._stack.push_async_callback(runner.cleanup)
+        await web.TCPSite(runner, host, 0, ssl_context=tls).start()
+        self._stack.callback(
+            (await asyncio.start_server(server.respond_as_agent, host, self.agent_port)).close
+        )
+        server.url = f"{'https' if tls else 'http'}://{host}:{runner.addresses[0][1]}"
+        return server
+
+    async def start(self, nodes, **options):
+        addresses = {"bind": f"127.0.0.1:{self.port}", "stats_bind": f"127.0.0.1:{self._stats_port}"}
+        file = self._folder / "haproxy.cfg"
+        file.write_text(haproxy_config(nodes, agent_port=self.agent_port, **addresses, **options))
+        self._process = Process("haproxy", self._folder, "haproxy", "-db", "-n", "100", "-f", file)
+        self._stack.callback(self._process.kill)
+        await until(lambda: self.column("status"))
+
+    async def column(self, name):
+        """A value of HAProxy's statistics for each node."""
+        assert self._process.running, self._process.output
+        with suppress(aiohttp.ClientConnectionError):
+            _, text = await request("GET", f"http://127.0.0.1:{self._stats_port}/stats;csv")
+            rows = csv.DictReader(text.splitlines())
+            return [row[name] for row in rows if row["# pxname"] == "nodes" and row["svname"] != "BACKEND"]
+
+    async def wait_for(self, name, *beginnings):
+        async def matches():
+            return all(map(str.startswith, await self.column(name), beginnings))
+
+        await until(matches)
+
+    async def get(self, path="/", method="GET", **options):
+        return await request(method, f"http://127.0.0.1:{self.port}{path}", **options)
+
+    async def answers(self):
+        """The answers on 40 connections."""
+        return {await self.get() for _ in range(40)}
+
+
+async def request(method, url, **options):
+    async with aiohttp.ClientSession() as http, http.request(method, url, **options) as response:
+        return response.status, await response.text()
+
+
+@pytest.fixture
+async def zone(tmp_path):
+    async with AsyncExitStack() as stack:
+        yield Zone(tmp_path, stack)
+
+
+@pytest.fixture
+async def pair(zone):
+    servers = [await zone.add_server(host) for host in ("127.0.0.2", "127.0.0.3")]
+    await zone.start([one.url for one in servers])
+    return servers
+
+
+async def test_connections_are_spread_and_each_stays_at_its_node(zone, pair):
+    assert await zone.answers() == {(200, one.host) for one in pair}
+    async with aiohttp.ClientSession(f"http://127.0.0.1:{zone.port}") as http:
+        assert len({await (await http.get(f"/{number}")).text() for number in range(20)}) == 1
+
+
+async def test_node_learns_the_true_address_and_scheme(zone, pair):
+    await zone.get(headers={"X-Forwarded-For": "192.0.2.1", "X-Forwarded-Proto": "https"})
+    (seen,) = pair[0].requests + pair[1].requests
+    assert seen.headers.getall("X-Forwarded-For")[-1] == "127.0.0.1"
+    assert seen.headers.getall("X-Forwarded-Proto") == ["http"]
+
+
+async def test_draining_node_finishes_its_responses_and_gets_no_new_requests(zone, pair):
+    slow = asyncio.create_task(zone.get("/slow"))
+    draining = await until(lambda: next((one for one in pair if one.requests), None))
+    (other,) = set(pair) - {draining}
+    draining.ready, draining.agent = "draining\n", "drain\n"
+    await zone.wait_for("status", *("DRAIN" if one is draining else "UP" for one in pair))
+    await asyncio.sleep(1.5)  # several checks
+    assert await zone.answers() == {(200, other.host)}
+    draining.finish.set()
+    assert await slow == (200, draining.host)
+
+
+async def test_request_at_a_node_that_fails_its_checks_is_ended(zone, pair):
+    slow = asyncio.create_task(zone.get("/slow"))
+    failed = await until(lambda: next((one for one in pair if one.requests), None))
+    (other,) = set(pair) - {failed}
+    other.finish.set()
+    failed.ready = "the node does not answer\n"
+    with suppress(aiohttp.ServerDisconnectedError):
+        assert await asyncio.wait_for(slow, 30) != (200, failed.host)
+    assert await zone.answers() == {(200, other.host)}
+
+
+async def test_get_is_repeated_at_another_node_and_post_is_not(zone, pair):
+    pair[0].status = 502
+    assert await zone.answers() == {(200, pair[1].host)}
+    assert {(await zone.get(method="POST"))[0] for _ in range(40)} == {200, 502}
+
+
+async def test_full_nodes_and_unready_nodes_still_get_requests(zone, pair):
+    for one in pair:
+        one.agent = "ready 1%\n"
+    await until(lambda: _equals(zone.column("weight"), ["1", "1"]))
+    assert await zone.get("/v1/ready") == (200, "ready\n")
+    assert {status for status, _ in await zone.answers()} == {200}
+    for one in pair:
+        one.ready = "starting\n"
+    await zone.wait_for("status", "DOWN", "DOWN")
+    assert await zone.get("/v1/ready") == (503, "no node is ready\n")
+    assert {status for status, _ in await zone.answers()} == {200}
+
+
+async def test_other_zone_gets_requests_only_while_no_node_is_ready(zone):
+    node, backup = await zone.add_server("127.0.0.2"), await zone.add_server("127.0.0.3")
+    await zone.start([node.url], backups=[backup.url])
+    assert await zone.answers() == {(200, node.host)}
+    node.ready = "starting\n"
+    await zone.wait_for("status", "DOWN")
+    assert await zone.answers() == {(200, backup.host)}
+    assert (await zone.get("/v1/ready"))[0] == 503
+
+
+async def test_certificates_of_nodes_are_checked_and_paths_stay_text(zone, tmp_path):
+    folder = tmp_path / 'it\'s "$HOME" #1 {{ x }} %s \\n'
+    folder.mkdir()
+    authority, servers = Authority(folder), []
+    for host, name in (("127.0.0.2", "pune.test"), ("127.0.0.3", "other.test")):
+        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+        context.load_cert_chain(*authority.sign(name, name))
+        servers.append(await zone.add_server(host, context))
+    pem = folder / "zone.pem"
+    pem.write_text("".join(file.read_text() for file in authority.sign("zone", "127.0.0.1")))
+    files = {"cert_file": str(pem), "ca_file": str(authority.ca_file)}
+    await zone.start([one.url for one in servers], tls_name="pune.test", **files)
+    await zone.wait_for("status", "UP", "DOWN")
+    trusting = ssl.create_default_context(cafile=authority.ca_file)
+    assert await request("GET", f"https://127.0.0.1:{zone.port}/", ssl=trusting) == (200, servers[0].host)
+
+
+async def test_real_node_tells_haproxy_that_it_drains(zone, tmp_path):
+    flags = (f"--public-agent-bind=127.0.0.1:{zone.agent_port}", "--node-drain-s=30")
+    node = Node("node", tmp_path, *FREE_PORTS, *flags)
+    try:
+        await node.wait_until_running()
+        await zone.start([node.public])
+        await zone.wait_for("agent_status", "L7OK")
+        node.popen.terminate()
+        await zone.wait_for("status", "DRAIN")
+    finally:
+        node.kill()
+
+
+async def _equals(awaitable, expected):
+    return await awaitable == expected
