@@ -1,51 +1,54 @@
-"""The configuration of HAProxy, which is the entry point of a zone in all systems."""
+"""What keeps a zone's address alive in all systems: HAProxy and keepalived, as `edge failover-config` writes them."""
 
-from loadtest.comparison.topology import ADMIN_PORT, PUBLIC_PORT, Zone, other_zones
+import re
+from pathlib import Path
 
-_CONFIG = """
-global
-    maxconn 4000
-    nbthread 1
+from edge.front.haproxy import haproxy_config
+from edge.front.keepalived import keepalived_config
+from loadtest.comparison.topology import (
+    ADMIN_PORT,
+    AGENT_PORT,
+    PUBLIC_PORT,
+    Zone,
+    other_zones,
+    url_of,
+    zone_url,
+)
+from loadtest.nodes.network import Host
 
-defaults
-    mode http
-    option forwardfor
-    http-reuse always
-    timeout connect 300ms
-    timeout check 500ms
-    timeout http-request 10s
-    timeout client 30s
-    timeout server 5s
-    retries 3
-    retry-on all-retryable-errors
-    option redispatch 1
-
-frontend statistics
-    bind {address}:{admin_port}
-    stats enable
-    stats uri /stats
-
-frontend viewers
-    bind {address}:{public_port}
-    default_backend caches
-
-backend caches
-    balance uri
-    hash-type consistent
-    hash-balance-factor 150
-    option allbackups
-    option httpchk GET /readyz
-    default-server check port {admin_port} inter 500ms fastinter 200ms fall 2 rise 2 on-marked-down shutdown-sessions
-{servers}
-"""
+_ONE_THREAD = "global\n    nbthread 1\n"  # all hosts share the processors of one machine
+# Plain caches have no agent. They do not fill from each other either, so a path should stay at one of them.
+_FOR_PLAIN_CACHES = {
+    r" agent-check agent-port \d+ agent-inter \w+": "",
+    r"(?m)^    balance .*$": "    balance uri\n    hash-balance-factor 150",
+}
 
 
-def balancer_config(zone: Zone) -> str:
-    """Uses the caches of the zone, and those of the other zones if none of them is healthy."""
-    backups = [host for other in other_zones(zone) for host in other.caches]
-    servers = "\n".join(
-        f"    server {host.name} {host.address}:{PUBLIC_PORT}{' backup' if host in backups else ''}"
-        for host in (*zone.caches, *backups)
+def balancer_config(zone: Zone, certificate: Path, *, has_plain_caches: bool) -> str:
+    """Ends TLS, and uses the caches of the zone, or the other zones while none of them is ready."""
+    config = haproxy_config(
+        [url_of(host) for host in zone.caches],
+        bind=f"0.0.0.0:{PUBLIC_PORT}",
+        cert_file=str(certificate),
+        ca_file=str(certificate),
+        backups=[zone_url(one) for one in other_zones(zone)],
+        agent_port=AGENT_PORT,
+        stats_bind=f"0.0.0.0:{ADMIN_PORT}",
     )
-    address = zone.balancer.address
-    return _CONFIG.format(address=address, public_port=PUBLIC_PORT, admin_port=ADMIN_PORT, servers=servers)
+    for pattern, replacement in _FOR_PLAIN_CACHES.items() if has_plain_caches else ():
+        config, count = re.subn(pattern, replacement, config)
+        assert count, pattern
+    return _ONE_THREAD + config
+
+
+def floating_config(zone: Zone, host: Host) -> str:
+    """The configuration of keepalived on one of a zone's two load balancers; the first has the address."""
+    return keepalived_config(
+        [one.address for one in zone.balancer_pair],
+        [zone.balancer.address],
+        address=host.address,
+        interface="eth0",
+        port=PUBLIC_PORT,
+        tls=True,
+        user="root",
+    )

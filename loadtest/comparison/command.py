@@ -5,7 +5,7 @@ import shutil
 import signal
 import time
 from collections.abc import Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -18,14 +18,21 @@ from loadtest.comparison.deployment import PROGRAMS
 from loadtest.comparison.figures import Result
 from loadtest.comparison.run import Run, plan_rounds, run_together
 from loadtest.comparison.scenarios import SCENARIOS, Parameters
-from loadtest.comparison.systems import SYSTEMS
+from loadtest.comparison.systems import DEFAULT_SYSTEMS, SYSTEMS
 from loadtest.comparison.table import format_table, with_results
-from loadtest.comparison.verdicts import judge_all, judge_all_monsoon
+from loadtest.comparison.verdicts import judge_all, judge_all_monsoon, judge_all_no_worse
 from loadtest.report.files import write_report
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/comparison.md"
 _DEFAULT = Parameters()
-_PACKAGES = "haproxy nginx-light iproute2 nftables mount util-linux"
+_PACKAGES = "haproxy keepalived curl nginx-light iproute2 nftables mount util-linux"
+
+
+class _Report(msgspec.Struct):
+    """What `--resume` reads of report.json."""
+
+    parameters: Parameters
+    runs: list[Result]
 
 
 @click.command("comparison", context_settings={"show_default": True})
@@ -35,10 +42,18 @@ _PACKAGES = "haproxy nginx-light iproute2 nftables mount util-linux"
     "systems",
     multiple=True,
     type=click.Choice(list(SYSTEMS)),
-    help="Only this one; may be repeated.",
+    help="Only this one; may be repeated.  [default: baseline, edge]",
 )
 @click.option("--seconds", type=click.IntRange(4, 3600), default=_DEFAULT.seconds, help="Length of each run.")
-@click.option("--seed", type=click.IntRange(0), default=_DEFAULT.seed, help="Of the viewers' sessions.")
+@click.option(
+    "--seed", type=click.IntRange(0), default=_DEFAULT.seed, help="The first, of the viewers' sessions."
+)
+@click.option(
+    "--seeds",
+    type=click.IntRange(1, 100),
+    default=_DEFAULT.seeds,
+    help="Runs of each scenario, judged together.",
+)
 @click.option(
     "--demand",
     type=click.FloatRange(0.1, 10),
@@ -56,6 +71,9 @@ _PACKAGES = "haproxy nginx-light iproute2 nftables mount util-linux"
 )
 @click.option("--out", type=click.Path(path_type=Path, file_okay=False), default=Path("build/comparison"))
 @click.option(
+    "--resume", is_flag=True, help="Keep the runs in --out, except those for which the machine was too slow."
+)
+@click.option(
     "--write", is_flag=True, help="Put the table into docs/comparison.md, and draw docs/comparison.svg."
 )
 def comparison_command(
@@ -64,41 +82,53 @@ def comparison_command(
     cores: int | None,
     out: Path,
     *,
+    resume: bool,
     write: bool,
     **options: Any,
 ) -> None:
     """Compare edge with nginx caches behind HAProxy, with the same viewers and faults. Needs root.
 
-    SCENARIO is flash-crowd, node-lost, zone-overload, origin-cut, thin-link or thin-uplink; without one, all are run.
+    SCENARIO is flash-crowd, node-lost, zone-overload, origin-cut, thin-link, thin-uplink, low-latency,
+    balancer-lost or zone-lost; without one, all are run.
     """
     parameters, own_cores = Parameters(**options), len(os.sched_getaffinity(0))
     runs = [
-        Run(scenario, system)
+        Run(scenario, system, seed)
         for scenario in SCENARIOS.values()
+        for seed in range(parameters.seed, parameters.seed + parameters.seeds)
         for system in SYSTEMS.values()
-        if scenario.name in (scenarios or SCENARIOS) and system.name in (systems or SYSTEMS)
+        if scenario.name in (scenarios or SCENARIOS) and system.name in (systems or DEFAULT_SYSTEMS)
     ]
     if write:
-        _check_page(is_standard=parameters == _DEFAULT and len(runs) == len(SCENARIOS) * len(SYSTEMS))
+        _check_page(
+            is_standard=replace(parameters, seconds=_DEFAULT.seconds) == _DEFAULT
+            and not scenarios
+            and not systems
+        )
     _check_machine()
     for number in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is signal.SIG_DFL:
             signal.signal(number, signal.default_int_handler)  # clean up as after Ctrl-C
-    began, results = time.monotonic(), list[Result]()
-    for together in plan_rounds(runs, cores or own_cores):
-        names = ", ".join(f"{run.scenario.name} with {run.system.name}" for run in together)
+    began, results = time.monotonic(), _read_results(parameters, out) if resume else []
+    done = {(one.scenario, one.system, *one.seeds) for one in results}
+    runs = [run for run in runs if (run.scenario.name, run.system.name, run.seed) not in done]
+    rounds = plan_rounds(runs, cores or own_cores)
+    for index, together in enumerate(rounds):
+        names = " and ".join(run.system.name for run in together)
+        now = f"{together[0].scenario.name} with {names}, seed {together[0].seed}"
         click.echo(
-            f"{len(results)} of {len(runs)} runs done after {time.monotonic() - began:.0f} s; now {names}",
+            f"{index} of {len(rounds)} rounds done after {time.monotonic() - began:.0f} s; now {now}",
             err=True,
         )
         results += run_together(together, parameters, out)
+        results.sort(key=lambda one: (list(SCENARIOS).index(one.scenario), list(SYSTEMS).index(one.system)))
         _write_report(results, parameters, out)  # what is done outlasts an interruption
     table = format_table(results)
     click.echo(table, nl=False)
     click.echo(f"Figures and logs are in {out}.", err=True)
     if write:
-        minutes = (time.monotonic() - began) / 60
-        note = f"Measured on {datetime.now(UTC).date()}, on {own_cores} cores, in {minutes:.0f} minutes.\n"
+        runs_of = f"{parameters.seeds} runs of {parameters.seconds} s for each row"
+        note = f"Measured on {datetime.now(UTC).date()}, on {own_cores} cores, with {runs_of}.\n"
         PAGE.write_text(with_results(PAGE.read_text("utf-8"), f"{table}\n{note}"), "utf-8")
         from loadtest.comparison import plot  # noqa: PLC0415  # matplotlib takes a second to import
 
@@ -107,7 +137,7 @@ def comparison_command(
 
 def _check_page(*, is_standard: bool) -> None:
     if not is_standard:
-        hint = "leave out scenarios, --system, --seconds, --seed, --demand and --origin-link"
+        hint = "leave out scenarios, --system, --seed, --seeds, --demand and --origin-link"
         raise ConfigError("--write", "the page shows all runs with the default parameters", hint)
     if not PAGE.is_file():
         raise ConfigError("--write", f"there is no {PAGE}", "run it in a checkout")
@@ -123,6 +153,20 @@ def _check_machine() -> None:
         )
 
 
+def _read_results(parameters: Parameters, out: Path) -> list[Result]:
+    """The runs of the report in `out` that can be judged; raises ConfigError if it is of another comparison."""
+    file = out / "report.json"
+    try:
+        report = msgspec.json.decode(file.read_bytes(), type=_Report)
+    except (OSError, msgspec.DecodeError) as error:
+        raise ConfigError("--resume", f"cannot read {file}: {error}", "leave it out, to begin anew") from None
+    if report.parameters != parameters:
+        raise ConfigError(
+            "--resume", f"{file} has other parameters", f"use the same: {asdict(report.parameters)}"
+        )
+    return [one for one in report.runs if not one.is_too_slow]
+
+
 def _write_report(results: Sequence[Result], parameters: Parameters, out: Path) -> None:
     runs = [
         msgspec.to_builtins(one) | {"stalled_share": one.everyone.stalled_share, "too_slow": one.is_too_slow}
@@ -133,6 +177,7 @@ def _write_report(results: Sequence[Result], parameters: Parameters, out: Path) 
         "parameters": asdict(parameters),
         "runs": runs,
         "aims": judge_all(results),
+        "is_no_worse": judge_all_no_worse(results),
         "monsoon_is_no_worse": judge_all_monsoon(results),
     }
     write_report(report, out)

@@ -4,6 +4,7 @@ import csv
 import http.client
 import shutil
 import socket
+import subprocess
 import sys
 import tempfile
 import time
@@ -16,16 +17,16 @@ import orjson
 from edge.config import Source, load
 from edge.model import ConfigError
 from edge.nginx.config import render
-from loadtest.comparison.balancer import balancer_config
+from loadtest.comparison.balancer import balancer_config, floating_config
+from loadtest.comparison.certificate import write_certificate
 from loadtest.comparison.edge_settings import node_settings, write_cluster_files
 from loadtest.comparison.plain_cache import plain_cache_config
 from loadtest.comparison.scenarios import Trouble
 from loadtest.comparison.systems import System
 from loadtest.comparison.topology import (
+    ADDRESSES,
     ADMIN_PORT,
-    BALANCERS,
     CACHES,
-    HOSTS,
     ORIGIN,
     PUBLIC_PORT,
     STREAM_PATH,
@@ -33,45 +34,56 @@ from loadtest.comparison.topology import (
     ZONES,
     Zone,
     read_ladder,
+    round_trips,
     zone_kbps,
 )
 from loadtest.nodes import network
 from loadtest.nodes.network import Host, Network, run_network
 from loadtest.nodes.program import Program
 
-PROGRAMS = (*network.PROGRAMS, "haproxy", "nginx")
+PROGRAMS = (*network.PROGRAMS, "curl", "haproxy", "keepalived", "nginx")
 _WAIT_S, _REQUEST_S = 120.0, 20.0
 
 
 @contextmanager
-def deploy(system: System, out: Path) -> Iterator["Deployment"]:
+def deploy(system: System, trouble: Trouble, out: Path) -> Iterator["Deployment"]:
     """Start a system without waiting for it. The folder `out` is emptied, and gets configurations and logs."""
     shutil.rmtree(out, ignore_errors=True)
     out.mkdir(parents=True)
+    balancers = [host for zone in ZONES for host in trouble.balancers(zone)]
     with (
         tempfile.TemporaryDirectory(prefix="comparison-") as folder,
-        run_network(HOSTS, (PUBLIC_PORT, ADMIN_PORT)) as hosts,
+        run_network((ORIGIN, *balancers, *CACHES, *VIEWERS), (PUBLIC_PORT, ADMIN_PORT)) as hosts,
         ExitStack() as stack,
     ):
-        yield Deployment(system, hosts, Path(folder), out.resolve(), stack)
+        yield Deployment(system, trouble, hosts, Path(folder), out.resolve(), stack=stack)
 
 
 class Deployment:
     """The programs of a system; `deploy` creates it."""
 
-    def __init__(self, system: System, hosts: Network, folder: Path, out: Path, stack: ExitStack) -> None:
-        self.network, self.out = hosts, out
+    def __init__(
+        self, system: System, trouble: Trouble, hosts: Network, folder: Path, out: Path, *, stack: ExitStack
+    ) -> None:
+        self.trouble, self.network, self.out = trouble, hosts, out
+        self.certificate = write_certificate(folder)
         self._system, self._folder, self._stack = system, folder, stack
         self._programs: list[tuple[Host, Program, Path]] = []  # with their logs
         self._ladder = read_ladder()
         self._token = write_cluster_files(folder)
-        self._start_edge(ORIGIN, "origin", f"--bind={ORIGIN.address}:{PUBLIC_PORT}")
+        self._balancers = [host for zone in ZONES for host in trouble.balancers(zone)]
+        for near, far, rtt_ms in round_trips():
+            hosts.delay(near, far, rtt_ms / 2)
+            hosts.delay(far, near, rtt_ms / 2)
+        if trouble.is_low_latency:
+            self.start(ORIGIN, "origin", sys.executable, "-m", "loadtest.comparison.low_latency_origin")
+        else:
+            self._start_edge(ORIGIN, "origin", f"--bind={ORIGIN.address}:{PUBLIC_PORT}")
         for zone in ZONES:
-            hosts.limit((zone.balancer, *zone.caches), VIEWERS, zone_kbps(self._ladder))
+            hosts.limit(zone.servers, VIEWERS, zone_kbps(self._ladder))
             for host in zone.caches:
                 self._start_cache(host, zone)
-            config = self._write(f"{zone.balancer.name}.haproxy.cfg", balancer_config(zone))
-            self.start(zone.balancer, "haproxy", "haproxy", "-db", "-f", config)
+            self._start_balancers(zone)
 
     @property
     def path(self) -> str:
@@ -103,20 +115,27 @@ class Deployment:
                 raise ConfigError(self._system.name, f"a program on {host.name} has ended", f"see {log}")
 
     def wait_until_ready(self) -> None:
-        """Wait until the origin answers, nodes know each other, and load balancers use all caches."""
+        """Wait until the origin answers, nodes know each other, and load balancers use all caches and zones."""
         self.wait_until(lambda: self._get(ORIGIN, PUBLIC_PORT, "/_origin/requests") != b"", "the origin")
         if self._system.edge_settings is not None:
             self.wait_until(lambda: all(map(self._knows_all_nodes, CACHES)), "the nodes to join")
-        self.wait_until(lambda: all(map(self._uses_all_caches, BALANCERS)), "the health checks")
+        self.wait_until(lambda: all(map(self._uses_all_servers, self._balancers)), "the health checks")
+        self.wait_until(lambda: all(map(self._first_has_address, ZONES)), "keepalived")
 
-    def cache_states(self, balancer: Host) -> dict[str, str]:
-        """The state of each cache at a load balancer, such as UP or DOWN, by name."""
-        return {row["svname"]: row["status"] for row in self._statistics(balancer)}
+    def is_down(self, balancer: Host, cache: Host) -> bool:
+        """Whether the health checks of a load balancer have given up a cache."""
+        name = f"{cache.address}:{PUBLIC_PORT}"
+        return any(row["svname"] == name and row["status"] == "DOWN" for row in self._statistics(balancer))
 
-    def cause(self, trouble: Trouble) -> None:
-        """Begin the faults of a scenario."""
+    def cause_trouble(self) -> None:
+        """Begin the faults of the scenario."""
+        trouble = self.trouble
         if trouble.cut:
             self.network.disconnect(*trouble.cut)
+        if any(trouble.killed == zone.balancer_pair[:1] for zone in ZONES):
+            self.network.set_cable(trouble.killed[0], plugged=False)  # its address must stay reachable
+        elif trouble.killed:
+            self.network.disconnect(trouble.killed, ADDRESSES)
         for host, program, _ in self._programs:
             if host in trouble.killed:
                 program.kill()
@@ -130,10 +149,29 @@ class Deployment:
 
     def save_statistics(self) -> None:
         """Write the statistics of load balancers and the metrics of nodes beside the logs."""
-        for host in BALANCERS:
+        for host in self._balancers:
             (self.out / f"{host.name}.csv").write_bytes(self._get(host, ADMIN_PORT, "/stats;csv"))
         for host in CACHES if self._system.edge_settings is not None else ():
             (self.out / f"{host.name}.metrics").write_bytes(self._get(host, ADMIN_PORT, "/metrics"))
+
+    def _start_balancers(self, zone: Zone) -> None:
+        hosts, is_plain = self.trouble.balancers(zone), self._system.edge_settings is None
+        config = balancer_config(zone, self.certificate, has_plain_caches=is_plain)
+        for host in hosts:
+            self.start(
+                host, "haproxy", "haproxy", "-db", "-f", self._write(f"{host.name}.haproxy.cfg", config)
+            )
+        if hosts == zone.balancer_pair:
+            self.network.join_segment(hosts, (zone.balancer,))
+            for host in hosts:
+                file, pid = (
+                    self._write(f"{host.name}.keepalived.conf", floating_config(zone, host)),
+                    self._folder / host.name,
+                )
+                options = "--dont-fork", "--log-console", "--no-syslog", "--vrrp", f"--use-file={file}"
+                self.start(
+                    host, "keepalived", "keepalived", *options, f"--pid={pid}.pid", f"--vrrp_pid={pid}.vrrp"
+                )
 
     def _start_cache(self, host: Host, zone: Zone) -> None:
         folder = self._folder / host.name
@@ -159,9 +197,28 @@ class Deployment:
         usable = [one for one in members if one["status"] == "alive" and one["load"]]
         return len(usable) == len(CACHES)
 
-    def _uses_all_caches(self, balancer: Host) -> bool:
-        rows = self._statistics(balancer)
-        return sum(row["status"] == "UP" and row["check_status"] == "L7OK" for row in rows) == len(CACHES)
+    def _uses_all_servers(self, balancer: Host) -> bool:
+        checked = [row for row in self._statistics(balancer) if row["check_status"]]
+        return bool(checked) and all(
+            row["status"] == "UP" and row["check_status"].endswith("L7OK") for row in checked
+        )
+
+    def _first_has_address(self, zone: Zone) -> bool:
+        """Whether the load balancer that will fail is the only one with the zone's address."""
+
+        def has_address(host: Host) -> bool:
+            command = [
+                *self.network.command_prefix(host),
+                "ip",
+                "address",
+                "show",
+                "to",
+                zone.balancer.address,
+            ]
+            return bool(subprocess.run(command, capture_output=True, timeout=_REQUEST_S, check=True).stdout)
+
+        first, *others = self.trouble.balancers(zone)
+        return not others or (has_address(first) and not any(map(has_address, others)))
 
     def _statistics(self, balancer: Host) -> Iterator[dict[str, str]]:
         return csv.DictReader(self._get(balancer, ADMIN_PORT, "/stats;csv").decode().splitlines())

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from loadtest.comparison.topology import (
     ADMIN_PORT,
-    BALANCERS,
+    AGENT_PORT,
     ORIGIN,
     PUBLIC_PORT,
     VIEWERS,
@@ -17,6 +17,7 @@ from loadtest.comparison.topology import (
     Zone,
     url_of,
     zone_kbps,
+    zone_url,
 )
 from loadtest.nodes.network import Host
 
@@ -50,9 +51,14 @@ def node_settings(host: Host, zone: Zone, ladder: Ladder, folder: Path) -> dict[
         "gossip.seeds": ",".join(f"{one.caches[0].address}:{_GOSSIP_PORT}" for one in ZONES),
         "gossip.keys_file": str(folder / "cluster.key"),
         "public.bind": f"{host.address}:{PUBLIC_PORT}",
+        "public.zone_advertise": zone_url(zone),
+        "public.agent_bind": f"{host.address}:{AGENT_PORT}",
+        "steering.enabled": "true",
         "admin.bind": f"{host.address}:{ADMIN_PORT}",
         "admin.token_file": str(folder / "admin.token"),
-        "routing.trusted_proxies": ",".join(one.address for one in BALANCERS),
+        "routing.trusted_proxies": ",".join(
+            one.address for each in ZONES for one in (each.balancer, *each.balancer_pair)
+        ),
         "routing.places_file": str(folder / "places"),
         "cache.origin": url_of(ORIGIN),
         "cache.backend": "nginx",

@@ -1,13 +1,15 @@
 """The configuration of the baseline's caches: nginx without `edge`."""
 
+import re
 from pathlib import Path
 
 from jinja2 import Template
 
-from loadtest.comparison.topology import ADMIN_PORT, ORIGIN, PUBLIC_PORT, Zone, other_zones
+from edge.demo.origin import media, playlist
+from loadtest.comparison.topology import ORIGIN, PUBLIC_PORT, STREAM_PATH, Zone, other_zones, zone_url
 from loadtest.nodes.network import Host
 
-_PEER_PORT = 7783
+_PEER_PORT = 7784
 _CONFIG = Path(__file__).with_name("plain_cache.conf.j2")
 
 
@@ -22,5 +24,16 @@ def plain_cache_config(host: Host, zone: Zone, folder: Path) -> str:
         backups=backups,
         public_port=PUBLIC_PORT,
         peer_port=_PEER_PORT,
-        admin_port=ADMIN_PORT,
+        stream_path=STREAM_PATH,
+        multivariant=redundant_playlist(zone),
     )
+
+
+def redundant_playlist(zone: Zone) -> str:
+    """The origin's multivariant playlist with copies of all renditions in the other zones, the nearest first."""
+    text = playlist.multivariant(media.load())
+    renditions, folder = text[text.index("#EXT-X-MEDIA:") :], STREAM_PATH.rpartition("/")[0]
+    for other in other_zones(zone):
+        copy = re.sub(r"[\w-]+/playlist\.m3u8", rf"{zone_url(other)}{folder}/\g<0>", renditions)
+        text += copy.replace('"audio"', f'"audio-{other.name}"')
+    return text

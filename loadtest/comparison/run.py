@@ -15,7 +15,7 @@ from loadtest.comparison.figures import Result, add_playback
 from loadtest.comparison.processors import busiest_share, read_ticks
 from loadtest.comparison.scenarios import Parameters, Scenario
 from loadtest.comparison.systems import System
-from loadtest.comparison.topology import CACHES, ORIGIN, TROUBLED, ZONES, Zone, other_zones, url_of
+from loadtest.comparison.topology import CACHES, ORIGIN, TROUBLED, ZONES, Zone, other_zones, zone_url
 from loadtest.comparison.viewers import Audience, Files, files_of, write_whole
 
 # Time for the viewers' worker processes to start. It grows with the time that all other programs took.
@@ -24,17 +24,18 @@ _SEGMENT_S = 2  # runs begin with a segment, so that faults always hit the strea
 
 
 class Run(NamedTuple):
-    """One scenario with one system."""
+    """One scenario with one system and one seed."""
 
     scenario: Scenario
     system: System
+    seed: int
 
 
 def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
-    """The runs in their order, in groups of one scenario that fit the cores; a run that does not fit is alone."""
+    """The runs in their order, in groups of one scenario and seed that fit the cores; a larger run is alone."""
     rounds: list[list[Run]] = []
     for run in runs:
-        is_same = bool(rounds) and rounds[-1][0].scenario == run.scenario
+        is_same = bool(rounds) and (rounds[-1][0].scenario, rounds[-1][0].seed) == (run.scenario, run.seed)
         if not is_same or sum(one.system.cores for one in (*rounds[-1], run)) > cores:
             rounds.append([])
         rounds[-1].append(run)
@@ -42,11 +43,12 @@ def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
 
 
 def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list[Result]:
-    """Run all at the same time, with logs in `out`/SCENARIO/SYSTEM; raises ConfigError if a program fails."""
+    """Run all at the same time, with logs in `out`/SCENARIO/SYSTEM/SEED; raises ConfigError if a program fails."""
     with ExitStack() as stack:
         started, since = [], time.monotonic()
         for run in runs:
-            deployment = stack.enter_context(deploy(run.system, out / run.scenario.name / run.system.name))
+            folder = out / run.scenario.name / run.system.name / str(run.seed)
+            deployment = stack.enter_context(deploy(run.system, run.scenario.trouble(parameters), folder))
             started.append(_StartedRun(run, parameters, deployment))
         for one in started:
             one.wait_until_ready()
@@ -61,7 +63,7 @@ def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list
             for one in started:
                 one.deployment.check_programs()
                 if second == parameters.trouble_at_s:
-                    one.deployment.cause(one.trouble)
+                    one.deployment.cause_trouble()
         for one in started:
             one.count_origin()  # before anything waits, since caches go on fetching
         return [one.result(busiest_share(samples)) for one in started]
@@ -69,7 +71,7 @@ def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list
 
 class _StartedRun:
     def __init__(self, run: Run, parameters: Parameters, deployment: Deployment) -> None:
-        self.deployment, self.trouble = deployment, run.scenario.trouble(parameters)
+        self.deployment = deployment
         self._run, self._parameters = run, parameters
         self._files = {zone: self._start_viewers(zone) for zone in ZONES}
         self._origin_requests = self._origin_bytes = 0
@@ -97,6 +99,7 @@ class _StartedRun:
         return Result(
             scenario=self._run.scenario.name,
             system=self._run.system.name,
+            seeds=(self._run.seed,),
             everyone=add_playback(list(reports.values())),
             troubled=add_playback([reports[TROUBLED]]),
             elsewhere=add_playback([reports[zone] for zone in other_zones(TROUBLED)]),
@@ -107,16 +110,17 @@ class _StartedRun:
         )
 
     def _start_viewers(self, zone: Zone) -> Files:
-        before, after = self.trouble.viewers(zone)
+        before, after = self.deployment.trouble.viewers(zone)
         audience = Audience(
-            url=url_of(zone.balancer),
-            backups=tuple(url_of(one.balancer) for one in other_zones(zone)),
+            url=zone_url(zone),
+            backups=tuple(map(zone_url, other_zones(zone))),
             path=self.deployment.path,
+            ca_file=str(self.deployment.certificate),
             before=before,
             after=after,
             change_at_s=self._parameters.trouble_at_s,
             seconds=self._parameters.seconds,
-            seed=self._parameters.seed * len(ZONES) + ZONES.index(zone),
+            seed=self._run.seed * len(ZONES) + ZONES.index(zone),
         )
         files = files_of(self.deployment.out / f"{zone.viewers.name}.json")
         files.audience.write_bytes(msgspec.json.encode(audience))

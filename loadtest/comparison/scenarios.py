@@ -3,11 +3,12 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from loadtest.comparison.topology import HOSTS, ORIGIN, TROUBLED, ZONE_CAPACITY, Zone
+from loadtest.comparison.topology import ADDRESSES, ORIGIN, TROUBLED, ZONE_CAPACITY, Zone
 from loadtest.nodes.network import Hosts
 
 _USUAL = 0.5  # of a zone's bandwidth
 _CROWD_BEFORE, _CROWD = 0.1, 0.8
+_LOW_LATENCY = 0.25  # each of these viewers sends four times as many requests
 _TROUBLE_AT = 0.25  # of the length of a run
 TENTH, NO_WORSE = 0.1, 1.0
 
@@ -17,7 +18,8 @@ class Parameters:
     """What a user can change; it applies to all systems."""
 
     seconds: int = 60  # of each run
-    seed: int = 1
+    seed: int = 1  # the first
+    seeds: int = 3  # how many
     demand: float = 1.3  # in zone-overload, as a share of the zone's bandwidth
     origin_link: float = 0.4  # in thin-link and thin-uplink, as a share of the sum of all renditions
 
@@ -34,10 +36,15 @@ class Trouble:
     demand_before: float = _USUAL  # in each zone
     demand_troubled: float = _USUAL  # afterwards, in the troubled zone
     demand_elsewhere: float = _USUAL
-    killed: Hosts = ()
+    is_low_latency: bool = False  # the stream, during the whole run
+    killed: Hosts = ()  # they lose power, so they do not even refuse connections
     cut: tuple[Hosts, Hosts] | None = None
     origin_link: float | None = None  # to the troubled zone, as a share of the sum of all renditions
     link_ends: tuple[Hosts, Hosts] = ((ORIGIN,), TROUBLED.caches)  # from which hosts it leads to which
+
+    def balancers(self, zone: Zone) -> Hosts:
+        """The hosts with a zone's HAProxy. A second one would be idle unless the first fails alone."""
+        return zone.balancer_pair if self.killed == zone.balancer_pair[:1] else (zone.balancer,)
 
     def viewers(self, zone: Zone) -> tuple[int, int]:
         """The viewers of a zone before and after."""
@@ -60,9 +67,20 @@ def _flash_crowd(_: Parameters) -> Trouble:
 
 
 def _node_lost(_: Parameters) -> Trouble:
-    """As after a power failure, the host does not even refuse connections."""
-    lost = TROUBLED.caches[:1]
-    return Trouble(killed=lost, cut=(lost, tuple(host for host in HOSTS if host not in lost)))
+    return Trouble(killed=TROUBLED.caches[:1])
+
+
+def _balancer_lost(_: Parameters) -> Trouble:
+    return Trouble(killed=TROUBLED.balancer_pair[:1])
+
+
+def _zone_lost(_: Parameters) -> Trouble:
+    return Trouble(killed=TROUBLED.servers)
+
+
+def _low_latency(_: Parameters) -> Trouble:
+    share = _LOW_LATENCY
+    return Trouble(is_low_latency=True, demand_before=share, demand_troubled=share, demand_elsewhere=share)
 
 
 def _zone_overload(parameters: Parameters) -> Trouble:
@@ -79,8 +97,8 @@ def _thin_link(parameters: Parameters) -> Trouble:
 
 def _thin_uplink(parameters: Parameters) -> Trouble:
     """No other zone can help, with fills or by serving viewers."""
-    inside = (TROUBLED.balancer, *TROUBLED.caches, TROUBLED.viewers)
-    outside = tuple(host for host in HOSTS if host not in inside)
+    inside = (*TROUBLED.servers, TROUBLED.viewers)
+    outside = tuple(host for host in ADDRESSES if host not in inside)
     return Trouble(origin_link=parameters.origin_link, link_ends=(outside, inside))
 
 
@@ -93,5 +111,8 @@ SCENARIOS = {
         Scenario("origin-cut", TENTH, _origin_cut, "the origin is cut off"),
         Scenario("thin-link", TENTH, _thin_link, "thin link to the origin"),
         Scenario("thin-uplink", TENTH, _thin_uplink, "thin link to everything"),
+        Scenario("low-latency", NO_WORSE, _low_latency, "low latency, no fault"),
+        Scenario("balancer-lost", NO_WORSE, _balancer_lost, "a load balancer loses power"),
+        Scenario("zone-lost", NO_WORSE, _zone_lost, "the zone loses power"),
     )
 }

@@ -28,3 +28,4 @@ SYSTEMS = {
         NO_MONSOON,
     )
 }
+DEFAULT_SYSTEMS = (BASELINE.name, EDGE.name)

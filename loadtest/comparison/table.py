@@ -4,17 +4,17 @@ import re
 from collections.abc import Sequence
 
 from edge.model import ConfigError
-from loadtest.comparison.figures import Result
+from loadtest.comparison.figures import Result, add_seeds
 from loadtest.comparison.scenarios import NO_WORSE, SCENARIOS
-from loadtest.comparison.systems import EDGE, NO_MONSOON
-from loadtest.comparison.verdicts import judge_all, judge_all_monsoon
+from loadtest.comparison.systems import BASELINE, EDGE, NO_MONSOON
+from loadtest.comparison.verdicts import Verdict, judge, judge_all_monsoon, pairs, worse_figures
 
 _COLUMNS = (  # title, and whether it has numbers
     ("scenario", False),
     ("system", False),
     ("stalled", True),
     ("failed starts", True),
-    ("start p50 / p99, s", True),
+    ("start p50 / p95, s", True),
     ("kbit/s", True),
     ("elsewhere", True),
     ("origin requests", True),
@@ -25,11 +25,11 @@ _BEGIN, _END = "<!-- results: `make comparison ARGS=--write` -->\n", "<!-- end o
 
 
 def format_table(results: Sequence[Result]) -> str:
-    """A row for each run, with aligned columns."""
+    """A row for each scenario and system, with aligned columns."""
     aims = _aims(results)
     rows = [
         [title for title, _ in _COLUMNS],
-        *(_row(one, aims.get((one.scenario, one.system), "")) for one in results),
+        *(_row(one, aims.get((one.scenario, one.system), "")) for one in add_seeds(results)),
     ]
     widths = [max(len(row[index]) for row in rows) for index in range(len(_COLUMNS))]
     layout = [(width, is_number) for width, (_, is_number) in zip(widths, _COLUMNS, strict=True)]
@@ -55,12 +55,18 @@ def with_results(page: str, results: str) -> str:
 
 def _aims(results: Sequence[Result]) -> dict[tuple[str, str], str]:
     """The verdicts in words, by scenario and system."""
-    aims = {
-        (name, EDGE.name): f"{'no worse' if SCENARIOS[name].aim == NO_WORSE else 'a tenth'}: {verdict}"
-        for name, verdict in judge_all(results).items()
-    }
+    aims = {(name, EDGE.name): _in_words(*pair) for name, pair in pairs(results, BASELINE.name).items()}
     harms = judge_all_monsoon(results).items()
     return aims | {(name, NO_MONSOON.name): f"edge is no worse: {verdict}" for name, verdict in harms}
+
+
+def _in_words(edge: Result, baseline: Result) -> str:
+    verdict, aim = judge(NO_WORSE, edge, baseline), SCENARIOS[edge.scenario].aim
+    if verdict is Verdict.MISSED:
+        return f"no worse: missed in {', '.join(worse_figures(edge, baseline))}"
+    if verdict is Verdict.MET and aim != NO_WORSE:
+        return f"no worse: met; a tenth: {judge(aim, edge, baseline)}"
+    return f"no worse: {verdict}"
 
 
 def _row(result: Result, aim: str) -> list[str]:
@@ -70,7 +76,7 @@ def _row(result: Result, aim: str) -> list[str]:
         result.system + (" (machine too slow)" if result.is_too_slow else ""),
         f"{seen.stalled_share:.2%}",
         f"{seen.failed_starts} of {seen.sessions}",
-        f"{seen.start_p50_ms / 1000:.2f} / {seen.start_p99_ms / 1000:.2f}",
+        f"{seen.start_p50_ms / 1000:.2f} / {seen.start_p95_ms / 1000:.2f}",
         f"{seen.bitrate_kbps:,.0f}",
         f"{result.elsewhere.bitrate_kbps:,.0f}",
         f"{result.origin_requests:,}",

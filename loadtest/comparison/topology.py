@@ -1,5 +1,6 @@
 """The hosts and links, which are the same for all systems and scenarios."""
 
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from edge.demo.origin.media import load
@@ -7,17 +8,26 @@ from loadtest.nodes.network import Host, Hosts
 
 PUBLIC_PORT = 7780  # of load balancers, caches and the origin
 ADMIN_PORT = 7701  # of nodes and load balancers
+AGENT_PORT = 7783  # of nodes, for HAProxy
+VIEWER_RTT_MS = 100  # to their own zone; that between zones is added to the others
+ZONE_RTT_MS = 20  # between zones, and to the origin
 STREAM_PATH = "/live/main.m3u8"
-ZONE_CAPACITY = 40  # viewers at the highest bitrate who fill a zone's bandwidth
+ZONE_CAPACITY = 24  # viewers at the highest bitrate who fill a zone's bandwidth
 
 
 class Zone(NamedTuple):
     """The hosts of one city."""
 
     name: str
-    balancer: Host
+    balancer: Host  # has the zone's address
     caches: Hosts
     viewers: Host
+    balancer_pair: Hosts  # in its place where a load balancer fails; the zone's address floats between them
+
+    @property
+    def servers(self) -> Hosts:
+        """All addresses in the zone's data centre."""
+        return (self.balancer, *self.balancer_pair, *self.caches)
 
 
 class Ladder(NamedTuple):
@@ -31,7 +41,8 @@ def _zone(name: str, region: str, subnet: int) -> Zone:
     def host(suffix: str, number: int) -> Host:
         return Host(f"{name}-{suffix}", name, region, "", f"10.77.{subnet}.{number}")
 
-    return Zone(name, host("lb", 10), (host("1", 1), host("2", 2)), host("viewers", 100))
+    pair = host("lb-1", 11), host("lb-2", 12)
+    return Zone(name, host("lb", 10), (host("1", 1), host("2", 2)), host("viewers", 100), pair)
 
 
 ZONES = (_zone("mumbai", "west", 1), _zone("pune", "west", 2), _zone("delhi", "north", 3))
@@ -40,7 +51,7 @@ ORIGIN = Host("origin", "", "", "", "10.77.250.1")
 CACHES = tuple(host for zone in ZONES for host in zone.caches)
 BALANCERS = tuple(zone.balancer for zone in ZONES)
 VIEWERS = tuple(zone.viewers for zone in ZONES)
-HOSTS = (ORIGIN, *BALANCERS, *CACHES, *VIEWERS)
+ADDRESSES = (ORIGIN, *(host for zone in ZONES for host in zone.servers), *VIEWERS)
 
 
 def other_zones(zone: Zone) -> list[Zone]:
@@ -49,8 +60,22 @@ def other_zones(zone: Zone) -> list[Zone]:
     return sorted(others, key=lambda one: one.balancer.region != zone.balancer.region)
 
 
+def round_trips() -> Iterator[tuple[Hosts, Hosts, int]]:
+    """Each two groups of hosts that are apart, and the milliseconds of a round trip between them."""
+    for index, zone in enumerate(ZONES):
+        later = tuple(host for other in ZONES[index + 1 :] for host in other.servers)
+        yield zone.servers, (ORIGIN, *later), ZONE_RTT_MS
+        for other in ZONES:
+            yield (zone.viewers,), other.servers, VIEWER_RTT_MS + (0 if other == zone else ZONE_RTT_MS)
+
+
+def zone_url(zone: Zone) -> str:
+    """The URL at which viewers reach a zone, without a path."""
+    return f"https://{zone.balancer.address}:{PUBLIC_PORT}"
+
+
 def url_of(host: Host) -> str:
-    """The URL at which a host serves the stream, without a path."""
+    """The URL at which a cache or the origin serves the stream, without a path."""
     return f"http://{host.address}:{PUBLIC_PORT}"
 
 

@@ -1,13 +1,16 @@
-"""Whether `edge` meets the aim of a scenario."""
+"""Whether `edge` is no worse than the baseline, and meets the aim of a scenario. All seeds are judged together."""
 
 from collections.abc import Sequence
 from enum import StrEnum
 
-from loadtest.comparison.figures import Result
+from loadtest.comparison.figures import Result, add_seeds
 from loadtest.comparison.scenarios import NO_WORSE, SCENARIOS
 from loadtest.comparison.systems import BASELINE, EDGE, NO_MONSOON
+from loadtest.comparison.topology import VIEWER_RTT_MS
 
-RESOLUTION = 0.001  # of the viewers' time, about 3 s in a run; smaller differences are chance
+RESOLUTION = 0.001  # of the viewers' time, about 2 s in a run; smaller differences are chance
+# Times to start come in steps of a round trip. One more for most viewers must show; the slowest vary by one.
+_START_P50_MS, _START_P95_MS = VIEWER_RTT_MS / 2, VIEWER_RTT_MS
 _BITRATE_MIN = 0.97  # of the other run's; sessions begin at different points of a segment
 
 
@@ -20,43 +23,60 @@ class Verdict(StrEnum):
     TOO_SLOW = "not judged, since the machine was too slow"
 
 
+def worse_figures(edge: Result, other: Result) -> list[str]:
+    """The figures of all viewers in which `edge` is worse than another system."""
+    ours, theirs = edge.everyone, other.everyone
+    is_worse = {
+        "stalls": ours.stalled_share > theirs.stalled_share + RESOLUTION,
+        "failed starts": ours.failed_starts > theirs.failed_starts,
+        "time to start": ours.start_p50_ms > theirs.start_p50_ms + _START_P50_MS
+        or ours.start_p95_ms > theirs.start_p95_ms + _START_P95_MS,
+    }
+    return [name for name, worse in is_worse.items() if worse]
+
+
 def judge(aim: float, edge: Result, baseline: Result) -> Verdict:
-    """Compare the stalled time of all viewers; `aim` is the most for `edge`, as a multiple of the baseline's."""
+    """`edge` must be no worse in any figure; `aim` is its most stalled time, as a multiple of the baseline's."""
     if edge.is_too_slow or baseline.is_too_slow:
         return Verdict.TOO_SLOW
-    ours, theirs = edge.everyone.stalled_share, baseline.everyone.stalled_share
+    if worse_figures(edge, baseline):
+        return Verdict.MISSED
     if aim == NO_WORSE:
-        return Verdict.MET if ours <= theirs + RESOLUTION else Verdict.MISSED
+        return Verdict.MET
+    ours, theirs = edge.everyone.stalled_share, baseline.everyone.stalled_share
     if max(ours, theirs) <= RESOLUTION:
         return Verdict.TIE
     return Verdict.MET if ours <= aim * theirs else Verdict.MISSED
 
 
 def judge_monsoon(edge: Result, without: Result) -> Verdict:
-    """Whether monsoon mode adds no stalls and no failed starts, and costs viewers outside the troubled zone nothing."""
+    """Whether monsoon mode makes no figure worse, and costs viewers outside the troubled zone no bitrate."""
     verdict = judge(NO_WORSE, edge, without)
-    is_harmless = (
-        edge.everyone.failed_starts <= without.everyone.failed_starts
-        and edge.elsewhere.bitrate_kbps >= _BITRATE_MIN * without.elsewhere.bitrate_kbps
-    )
+    is_harmless = edge.elsewhere.bitrate_kbps >= _BITRATE_MIN * without.elsewhere.bitrate_kbps
     return Verdict.MISSED if verdict is Verdict.MET and not is_harmless else verdict
 
 
 def judge_all(results: Sequence[Result]) -> dict[str, Verdict]:
-    """The verdict of each scenario that has run with both `edge` and the baseline."""
-    return {name: judge(SCENARIOS[name].aim, *pair) for name, pair in _pairs(results, BASELINE.name).items()}
+    """For each scenario that has run with both `edge` and the baseline: whether `edge` meets its aim."""
+    return {name: judge(SCENARIOS[name].aim, *pair) for name, pair in pairs(results, BASELINE.name).items()}
+
+
+def judge_all_no_worse(results: Sequence[Result]) -> dict[str, Verdict]:
+    """For the same scenarios: whether `edge` is no worse."""
+    return {name: judge(NO_WORSE, *pair) for name, pair in pairs(results, BASELINE.name).items()}
 
 
 def judge_all_monsoon(results: Sequence[Result]) -> dict[str, Verdict]:
     """The verdict of each scenario that has run with and without monsoon mode."""
-    return {name: judge_monsoon(*pair) for name, pair in _pairs(results, NO_MONSOON.name).items()}
+    return {name: judge_monsoon(*pair) for name, pair in pairs(results, NO_MONSOON.name).items()}
 
 
-def _pairs(results: Sequence[Result], other: str) -> dict[str, tuple[Result, Result]]:
-    """By scenario: the results of `edge` and of another system."""
-    by_run = {(one.scenario, one.system): one for one in results}
+def pairs(results: Sequence[Result], other: str) -> dict[str, tuple[Result, Result]]:
+    """By scenario: the results of `edge` and of another system, if both have run with the same seeds."""
+    by_run = {(one.scenario, one.system): one for one in add_seeds(results)}
+    found = {name: (by_run.get((name, EDGE.name)), by_run.get((name, other))) for name in SCENARIOS}
     return {
-        name: (by_run[name, EDGE.name], by_run[name, other])
-        for name in SCENARIOS
-        if (name, EDGE.name) in by_run and (name, other) in by_run
+        name: (ours, theirs)
+        for name, (ours, theirs) in found.items()
+        if ours and theirs and ours.seeds == theirs.seeds
     }

@@ -13,9 +13,10 @@ import msgspec
 
 from loadtest.drive.coordination import Start
 from loadtest.drive.run import Setting, drive
+from loadtest.player.access import Access
 from loadtest.scenario.load import parse
 
-_SESSION_S = 120  # mean length; short, so that sessions begin during every fault
+_SESSION_S = 60  # mean length; short, so that sessions begin during every fault
 _CROWD_S = 10
 _WAIT_S = 600.0  # for the start, and for the end of the other zones
 _SCENARIO = """
@@ -31,6 +32,7 @@ class Audience(msgspec.Struct, frozen=True, kw_only=True):
     url: str
     backups: tuple[str, ...]
     path: str
+    ca_file: str
     before: int
     after: int
     change_at_s: float
@@ -90,6 +92,7 @@ def _setting(audience: Audience) -> Setting:
         urls=(audience.url,),
         backups=audience.backups,
         path=audience.path,
+        access=Access(ca_file=audience.ca_file),
         route=False,
         viewers=peak,
         workers=1,

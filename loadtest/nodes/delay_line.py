@@ -12,6 +12,7 @@ import sys
 import time
 from collections import deque
 from contextlib import suppress
+from pathlib import Path
 
 # From linux/if_tun.h.
 _TUNSETIFF, _TUNSETOFFLOAD = 0x400454CA, 0x400454D0
@@ -55,8 +56,11 @@ def delay_packets(device: int, delay_s: float) -> None:
 def main(name: str, delay_ms: float) -> None:
     """Create the device and serve it."""
     device = open_device(name)
-    with suppress(PermissionError):
+    with suppress(OSError):
         os.nice(_NICENESS)
+        Path("/proc/self/autogroup").write_text(
+            str(_NICENESS)
+        )  # the kernel may schedule each session as a whole
     os.write(sys.stdout.fileno(), b"ready\n")
     delay_packets(device, delay_ms / 1000)
 

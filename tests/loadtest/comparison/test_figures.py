@@ -3,45 +3,29 @@
 import pytest
 from msgspec.structs import replace
 
+from comparison_results import result
 from edge.model import ConfigError
 from loadtest.comparison.command import PAGE
-from loadtest.comparison.figures import Playback, Result, add_playback
+from loadtest.comparison.figures import add_playback, add_seeds
+from loadtest.comparison.plain_cache import redundant_playlist
 from loadtest.comparison.plot import draw
 from loadtest.comparison.processors import Ticks, busiest_share
 from loadtest.comparison.run import Run, plan_rounds
 from loadtest.comparison.scenarios import NO_WORSE, SCENARIOS, TENTH, Parameters
 from loadtest.comparison.systems import SYSTEMS
 from loadtest.comparison.table import format_table, with_results
-from loadtest.comparison.topology import TROUBLED, ZONES, read_ladder, zone_kbps
+from loadtest.comparison.topology import (
+    ORIGIN,
+    TROUBLED,
+    ZONES,
+    read_ladder,
+    round_trips,
+    zone_kbps,
+    zone_url,
+)
 from loadtest.comparison.verdicts import Verdict, judge, judge_all, judge_monsoon
 from loadtest.player.histograms import Histogram
-
-
-def result(system, stalled_s, *, waited_s=0.0, scenario="thin-link", **fields):
-    """A run in which viewers spent 1,000 s."""
-    seen = Playback(
-        sessions=90,
-        failed_starts=2,
-        watched_s=1000 - waited_s,
-        stalled_s=stalled_s,
-        waited_s=waited_s,
-        overdue_s=waited_s,
-        bitrate_kbps=1234.4,
-        start_p50_ms=50,
-        start_p99_ms=1500,
-    )
-    usual = Result(
-        scenario=scenario,
-        system=system,
-        everyone=seen,
-        troubled=seen,
-        elsewhere=replace(seen, bitrate_kbps=1500),
-        origin_requests=1100,
-        origin_bytes=60_000_000,
-        lateness_p99_ms=5,
-        busy_share=0.5,
-    )
-    return replace(usual, **fields)
+from loadtest.player.hls_playlists import parse_multivariant
 
 
 def report(watched_s, stalled_s, waited_s, kbps, starts_s):
@@ -60,14 +44,14 @@ def cells(table):
 def test_zones_count_by_the_time_of_their_viewers():
     both = add_playback([report(300, 0, 10, 1600, [0.1, 0.1, 0.1]), report(150, 50, 40, 400, [3.0])])
     assert (both.sessions, both.failed_starts) == (6, 2)
-    assert both.stalled_share == pytest.approx((50 + 50 - 3 * 0.1 - 1) / 500, rel=0.001)
+    assert both.stalled_share == pytest.approx((50 + 50 - 3 * 0.1 - 2) / 500, rel=0.001)
     assert both.bitrate_kbps == pytest.approx(1300)
     assert (both.start_p50_ms, both.start_p99_ms) == pytest.approx((100, 3000), rel=0.02)
 
 
 def test_only_the_wait_beyond_a_usual_start_counts_as_stalled():
-    assert add_playback([report(99, 0, 1, 400, [0.2, 0.8])]).stalled_share == pytest.approx(0, abs=1e-4)
-    assert add_playback([report(90, 0, 10, 400, [0.5, 9.5])]).stalled_share == pytest.approx(0.085, abs=1e-4)
+    assert add_playback([report(98, 0, 2, 400, [0.2, 1.8])]).stalled_share == pytest.approx(0, abs=1e-4)
+    assert add_playback([report(90, 0, 10, 400, [0.5, 9.5])]).stalled_share == pytest.approx(0.075, abs=1e-4)
 
 
 def test_viewers_who_never_start_are_stalled_all_the_time():
@@ -92,6 +76,39 @@ def test_aim_is_judged_by_stalled_time(aim, edge_s, baseline_s, verdict):
     assert judge(aim, result("edge", edge_s), result("baseline", baseline_s)) is verdict
 
 
+@pytest.mark.parametrize(
+    ("starts_s", "failed", "words"),
+    [
+        ((0.84, 1.59), 2, "met; a tenth: met"),
+        ((0.9, 1.5), 2, "missed in time to start"),
+        ((0.5, 1.7), 2, "missed in time to start"),
+        ((0.8, 1.5), 3, "missed in failed starts"),
+    ],
+)
+def test_fewer_stalls_do_not_make_up_for_worse_starts(starts_s, failed, words):
+    edge, baseline = result("edge", 0, starts_s=starts_s), result("baseline", 100)
+    edge = replace(edge, everyone=replace(edge.everyone, failed_starts=failed))
+    assert cells(format_table([baseline, edge]))[-1][-1] == f"no worse: {words}"
+    assert (judge(TENTH, edge, baseline) is Verdict.MET) == words.startswith("met")
+
+
+def test_all_seeds_are_judged_together():
+    baseline = [result("baseline", 10, scenario="node-lost", seeds=(seed,)) for seed in (1, 2, 3)]
+    edge = [
+        result("edge", stalled_s, scenario="node-lost", seeds=(seed,), starts_s=(0.8, slow_s))
+        for seed, stalled_s, slow_s in ((1, 0, 1.0), (2, 0, 1.2), (3, 36, 1.1))
+    ]
+    [together] = add_seeds(edge)
+    assert (together.seeds, together.origin_requests) == ((1, 2, 3), 1100)
+    assert (together.everyone.failed_starts, together.everyone.stalled_share) == (6, 0.012)
+    assert together.everyone.start_p95_ms == pytest.approx(1100, rel=0.01)
+    assert judge_all([*baseline, *edge]) == {"node-lost": Verdict.MISSED}
+    assert judge_all([*baseline[:2], *edge[:2]]) == {"node-lost": Verdict.MET}
+    assert judge_all([*baseline, *edge[:2]]) == {}
+    edge[0] = replace(edge[0], busy_share=1.0)
+    assert judge_all([*baseline, *edge]) == {"node-lost": Verdict.TOO_SLOW}
+
+
 def test_refusing_viewers_does_not_meet_the_aim():
     assert judge(TENTH, result("edge", 0, waited_s=200), result("baseline", 100)) is Verdict.MISSED
 
@@ -102,7 +119,7 @@ def test_run_on_a_slow_machine_is_marked_and_not_judged(slow):
     results = [result("baseline", 100, **slow), result("edge", 0)]
     baseline, edge = cells(format_table(results))[2:]
     assert (baseline[1], edge[1]) == ("baseline (machine too slow)", "edge")
-    assert edge[-1] == f"a tenth: {Verdict.TOO_SLOW}"
+    assert edge[-1] == f"no worse: {Verdict.TOO_SLOW}"
 
 
 def test_only_edge_itself_is_judged_and_only_beside_the_baseline():
@@ -126,8 +143,9 @@ def test_picture_has_a_labelled_bar_for_each_run():
         result(name, stalled_s)
         for name, stalled_s in (("baseline", 200), ("edge", 0), ("edge-no-prewarm", 7))
     ]
-    stalls, bitrates = draw(results).axes
+    stalls, starts, bitrates = draw(results).axes
     assert [bar.get_width() for bar in stalls.patches] == [20, 0]
+    assert [text.get_text() for text in starts.texts] == ["0.80", "0.80"]
     assert [text.get_text() for text in stalls.texts + bitrates.texts] == ["20.0%", "0.0%", "1,234", "1,234"]
 
 
@@ -142,7 +160,7 @@ def test_table_has_a_row_for_each_run():
         "system": "edge",
         "stalled": "2.50%",
         "failed starts": "2 of 90",
-        "start p50 / p99, s": "0.05 / 1.50",
+        "start p50 / p95, s": "0.80 / 1.50",
         "kbit/s": "1,234",
         "elsewhere": "1,500",
         "origin requests": "1,100",
@@ -173,9 +191,13 @@ def test_five_busy_seconds_count_as_saturated_but_not_one():
 
 @pytest.mark.parametrize(("cores", "sizes"), [(1, [1, 1, 1, 1]), (2, [2, 1, 1]), (8, [4])])
 def test_runs_share_the_machine_as_far_as_they_fit(cores, sizes):
-    runs = [Run(SCENARIOS[name], one) for name in ("node-lost", "thin-link") for one in SYSTEMS.values()]
+    runs = [
+        Run(SCENARIOS[name], one, seed)
+        for name, seed in (("node-lost", 1), ("node-lost", 2), ("thin-link", 2))
+        for one in SYSTEMS.values()
+    ]
     rounds = plan_rounds(runs, cores)
-    assert [len(together) for together in rounds] == 2 * sizes
+    assert [len(together) for together in rounds] == 3 * sizes
     assert [run for together in rounds for run in together] == runs
 
 
@@ -185,3 +207,25 @@ def test_demand_is_a_share_of_the_bandwidth_of_one_zone():
         zone: trouble.viewers(zone)[1] * ladder.variants_kbps[-1] / zone_kbps(ladder) for zone in ZONES
     }
     assert demands == pytest.approx(dict.fromkeys(ZONES, 0.5) | {TROUBLED: 1.5})
+
+
+def test_viewers_are_farther_from_other_zones_than_from_their_own():
+    rtt_ms = {frozenset((a, b)): ms for near, far, ms in round_trips() for a in near for b in far}
+    cache, other = TROUBLED.caches[0], ZONES[2]
+    for ends, expected in (
+        ((TROUBLED.viewers, TROUBLED.balancer), 100),
+        ((TROUBLED.viewers, other.balancer), 120),
+        ((cache, other.caches[1]), 20),
+        ((other.caches[1], ORIGIN), 20),
+        ((cache, TROUBLED.balancer), None),
+    ):
+        assert rtt_ms.get(frozenset(ends)) == expected
+
+
+def test_baseline_offers_all_renditions_in_each_zone_and_its_own_first():
+    mumbai, pune, delhi = ZONES
+    offered = parse_multivariant(redundant_playlist(pune).encode(), f"{zone_url(pune)}/live/main.m3u8", {})
+    assert offered.first == next(iter(offered.pathways))
+    for zone, pathway in zip((pune, mumbai, delhi), offered.pathways.values(), strict=True):
+        renditions = {*pathway.variants, pathway.audio(0, 0), pathway.audio(3, 1)}
+        assert [one.url.rsplit("/", 2)[0] for one in renditions] == [f"{zone_url(zone)}/live"] * 6
