@@ -13,11 +13,9 @@ async def serve_agent(
 ) -> asyncio.Server:
     """Answer at a bound socket until the result is closed. `not_ready` says why this node should get no viewers."""
 
-    class Agent(asyncio.Protocol):
-        def connection_made(self, transport: asyncio.BaseTransport) -> None:
-            assert isinstance(transport, asyncio.WriteTransport)
-            # Unlike `down`, `drain` lets HAProxy finish the responses in flight.
-            transport.write(b"drain\n" if not_ready() else b"ready %d%%\n" % proxy_weight(view()))
-            transport.close()
+    def answer(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        # Unlike `down`, `drain` lets HAProxy finish the responses in flight.
+        writer.write(b"drain\n" if not_ready() else b"ready %d%%\n" % proxy_weight(view()))
+        writer.close()
 
-    return await asyncio.get_running_loop().create_server(Agent, sock=sock)
+    return await asyncio.start_server(answer, sock=sock)

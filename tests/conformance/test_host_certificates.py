@@ -3,6 +3,7 @@
 import asyncio
 import signal
 import ssl
+from contextlib import suppress
 from datetime import timedelta
 
 import pytest
@@ -58,7 +59,9 @@ async def test_certificates_are_selected_renewed_and_removed(
 
         async def wait_for(expected):
             async def is_served():
-                return {name: await serial_for(name) for name in expected} == expected
+                # nginx opens a file once for the certificate and once for the key. It may be renewed in between.
+                with suppress(ssl.SSLError):
+                    return {name: await serial_for(name) for name in expected} == expected
 
             await until(is_served)
 

@@ -113,6 +113,7 @@ class Observer:
             stack.push_async_callback(self._running.end)
             self.delhi = await self._running.start("delhi", **self._settings | {"cache__disk_path": ""})
             own = {"log__access_path": str(self._folder / "log"), "node__drain_s": "50"}
+            own["public__zone_advertise"] = "http://pune.example.com"
             self._site = Site(self._volume / "shared", "", self._http, **self._settings | own)
             self._site.settings["cache__backend"] = self.backend
             await self._start_pune()

@@ -115,6 +115,8 @@ RULES = (
     Rule("site that the origin allows", "/forwarded/", 200, fields=_FROM_SITE),
     Rule("preflight", "/free/", 204, fields={"Access-Control-Request-Headers": "x-a"}, method="OPTIONS"),
     Rule("preflight of a site", "/listed/", 204, "/v1/route{folder}{name}", _FROM_SITE, "OPTIONS"),
+    Rule("routed, at a zone address", "/free/", 200, "/v1/route{folder}{name}"),
+    Rule("routed, token", "/paid/", 200, "/v1/route" + _mark("{sealed}"), _FROM_SITE),
     Rule("purge", "/free/", 200, is_purged=True),
     Rule("purge, token", "/paid/", 200, _mark("{sealed}"), is_purged=True),
     Rule("purge, cookie", "/paid/", 200, fields=_COOKIE, is_purged=True),
@@ -163,6 +165,8 @@ class Row:
         """The request of another viewer, who may get an object of the same folder, and uses the same key."""
         name, fields = KINDS[kind]
         target = _mark("{sealed}") if "{sealed" in self.rule.target else "{folder}{name}"
+        if self.rule.name.startswith("routed"):  # nginx stores another variant of a playlist for these
+            target = self.rule.target
         own = {key: value for key, value in self.rule.fields.items() if key in ("Host", "Origin")}
         own |= {"User-Agent": "first", "X-Forwarded-For": INDIA, "Cookie": _COOKIE["Cookie"].format(**tokens)}
         return "GET", target.format(folder=self.folder, name=name, **tokens), fields | own
