@@ -195,7 +195,7 @@ async def test_real_node_tells_haproxy_that_it_drains(zone, tmp_path):
     try:
         await node.wait_until_running()
         await zone.start([node.public])
-        await zone.wait_for("agent_status", "L7OK")
+        await zone.wait_for("agent_status", "CHECKED")
         node.popen.terminate()
         await zone.wait_for("status", "DRAIN")
     finally:
