@@ -38,9 +38,15 @@ Next steps:
 4. Allow VRRP (IP protocol 112) between the hosts, install curl, and run: sudo systemctl restart keepalived"""
 
 
-@click.group("failover-config")
+@click.group(
+    "failover-config",
+    epilog=examples(
+        "edge failover-config haproxy --node http://10.0.0.1:7780 --node http://10.0.0.2:7780",
+        "edge failover-config keepalived --help",
+    ),
+)
 def failover_config() -> None:
-    """Print the configuration that keeps a zone's address alive."""
+    """Print a configuration that keeps a zone's address alive."""
 
 
 @failover_config.command(

@@ -9,6 +9,7 @@ from edge.cli.process_1 import act_as_init
 from edge.model import ConfigError
 
 USAGE_ERROR = 2  # exit status for mistakes of the user, as for click's own usage errors
+_SUMMARY_MAX = 60  # characters
 NAMES = (
     "cdns",
     "config",
@@ -57,6 +58,12 @@ class Commands(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:  # noqa: ARG002
         """A command by its name."""
         return _import_command(cmd_name)
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002
+        """List the commands with the first sentence of their help, which click would cut to the width of a line."""
+        shown = {name: one for name in NAMES if (one := _import_command(name)) and not one.hidden}
+        with formatter.section("Commands"):
+            formatter.write_dl([(name, one.get_short_help_str(_SUMMARY_MAX)) for name, one in shown.items()])
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
