@@ -140,8 +140,10 @@ def parse_multivariant(body: bytes, url: str, variables: Mapping[str, str]) -> P
     pathways = {name: Pathway(tuple(sorted(every)), audios) for name, every in variants.items()}
     steering = playlist.get("content_steering", {})
     first = steering["pathway_id"] if steering.get("pathway_id") in pathways else next(iter(pathways))
-    server = steering.get("server_uri")
-    return Presentation(pathways, first, resolve_uri(url, server, variables) if server else "")
+    server = steering.get("server_uri") or ""
+    if server and not server.startswith("data:"):
+        server = resolve_uri(url, server, variables)
+    return Presentation(pathways, first, server)
 
 
 @functools.lru_cache(maxsize=_CACHED)

@@ -1,10 +1,11 @@
 """Content steering in a player (RFC 8216bis §7, ETSI TS 103 998), and the change of pathway after errors."""
 
+import base64
 import math
 import time
 from collections.abc import Callable, Iterable
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import quote, unquote_to_bytes
 
 import orjson
 from yarl import URL
@@ -52,6 +53,8 @@ class Steering:
         self, requester: Requester, throughput: Throughput, on_switch: Callable[[], None]
     ) -> None:
         """Request steering manifests as often as the server says, until it answers 410. Failures are only counted."""
+        if self.server_url.startswith("data:") and not await self._follow_inline(requester, on_switch):
+            return
         while True:
             due, pause_s = time.monotonic(), None
             resource = Resource(self.request_url(throughput.kbps))
@@ -70,6 +73,18 @@ class Steering:
             except PlaybackError as error:
                 requester.count_failure(error)
             await sleep_until(due + (pause_s or self.ttl_s))
+
+    async def _follow_inline(self, requester: Requester, on_switch: Callable[[], None]) -> bool:
+        """Follow a manifest that is in the URI itself, for its TTL; whether it names a server for the next one."""
+        uri, self.server_url = self.server_url, ""
+        try:
+            if self.apply(_content_of(uri), ""):
+                requester.counters.counts["steered"] += 1
+                on_switch()
+        except PlaybackError as error:
+            requester.count_failure(error)
+        await sleep_until(time.monotonic() + self.ttl_s)
+        return bool(self.server_url)
 
     def request_url(self, kbps: float | None) -> str:
         """The URL of the next manifest, with the current pathway and the throughput."""
@@ -105,6 +120,19 @@ class Steering:
             one for one in names if one in self._pathways and self._failed_at.get(one, -math.inf) < since
         )
         return next(usable, self.current)
+
+
+def _content_of(uri: str) -> bytes:
+    """The content of a data URI (RFC 2397); raises PlaybackError if it is invalid."""
+    kind, _, content = uri.partition(",")
+    try:
+        return (
+            base64.b64decode(unquote_to_bytes(content))
+            if kind.endswith(";base64")
+            else unquote_to_bytes(content)
+        )
+    except ValueError:
+        raise PlaybackError("bad steering") from None
 
 
 def _with_clones(pathways: dict[str, Pathway], clones: Iterable[Any]) -> dict[str, Pathway]:

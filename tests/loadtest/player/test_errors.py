@@ -1,8 +1,10 @@
 """Timeouts, retries and fatal errors of a viewer, with mock origins in virtual time."""
 
 import asyncio
+import base64
 import time
 from itertools import pairwise
+from urllib.parse import quote
 
 import pytest
 from aiohttp import web
@@ -159,6 +161,26 @@ async def test_steering_ends_the_wait_at_a_silent_server(origins):
         second.serve("/steer", b'{"TTL": 2, "PATHWAY-PRIORITY": ["b", "a"]}')
         await asyncio.sleep(30)
     assert (counters.counts["steered"], counters.counts["stalls"], counters.failures) == (1, 0, {})
+
+
+@pytest.mark.parametrize(
+    "encode",
+    [lambda text: "," + quote(text), lambda text: ";base64," + base64.b64encode(text.encode()).decode()],
+)
+async def test_a_manifest_in_a_data_uri_needs_no_request_until_its_ttl_ends(origins, encode):
+    first, second = origins
+    first.serve("/steer", b'{"TTL": 300, "PATHWAY-PRIORITY": ["a"]}')
+    manifest = f'{{"TTL": 10, "RELOAD-URI": "{first.url}/steer", "PATHWAY-PRIORITY": ["b", "a"]}}'
+    async with watching(serve_copies(origins, steering=f"data:application/json{encode(manifest)}")) as (
+        _,
+        counters,
+    ):
+        await asyncio.sleep(9)
+        assert (counters.latencies["steering"].count, first.segments) == (0, [])
+        assert second.segments
+        await asyncio.sleep(6)
+    assert (counters.latencies["steering"].count, counters.counts["steered"], counters.failures) == (1, 2, {})
+    assert first.segments
 
 
 async def test_after_a_fatal_error_a_viewer_goes_on_at_the_next_url(origins):
