@@ -94,9 +94,9 @@ def comparison_command(
     parameters, own_cores = Parameters(**options), len(os.sched_getaffinity(0))
     runs = [
         Run(scenario, system, seed)
+        for system in SYSTEMS.values()  # first, so that the small runs of the baseline share rounds
         for scenario in SCENARIOS.values()
         for seed in range(parameters.seed, parameters.seed + parameters.seeds)
-        for system in SYSTEMS.values()
         if scenario.name in (scenarios or SCENARIOS) and system.name in (systems or DEFAULT_SYSTEMS)
     ]
     if write:
@@ -114,8 +114,7 @@ def comparison_command(
     runs = [run for run in runs if (run.scenario.name, run.system.name, run.seed) not in done]
     rounds = plan_rounds(runs, cores or own_cores)
     for index, together in enumerate(rounds):
-        names = " and ".join(run.system.name for run in together)
-        now = f"{together[0].scenario.name} with {names}, seed {together[0].seed}"
+        now = " and ".join(f"{run.scenario.name} with {run.system.name}, seed {run.seed}" for run in together)
         click.echo(
             f"{index} of {len(rounds)} rounds done after {time.monotonic() - began:.0f} s; now {now}",
             err=True,

@@ -43,6 +43,11 @@ from loadtest.nodes.program import Program
 
 PROGRAMS = (*network.PROGRAMS, "curl", "haproxy", "keepalived", "nginx")
 _WAIT_S, _REQUEST_S = 120.0, 20.0
+_TUNE_TCP = """
+cd /proc/sys/net/ipv4
+echo 0 > tcp_slow_start_after_idle  # as operators of video do: a connection is idle between two segments
+echo 24 > tcp_min_tso_segs  # on a long link TCP would send pairs of packets, which cost more processor time
+"""
 
 
 @contextmanager
@@ -75,6 +80,10 @@ class Deployment:
         for near, far, rtt_ms in round_trips():
             hosts.delay(near, far, rtt_ms / 2)
             hosts.delay(far, near, rtt_ms / 2)
+        for host in (ORIGIN, *self._balancers, *CACHES):
+            subprocess.run(
+                [*hosts.command_prefix(host), "sh", "-ec", _TUNE_TCP], timeout=_REQUEST_S, check=True
+            )
         if trouble.is_low_latency:
             self.start(ORIGIN, "origin", sys.executable, "-m", "loadtest.comparison.low_latency_origin")
         else:

@@ -32,11 +32,10 @@ class Run(NamedTuple):
 
 
 def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
-    """The runs in their order, in groups of one scenario and seed that fit the cores; a larger run is alone."""
+    """The runs in their order, in groups that fit the cores; a run that does not fit is alone."""
     rounds: list[list[Run]] = []
     for run in runs:
-        is_same = bool(rounds) and (rounds[-1][0].scenario, rounds[-1][0].seed) == (run.scenario, run.seed)
-        if not is_same or sum(one.system.cores for one in (*rounds[-1], run)) > cores:
+        if not rounds or sum(one.system.cores for one in (*rounds[-1], run)) > cores:
             rounds.append([])
         rounds[-1].append(run)
     return rounds

@@ -13,7 +13,7 @@ class System(NamedTuple):
     @property
     def cores(self) -> float:
         """What a run needs with its viewers: twice the mean that it uses, since all get a segment at once."""
-        return 0.5 if self.edge_settings is None else 1.5
+        return 1.0 if self.edge_settings is None else 2.0
 
 
 BASELINE = System("baseline", None)

@@ -12,7 +12,7 @@ from loadtest.comparison.plot import draw
 from loadtest.comparison.processors import Ticks, busiest_share
 from loadtest.comparison.run import Run, plan_rounds
 from loadtest.comparison.scenarios import NO_WORSE, SCENARIOS, TENTH, Parameters
-from loadtest.comparison.systems import SYSTEMS
+from loadtest.comparison.systems import DEFAULT_SYSTEMS, SYSTEMS
 from loadtest.comparison.table import format_table, with_results
 from loadtest.comparison.topology import (
     ORIGIN,
@@ -189,15 +189,13 @@ def test_five_busy_seconds_count_as_saturated_but_not_one():
     assert busiest_share(samples(90, 0, 0, 0, 0, 0, 90)) == 1
 
 
-@pytest.mark.parametrize(("cores", "sizes"), [(1, [1, 1, 1, 1]), (2, [2, 1, 1]), (8, [4])])
+@pytest.mark.parametrize(("cores", "sizes"), [(1, [1, 1, 1, 1, 1, 1]), (2, [2, 1, 1, 1, 1]), (8, [5, 1])])
 def test_runs_share_the_machine_as_far_as_they_fit(cores, sizes):
     runs = [
-        Run(SCENARIOS[name], one, seed)
-        for name, seed in (("node-lost", 1), ("node-lost", 2), ("thin-link", 2))
-        for one in SYSTEMS.values()
+        Run(SCENARIOS["node-lost"], SYSTEMS[name], seed) for name in DEFAULT_SYSTEMS for seed in (1, 2, 3)
     ]
     rounds = plan_rounds(runs, cores)
-    assert [len(together) for together in rounds] == 3 * sizes
+    assert [len(together) for together in rounds] == sizes
     assert [run for together in rounds for run in together] == runs
 
 

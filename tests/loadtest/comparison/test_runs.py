@@ -120,7 +120,7 @@ async def test_command_plays_the_same_sessions_with_both_systems(tmp_path):
         "--system=edge",
         "--seconds=4",
         "--seeds=1",
-        "--cores=2",
+        "--cores=3",
         f"--out={tmp_path}",
     )
     table = await output_of(*COMMAND, "origin-cut", *options, within_s=4 * PATIENCE_S)
@@ -159,7 +159,7 @@ async def test_ctrl_c_leaves_no_process_and_no_file(tmp_path, tmp_path_factory):
 def test_resume_keeps_the_runs_that_can_be_judged(tmp_path, monkeypatch):
     def run_together(runs, *_):
         started.extend((run.system.name, run.seed) for run in runs)
-        shares = {"scenario": "node-lost", "busy_share": 1.0 if len(started) == 4 else 0.5}
+        shares = {"scenario": "node-lost", "busy_share": 1.0 if len(started) == 5 else 0.5}
         return [result(run.system.name, 0, seeds=(run.seed,), **shares) for run in runs]
 
     def invoke(*options):
@@ -174,7 +174,7 @@ def test_resume_keeps_the_runs_that_can_be_judged(tmp_path, monkeypatch):
     assert "too slow" in invoke().stdout
     assert "other parameters" in str(invoke("--resume", "--seconds=5").exception)
     assert "no worse: met" in invoke("--resume").stdout
-    assert started[6:] == [("baseline", 2), ("edge", 2)]
+    assert started[6:] == [("edge", 2)]
 
 
 def test_command_says_what_it_needs(monkeypatch):
