@@ -7,7 +7,7 @@ import asyncio
 import hmac
 import math
 import time
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 import msgspec
 
@@ -17,17 +17,27 @@ from edge.node.member_queries import MemberQueries
 from edge.public.audience import Audience
 from edge.public.front import FrontCache
 from edge.state.traffic import Traffic
-from edge.state.viewers import SAMPLE_SIZE, VIEWER_TTL_S, Sampling, ViewerSample
+from edge.state.viewers import SAMPLE_SIZE, Sampling, ViewerSample
 
 EVERY_S = 1.0
 ASKED_MAX = 8  # nodes in one round; in a larger zone they take turns
 _QUESTION = "viewers"
+_ANSWER_S = 3.0
+_KEPT_S = (
+    60.0  # an answer counts until the next one; without it, the viewers of a busy node would count twice
+)
 _SPREAD_SHARE = 0.9  # below this share, the viewers of this node use others as well
 
 
 class _Answer(msgspec.Struct):
     hashes: Annotated[list[int], msgspec.Meta(max_length=SAMPLE_SIZE)]
     cap_kbps: Annotated[int, msgspec.Meta(gt=0)] | None  # that the node has set because of its own shortage
+
+
+class _Known(NamedTuple):
+    at: float
+    answer: _Answer
+    own_before: ViewerSample  # this node's sample of the round before
 
 
 class SharedViewers:
@@ -53,7 +63,7 @@ class SharedViewers:
         self._audience, self._front = audience, front
         self.share = 1.0  # for how much each viewer counts here
         self._sample = ViewerSample()
-        self._answers: dict[str, tuple[float, _Answer]] = {}  # with the time, by node
+        self._known: dict[str, _Known] = {}  # by node
         self._asked_at: dict[str, float] = {}
         queries.handlers[_QUESTION] = self._answer
 
@@ -63,19 +73,24 @@ class SharedViewers:
             await asyncio.gather(self._compare(), asyncio.sleep(EVERY_S))
 
     async def _compare(self) -> None:
+        earlier, now = self._sample, time.monotonic()
         self._take_sample()
         others = [one for one in sharing_address(self._gossip.view()) if one.load and one.load.value.streams]
         self._asked_at = {one.name: self._asked_at.get(one.name, -math.inf) for one in others}
         asked = sorted(others, key=lambda one: self._asked_at[one.name])[:ASKED_MAX] if self._sample else []
-        self._asked_at |= dict.fromkeys((one.name for one in asked), now := time.monotonic())
-        answers = await self._queries.ask(asked, _QUESTION, "", _Answer, EVERY_S)
-        oldest = now - VIEWER_TTL_S - EVERY_S * len(others) / ASKED_MAX
-        self._answers = {
-            name: kept for name, kept in self._answers.items() if name in self._asked_at and kept[0] > oldest
-        } | {name: (now, answer) for name, answer in answers.items()}
-        known = [answer for _, answer in self._answers.values()]
-        self.share = own_share(self._sample, [one.hashes for one in known]) or self.share
-        caps = [one.cap_kbps for one in known if one.cap_kbps and self.share < _SPREAD_SHARE]
+        self._asked_at |= dict.fromkeys((one.name for one in asked), now)
+        answers = await self._queries.ask(asked, _QUESTION, "", _Answer, _ANSWER_S)
+        oldest = now - _KEPT_S
+        self._known = {
+            name: one for name, one in self._known.items() if name in self._asked_at and one.at > oldest
+        }
+        self._known |= {name: _Known(now, answer, earlier) for name, answer in answers.items()}
+        known = self._known.values()
+        # Viewers who came after an answer would seem to use only this node.
+        settled = min(known, key=lambda one: one.at).own_before if known else earlier
+        own = {viewer: weight * (viewer in settled) for viewer, weight in self._sample.items()}
+        self.share = own_share(own, [one.answer.hashes for one in known]) or self.share
+        caps = [one.answer.cap_kbps for one in known if one.answer.cap_kbps and self.share < _SPREAD_SHARE]
         self._audience.others_cap_kbps = min(caps, default=None)
 
     def _take_sample(self) -> None:

@@ -77,7 +77,7 @@ def get(http):
 
     async def get(url, viewer="a"):
         for redirects in range(4):
-            headers = {"CMCD-Session": f'sid="{viewer}"'}
+            headers = {"CMCD-Session": f'sid="{viewer}"', "X-Forwarded-For": "203.0.113.7"}
             answer = await fetch(http, URL(url, encoded=True), headers=headers, allow_redirects=False)
             if answer.status != 302:
                 answer.url, answer.redirects = url, redirects
@@ -136,7 +136,7 @@ async def test_zones_with_and_without_an_address_send_viewers_to_each_other(star
     assert segment.url == delhi.url + SEGMENT
 
 
-async def test_viewers_that_a_proxy_spreads_count_once(start, get, http):
+async def test_viewers_that_a_proxy_spreads_count_once(start, get):
     pune = await start("pune", 3)
 
     async def watch(urls, expected):
@@ -152,6 +152,20 @@ async def test_viewers_that_a_proxy_spreads_count_once(start, get, http):
 
     await watch(lambda viewer: [pune.nodes[viewer % 3].url], 1.0)
     await watch(lambda _: [pune.url] * 3, 1 / 3)
+
+
+async def test_count_that_falls_because_viewers_are_spread_is_no_fault(start, get):
+    pune = await start("pune", 3)
+    await asyncio.sleep(1)  # the others have seen the reports without viewers
+
+    async def is_counted():
+        for viewer in range(150):
+            await asyncio.gather(*(get(one.url + SEGMENT, f"viewer-{viewer}") for one in pune.nodes))
+        await asyncio.sleep(1)
+        return counted(pune) == 150
+
+    await until(is_counted)
+    assert {other.reputation for one in pune.nodes for other in one.node.gossip.view().nodes} == {100}
 
 
 async def test_viewers_that_a_proxy_spreads_get_one_cap(start, get):
@@ -195,6 +209,26 @@ async def test_full_zone_sends_new_viewers_on_and_keeps_its_own(start, get, orig
     for number, url in enumerate(reloads * 2):  # no node knows these viewers
         answer = await get(url, f"admitted-{number}")
         assert (answer.status, answer.redirects, url.startswith(f"{pune.url}/live/")) == (200, 0, True), url
+
+
+@pytest.mark.parametrize("is_proxied", [True, False])
+async def test_full_node_keeps_new_viewers_for_its_zone_only_behind_a_proxy(start, get, http, is_proxied):
+    pune = await start("pune", 2, node__capacity="8", routing__trusted_proxies="127.0.0.1" * is_proxied)
+    delhi, full = await start("delhi"), pune.nodes[0]
+
+    async def is_full():
+        for viewer in range(8):
+            await get(full.url + SEGMENT, f"viewer-{viewer}")
+        await asyncio.sleep(0.3)
+        return counted(pune) == 8
+
+    await until(is_full)
+    await asyncio.sleep(0.1)
+    for entry in (f"/v1/route{MAIN}", MAIN):  # as if the zone address led to this node
+        fields = {"Host": pune.url.removeprefix("http://"), "User-Agent": entry}
+        answer = await fetch(http, full.url + entry, headers=fields, allow_redirects=False)
+        expected = (200, "") if is_proxied else (302, delhi.url + MAIN)
+        assert (answer.status, answer.headers.get("Location", "").partition("?")[0]) == expected, entry
 
 
 async def test_steering_pathways_are_zone_addresses(start, get, running):

@@ -190,7 +190,9 @@ class PeerMonitor:
             generation = generation_of(peer.member.incarnation)
             if history is None or history.generation != generation:
                 history = self._loads[name] = LoadHistory(now, generation)
-            if fault := history.check(report, self._median_capacity):
+            fault = history.check(report, self._median_capacity)
+            # At a zone address, the count drops when a node finds that others have the same viewers.
+            if fault and not (fault is Fault.SWING and peer.member.zone_url):
                 core.reputation.add_fault(name, fault, now)
             if history.floor:
                 core.load_floor[name] = history.floor
