@@ -24,6 +24,11 @@ class _Instance(NamedTuple):
     priority: int  # of this host
     order: list[IpAddress]  # the first of these hosts that is ready has the address
 
+    @property
+    def filter(self) -> str:
+        """The floating address as `ss` reads it."""
+        return str(self.floating) if self.floating.version == 4 else f"[{self.floating}]"
+
 
 def keepalived_config(
     hosts: Sequence[str],
@@ -118,7 +123,13 @@ def _parse(text: str, flag: str) -> IpAddress:
         address = ipaddress.ip_address(text)
     except ValueError:
         address = None
-    if address is None or "%" in text or address.is_unspecified or address.is_multicast:
+    if (
+        address is None
+        or "%" in text
+        or address.is_unspecified
+        or address.is_multicast
+        or address.is_loopback
+    ):
         hint = "use e.g. 10.0.0.1 or 2001:db8::1, without a port or prefix length"
         raise ConfigError(flag, f"{text!r} is not the IP address of a machine", hint)
     return address
