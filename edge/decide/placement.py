@@ -102,7 +102,9 @@ def fill_sources(
     successor = [_source(others.pop(0))] if owners and others and others[0] is in_zone[1] else []
     # The owner asks the origin, then the owner in another zone. Other nodes ask that one and the next owner before the
     # origin, except if there is a shield: other zones have nothing that did not come through it.
-    is_origin_first = (not owners or is_in_shield or bool(shield)) and order is not Order.DETOUR
+    # A node that `without_failing` has left out is no owner, even if it is the last of its zone.
+    is_owner = not owners and not me.quarantined
+    is_origin_first = (is_owner or is_in_shield or bool(shield)) and order is not Order.DETOUR
     if is_origin_first:
         yield from (*successor, ORIGIN)
     elsewhere = _owners_of_zones(rank_nodes(path, _candidates(view, hops, zone, near=False)))

@@ -88,6 +88,14 @@ def test_a_node_that_cannot_reach_the_origin_asks_the_others_first():
         assert owner not in names
 
 
+def test_a_zone_that_cannot_reach_the_origin_asks_another_zone_first():
+    for path in PATHS[:20]:
+        owner = owner_of(path, "pune")
+        view = without_failing(cluster(owner), ["", *others_than(owner)])
+        first, second = (one.node for one in fill_sources(view, path, ()))
+        assert (first != "", second) == (True, "")
+
+
 def test_requests_of_other_nodes_go_no_further_than_the_owner():
     for path in PATHS[:20]:
         owner = owner_of(path, "pune")
