@@ -97,7 +97,7 @@ def _thin_link(parameters: Parameters) -> Trouble:
 
 def _thin_uplink(parameters: Parameters) -> Trouble:
     """No other zone can help, with fills or by serving viewers."""
-    inside = (*TROUBLED.servers, TROUBLED.viewers)
+    inside = (TROUBLED.balancer, *TROUBLED.caches, TROUBLED.viewers)
     outside = tuple(host for host in ADDRESSES if host not in inside)
     return Trouble(origin_link=parameters.origin_link, link_ends=(outside, inside))
 
