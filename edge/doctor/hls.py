@@ -3,6 +3,7 @@
 import re
 from urllib.parse import parse_qsl
 
+from edge.doctor.steering import server_of
 from edge.doctor.stream import PATHWAYS_MAX, SEGMENTS_MAX, TRACKS_MAX, Media, Steering, Track, parse_date
 from edge.doctor.urls import URL_MAX, query_of, resolve
 from edge.playlists.hls import (
@@ -53,7 +54,7 @@ class Playlist:
         """The content steering of a multivariant playlist."""
         if not (found := _STEERING.search(self._text)):
             return None
-        steering = Steering(self._resolve(parse_attributes(found[1]).text("SERVER-URI")))
+        steering = Steering(self._resolve(server_of(parse_attributes(found[1]).text("SERVER-URI"))))
         for one in parse_multivariant(self._text).streams:
             if one.tag == VARIANT and len(steering.pathways) < PATHWAYS_MAX:
                 steering.pathways.setdefault(

@@ -1,5 +1,7 @@
 """Requests the steering manifest, and finds an object on each pathway that it recommends."""
 
+from base64 import b64decode
+from contextlib import suppress
 from urllib.parse import urlsplit
 
 import msgspec
@@ -7,6 +9,7 @@ import msgspec
 from edge.doctor.stream import PATHWAYS_MAX, Media, Steering
 from edge.doctor.urls import origin_of, resolve, shown
 from edge.doctor.viewer import Viewer
+from edge.public.steering import DATA_URI
 
 SOURCE = "content steering"
 
@@ -28,6 +31,14 @@ class _Manifest(
     priority: list[str]
     clones: list[_Clone] = []
     reload: str = ""
+
+
+def server_of(uri: str) -> str:
+    """The URI of the steering server. A data URI has the first manifest, which names it."""
+    if uri.startswith(DATA_URI):
+        with suppress(msgspec.DecodeError, ValueError, RecursionError):
+            return msgspec.json.decode(b64decode(uri.removeprefix(DATA_URI)), type=_Manifest).reload
+    return uri
 
 
 async def steered_objects(viewer: Viewer, steering: Steering) -> list[Media]:

@@ -8,6 +8,7 @@ playlist or the MPD.
 """
 
 import random
+from base64 import b64encode
 from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple
@@ -33,6 +34,7 @@ from edge.state.view import ClusterView, NodeView
 
 STEERING_HEADER = "Edge-Steering"  # explains the order of the nodes
 CACHED_MAX = 1024  # manifests
+DATA_URI = "data:application/json;base64,"
 FORMATS = ("hls", "dash")
 _NO_ZONE = "-"
 _HEADERS = CORS | NO_STORE | {EXPOSE_HEADERS: f"{STEERING_HEADER}, Retry-After"}
@@ -149,7 +151,11 @@ class SteeringApi:
         server = self._server
         if manifest_id.format == "dash" and pathways:  # dash.js resolves a relative URL by that of its page
             server = server or pathways[0].url
-        steered = SteeringInfo(server + manifest_id.path, pathways + fallbacks, self._clone_bases(pathways))
+        server_uri = server + manifest_id.path
+        if manifest_id.format == "hls" and self._has_zone_address():
+            # The first manifest comes with the playlist. Requesting it would delay the start by a round trip.
+            server_uri = DATA_URI + b64encode(self._manifest(manifest_id, steering)[0]).decode()
+        steered = SteeringInfo(server_uri, pathways + fallbacks, self._clone_bases(pathways))
         if manifest_id.format == "hls":
             return add_hls_steering(body, path, steered)
         target = f"{path}?{f'{query}&{QUERY}={manifest_id.shard.number}'.lstrip('&')}"

@@ -4,6 +4,7 @@ import asyncio
 import html
 import random
 import re
+from base64 import b64decode
 from contextlib import AsyncExitStack
 from types import SimpleNamespace
 from urllib.parse import urljoin
@@ -238,9 +239,15 @@ async def test_steering_pathways_are_zone_addresses(start, get, running):
     main = await get(f"{pune.url}/v1/route{MAIN}")
     assert all(f"\n{zone.url}{LOW}\n".encode() in main.body for zone in (pune, delhi))
     assert not any(one.url.encode() in main.body for one in pune.nodes)
-    server = urljoin(main.url, re.search(r'SERVER-URI="(.*?)"', main.body.decode())[1])
-    manifest = orjson.loads((await get(server)).body)
-    assert (manifest["PATHWAY-PRIORITY"], manifest["RELOAD-URI"]) == ([*pathways, "."], server)
+    first = orjson.loads(
+        b64decode(re.search(rb'SERVER-URI="data:application/json;base64,(.*?)"', main.body)[1])
+    )
+    server = first["RELOAD-URI"]
+    assert (first["PATHWAY-PRIORITY"], server.startswith(f"{pune.url}/v1/steering/")) == (
+        [*pathways, "."],
+        True,
+    )
+    assert orjson.loads((await get(server)).body) == first
 
     async def order_at_delhi():
         return orjson.loads((await get(server.replace(pune.url, delhi.url))).body)["PATHWAY-PRIORITY"]
@@ -272,6 +279,10 @@ async def test_node_tells_its_health_and_weight_without_token_or_origin(
         return ready.status, ready.body, line
 
     assert await told() == (200, b"ready\n", b"ready 25%\n")
+    reader, writer = await asyncio.open_connection(*pune.nodes[0].url.removeprefix("http://").split(":"))
+    writer.write(b"GET /v1/ready HTTP/1.0\r\n\r\n")  # as HAProxy asks, without a Host
+    assert (await reader.read()).endswith(b"\r\n\r\nready\n")
+    writer.close()
     assert origin.counts == asked
     stopping = asyncio.create_task(running.stop("pune-0"))
     await until(lambda: pune.nodes[0].node._server.draining)

@@ -42,9 +42,10 @@ async def test_nodes_without_a_zone_address(running):
 
 
 async def test_zone_with_two_nodes_survives(start):
-    url, _, nodes = await start("a", "b")
+    url, _, nodes = await start("a", "b", steering__enabled="true")
     lines = await findings(url, nodes[0].member.admin)
     assert faults(lines) == []
+    assert any("with content steering" in one for one in lines)
     assert has(about_failover(lines), "ok", "would survive")
     assert has(about_failover(await findings(url)), "note", "With --admin")
     at_node = await only_fault(nodes[0].member.public + HLS, nodes[0].member.admin)

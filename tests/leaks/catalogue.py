@@ -4,6 +4,7 @@ import gzip
 import html
 import json
 import re
+from base64 import b64decode
 from urllib.parse import urljoin, urlsplit
 from xml.etree import ElementTree
 
@@ -124,11 +125,17 @@ async def play(http, url, headers):
     return media
 
 
+def steering_server(uri):
+    """The URI itself, or the server that the manifest in a data URI names."""
+    return json.loads(b64decode(uri.partition(",")[2]))["RELOAD-URI"] if uri.startswith("data:") else uri
+
+
 def _uris(url, body):
     """The URLs in a document; None for media."""
     text = body.decode()
     if text.startswith("#EXTM3U"):
         uris = re.findall(r'(?:URI|LIST)="([^"]+)"', text)
+        uris = [steering_server(uri) for uri in uris]
         return [urljoin(url, uri) for uri in uris + re.findall(r"(?m)^[^#\s]\S*", text)]
     if text.startswith("{"):
         return [urljoin(url, asset["URI"]) for asset in json.loads(text).get("ASSETS", ())]

@@ -9,6 +9,7 @@ from urllib.parse import urljoin, urlsplit
 import pytest
 
 from edge.demo.reserved_ports import reserve_port, reserve_ports
+from leaks.catalogue import steering_server
 from needs import needs
 from programs import Process
 from surface.orders import order
@@ -57,7 +58,8 @@ class Session:
         named = ((re.search(r'PATHWAY-ID="(.*?)"', tag), urljoin(main.url, uri)) for tag, uri in variants)
         server = re.search(r'SERVER-URI="(.*?)"', main.text)
         return cls(
-            {found[1] if found else ".": url for found, url in named}, server and urljoin(main.url, server[1])
+            {found[1] if found else ".": url for found, url in named},
+            server and urljoin(main.url, steering_server(server[1])),
         )
 
     def play(self):
