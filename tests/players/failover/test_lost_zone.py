@@ -1,0 +1,66 @@
+"""With content steering and the options of docs/players.md, players notice no zone that loses power.
+
+FAILOVER_RUNS=1 aims at each player in both moments, and then shows what players do with their defaults.
+"""
+
+import asyncio
+import math
+
+import pytest
+
+from loadtest.nodes.network import PROGRAMS
+from needs import CHROMIUM, needs
+from players.failover import watching
+from players.failover.machines import VIEWERS, host, run_data_centre
+from players.failover.viewers import run_browser
+
+pytestmark = [needs("curl", "npm", CHROMIUM, *PROGRAMS), pytest.mark.timeout(300 + 400 * watching.RUNS)]
+
+# Each zone has one machine, whose address is that of the zone.
+PUNE, MUMBAI = ZONES = (host("pune-1", "pune", 1), host("mumbai-1", "mumbai", 2))
+PLAYERS = (
+    ("hls.js", "hls"),
+    ("hls.js", "hls without audio"),
+    ("Shaka Player", "hls"),
+    ("Shaka Player", "dash"),
+    ("dash.js", "dash"),
+)
+ALL_AIMS = [(index, in_the_middle) for index in range(len(PLAYERS)) for in_the_middle in (True, False)]
+
+
+async def lose_pune(centre, open_viewer, report, aim, *, with_options):
+    """Let new viewers watch in Pune, and cut its power; returns the zones that they use in the end."""
+
+    async def pune():
+        return PUNE
+
+    await centre.wait_for_nodes()
+    # On a busy machine, the short timeouts would let players move before the fault.
+    hidden = centre.network.disconnect((VIEWERS,), (MUMBAI,))
+    viewers = await watching.start_viewers(open_viewer, "pune", PLAYERS, with_options=with_options)
+    await watching.wait_until_steady(viewers)
+    await asyncio.to_thread(centre.network.end, hidden)
+    index, in_the_middle = aim
+    await watching.cut_power_during_segment(centre, viewers[index], pune, in_the_middle=in_the_middle)
+    options = "published options" if with_options else "defaults"
+    await report.watch(
+        f"With {options}, pune lost power {watching.MOMENTS[in_the_middle]} of {viewers[index]}", viewers
+    )
+    for viewer in viewers:
+        await viewer.page.context.close()
+    await centre.restore_power(PUNE)
+    return {viewer.latest_node for viewer in viewers}
+
+
+async def test_players_go_on_in_another_zone(tmp_path):
+    names = {f"{one.zone}.cdn.test": one.address for one in ZONES}
+    async with run_data_centre(tmp_path, ZONES) as centre, run_browser(centre, names) as open_viewer:
+        centre.start_nodes(ZONES, steering_enabled="true")
+        # A busy machine answers later than the timeouts allow. With their defaults, two players do not recover at all.
+        report, used = watching.Report(stall_max_s=0 if watching.RUNS else math.inf), set()
+        for aim in ALL_AIMS * watching.RUNS or [(1, True)]:
+            used |= await lose_pune(centre, open_viewer, report, aim, with_options=True)
+        for _ in range(watching.RUNS):
+            await lose_pune(centre, open_viewer, watching.Report(), (0, False), with_options=False)
+    report.assert_no_stall()
+    assert used == {MUMBAI.name}

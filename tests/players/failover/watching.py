@@ -1,0 +1,130 @@
+"""Starts players, cuts the power while one of them loads a segment, and reports how they get through it."""
+
+import asyncio
+import os
+import time
+from contextlib import suppress
+from urllib.parse import urlsplit
+
+from players.failover.machines import ROUND_TRIP_S, zone_url
+from players.failover.origin import PART_OF_A_SEGMENT_BYTES, SEGMENT_S, Hold
+from wait import until
+
+RUNS = int(os.environ.get("FAILOVER_RUNS", "0"))  # for each player and moment; 0 is the short run of CI
+PLAYLISTS = {"hls": "main.m3u8", "hls without audio": "video.m3u8", "dash": "main.mpd"}
+MOMENTS = {False: "during a request", True: "in the middle of a segment"}
+_GIVE_UP_S = 30
+# A busy machine of CI can use up a player's margin. A request that waits for the player's timeout stalls it for 4 s.
+_STALL_MAX_S = 0 if RUNS else 1.5
+
+
+async def start_viewers(open_viewer, zone, players, *, with_options=False):
+    """A playing viewer for each pair of player and format, at the address that the documentation recommends."""
+    viewers = []
+    for number, (player, protocol) in enumerate(players):
+        viewer = await open_viewer(player, f"{protocol.replace(' ', '-')}-{number}")
+        url = f"{zone_url(zone)}/v1/route/{viewer.stream}/{PLAYLISTS[protocol]}"
+        await viewer.play(url, with_options=with_options)
+        viewers.append(viewer)
+    return viewers
+
+
+async def wait_until_steady(viewers):
+    """Wait until all play, and begin their totals anew."""
+    await wait_for_buffers(viewers)
+    for viewer in viewers:
+        await viewer.page.evaluate("resetTotals()")
+
+
+async def wait_for_buffers(viewers):
+    """Wait until each has had a filled buffer."""
+    for viewer in viewers:
+
+        async def is_steady(viewer=viewer):
+            state = await viewer.state()
+            assert not state["fatal"], (str(viewer), state)
+            loaded = sum(one.is_video and one.outcome == "complete" for one in viewer.requests)
+            return state["first_picture_s"] and state["buffer_s"] > 1.5 * SEGMENT_S and loaded > 3
+
+        await until(is_steady, every_s=0.2)
+
+
+async def cut_power_during_segment(centre, viewer, find_machine, *, in_the_middle):
+    """Cut the power of `await find_machine()` while the viewer loads a segment; returns machine and request."""
+    hold = centre.origin.holds[viewer.stream] = Hold()
+
+    def in_flight():
+        waiting = (one for one in viewer.requests if not one.outcome)
+        return next((one for one in waiting if urlsplit(one.url).path in hold.paths), None)
+
+    try:
+        request = await until(in_flight)
+        machine = await find_machine()
+        if in_the_middle:
+            await centre.send_only(machine, PART_OF_A_SEGMENT_BYTES)
+            hold.released.set()
+            await until(lambda: request.received_bytes)
+        assert not request.outcome
+        await centre.cut_power(machine)
+    finally:
+        del centre.origin.holds[viewer.stream]
+        hold.released.set()
+    return machine, request
+
+
+class Report:
+    """How viewers got through faults. `-s` shows it.
+
+    With `needs_traffic`, a player may stall if it sends no request after the fault: nothing can reset its connection.
+    """
+
+    def __init__(self, *, stall_max_s=_STALL_MAX_S, needs_traffic=False):
+        self._stall_max_s, self._needs_traffic = stall_max_s, needs_traffic
+        self._failures = []
+
+    async def watch(self, fault, viewers):
+        """Watch until each viewer plays media that is newer than the fault, or for 30 s."""
+        cut_at = time.monotonic()
+        states = await asyncio.gather(*map(_watch_recovery, viewers))
+        print(f"\n{fault}")  # noqa: T201
+        for viewer, state in zip(viewers, states, strict=True):
+            print(line := _describe(viewer, state), flush=True)  # noqa: T201
+            has_stalled = state["stalled_s"] > self._stall_max_s
+            if has_stalled and self._needs_traffic and _was_only_waiting(viewer, cut_at):
+                print("    it waited for answers of the lost node, and sent nothing")  # noqa: T201
+            elif has_stalled or state["fatal"] or not state["recovered"]:
+                self._failures.append(f"{fault}:{line}")
+                recent = [one for one in viewer.requests if one.began_at > cut_at - 4][:40]
+                print("\n".join(one.describe(cut_at) for one in recent), flush=True)  # noqa: T201
+            await viewer.page.evaluate("resetTotals()")
+
+    def assert_no_stall(self):
+        assert not self._failures, "\n".join(self._failures)
+
+
+def _was_only_waiting(viewer, cut_at):
+    """Whether a player made no request in the time in which it normally reloads its playlists twice."""
+    return not any(ROUND_TRIP_S < one.began_at - cut_at < 2 * SEGMENT_S for one in viewer.requests)
+
+
+async def _watch_recovery(viewer):
+    await asyncio.sleep(ROUND_TRIP_S)  # what is on its way still arrives
+    before, began = await viewer.state(), time.monotonic()
+    had_s = before["position_s"] + before["buffer_s"]
+
+    async def has_recovered():
+        state = await viewer.state()
+        return state["position_s"] > had_s + 0.5 and state["buffer_s"] > SEGMENT_S
+
+    with suppress(TimeoutError):
+        await until(has_recovered, _GIVE_UP_S, every_s=0.25)
+    return await viewer.state() | {"recovered": time.monotonic() - began < _GIVE_UP_S}
+
+
+def _describe(viewer, state):
+    ending = "" if state["recovered"] else ", does not recover"
+    errors = ", ".join(sorted(map(str, {*state["errors"], *state["fatal"]})))
+    return (
+        f"  {viewer}: stalled {state['stalled_s']:.1f} s{ending}, "
+        f"least buffer {state['least_buffer_s']:.1f} s; {errors or 'no error'}"
+    )
