@@ -1,4 +1,4 @@
-"""The demo's active faults as a value: disconnected cities and regions, packet loss, a stopped origin."""
+"""The demo's active faults as a value: disconnected cities and regions, packet loss, lost power, a stopped origin."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -8,7 +8,7 @@ from edge.demo.cities import CITIES, City
 from edge.model import ConfigError
 
 PACKET_LOSS = 0.3  # of the datagrams of a degraded ISP: half of the probes to its nodes then fail
-_CITY, _REGION, _ISP, _ORIGIN, _ALL = "city", "region", "isp", "origin", "all"
+_POWER, _CITY, _REGION, _ISP, _ORIGIN, _ALL = "power", "city", "region", "isp", "origin", "all"
 _FIELDS = {"kind", "name", "on"}
 
 
@@ -19,6 +19,7 @@ def _shared_names(names: Iterable[str]) -> tuple[str, ...]:
 
 
 NAMES: dict[str, tuple[str, ...]] = {
+    _POWER: tuple(city.name for city in CITIES),
     _CITY: tuple(city.name for city in CITIES),
     _REGION: _shared_names(city.region for city in CITIES),
     _ISP: tuple(dict.fromkeys(city.isp for city in CITIES)),
@@ -34,6 +35,7 @@ class Faults:
     regions: tuple[str, ...] = ()  # disconnected from all other regions
     isps: tuple[str, ...] = ()  # providers that drop `PACKET_LOSS` of their nodes' datagrams
     origin_away: bool = False
+    without_power: tuple[str, ...] = ()  # cities whose node is silent
 
     def reaches(self, sender: City, receiver: City) -> bool:
         """Whether two cities are connected."""
@@ -65,6 +67,8 @@ class Faults:
             raise ConfigError("fault", f"unknown {kind} {name}", f"known are {known}")
         if kind == _ORIGIN:
             return replace(self, origin_away=on)
+        if kind == _POWER:
+            return replace(self, without_power=_with_name(self.without_power, name, on=on))
         if kind == _CITY:
             return replace(self, cities=_with_name(self.cities, name, on=on))
         if kind == _REGION:
@@ -73,7 +77,7 @@ class Faults:
 
     def to_json(self) -> list[dict[str, Any]]:
         """All possible faults and whether they are active, for the buttons of the live page."""
-        on = {_CITY: self.cities, _REGION: self.regions, _ISP: self.isps}
+        on = {_POWER: self.without_power, _CITY: self.cities, _REGION: self.regions, _ISP: self.isps}
         on[_ORIGIN] = (_ORIGIN,) if self.origin_away else ()
         return [
             {"kind": kind, "name": name, "on": name in on[kind]}

@@ -55,19 +55,22 @@ class MediaPlaylist(NamedTuple):
 
 @functools.lru_cache(maxsize=64)
 def parse_variants(body: bytes) -> Variants:
-    """Parse a multivariant playlist.
+    """Parse a multivariant playlist. Of one with content steering, only the renditions at its own node count.
 
     Raises:
         PlaybackError: it is not valid.
     """
     playlist = _parse(body)
-    by_bitrate = sorted(playlist.playlists, key=lambda rendition: rendition.stream_info.bandwidth or 0)
+    own = [one for one in playlist.playlists if not one.stream_info.pathway_id] or playlist.playlists
+    steered_groups = {one.stream_info.audio for one in playlist.playlists if one not in own}
+    audios = [one for one in playlist.media if one.type == "AUDIO" and one.group_id not in steered_groups]
+    by_bitrate = sorted(own, key=lambda rendition: rendition.stream_info.bandwidth or 0)
     videos = tuple(rendition.uri for rendition in by_bitrate if rendition.uri)
     if not videos:
         raise PlaybackError("bad playlist")
     return Variants(
         videos,
-        tuple(rendition.uri for rendition in playlist.media if rendition.type == "AUDIO" and rendition.uri),
+        tuple(rendition.uri for rendition in audios if rendition.uri),
         tuple((rendition.stream_info.bandwidth or 0) // 1000 for rendition in by_bitrate if rendition.uri),
     )
 

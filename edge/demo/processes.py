@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import logging
+import os
 import signal
 import sys
 from collections import deque
@@ -62,6 +63,7 @@ class SupervisedProcess:
         self._stopping = asyncio.Event()
         self._may_run = asyncio.Event()  # cleared while it is suspended
         self._may_run.set()
+        self._frozen: asyncio.subprocess.Process | None = None
         self._process: asyncio.subprocess.Process | None = None
         self._supervisor: asyncio.Task[None] | None = None
 
@@ -99,7 +101,7 @@ class SupervisedProcess:
         self._may_run.set()
         if self._supervisor is None:
             return
-        self._signal(signal.SIGTERM)
+        self._signal(signal.SIGKILL if self._is_frozen else signal.SIGTERM)
         done, _ = await asyncio.wait([self._supervisor], timeout=self._settings.stop_grace_s)
         if not done:
             self.kill()
@@ -113,8 +115,16 @@ class SupervisedProcess:
         self._may_run.clear()
         self._signal(signal.SIGTERM)
 
+    def cut_power(self) -> None:
+        """Freeze the process until `resume`: its connections stay open, and nothing answers on them."""
+        self._may_run.clear()
+        self._frozen = self._process
+        self._signal(signal.SIGSTOP)
+
     def resume(self) -> None:
-        """Start it again after `suspend`."""
+        """Start a new process after `suspend` or `cut_power`."""
+        if self._is_frozen:
+            self._signal(signal.SIGKILL)
         self._may_run.set()
 
     def kill(self) -> None:
@@ -122,6 +132,10 @@ class SupervisedProcess:
         self._stopping.set()
         self._may_run.set()
         self._signal(signal.SIGKILL)
+
+    @property
+    def _is_frozen(self) -> bool:
+        return self._frozen is self._process is not None
 
     def _signal(self, number: signal.Signals) -> None:
         if self._process is not None and self._process.returncode is None:
@@ -136,7 +150,9 @@ class SupervisedProcess:
             stdout=pipe,
             stderr=asyncio.subprocess.STDOUT,
             limit=_LINE_MAX_BYTES,
-            start_new_session=True,  # Ctrl-C must reach only this process, which stops the children in order
+            # Ctrl-C must reach only this process, which stops the children in order. They stay in its session, so
+            # that the kernel wakes a frozen one when this process dies.
+            preexec_fn=os.setpgrp,
         )
         if self._stopping.is_set():  # stopped while it was being started
             self._signal(signal.SIGTERM)
@@ -164,7 +180,7 @@ class SupervisedProcess:
 
     def _report_exit(self, status: int) -> float:
         """Print that the process ended; returns the delay before the restart, seconds."""
-        if self._may_run.is_set():
+        if self._may_run.is_set() and not self._is_frozen:
             back = f"restarting it in {self._settings.restart_after_s:.0f} s, as Kubernetes would"
             self._settings.out(f"{self.name} died ({describe_exit(status)}); {back}")
             return self._settings.restart_after_s

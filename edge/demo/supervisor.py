@@ -146,7 +146,9 @@ class Demo:
             "gossip-seeds": ",".join(f"{HOST}:{other.ports.gossip}" for other in others),
             "gossip-keys-file": str(keys),
             "public-bind": f"{HOST}:{ports.public}",
+            "public-zone-advertise": node.public,  # each city has one node
             "public-peer-advertise": peer_url,
+            "steering-enabled": "true",
             "admin-bind": f"{HOST}:{ports.admin}",
             "admin-page-origins": ",".join(other.admin for other in self.nodes),
             "cache-origins": ",".join(f"{url};priority={rank}" for rank, url in enumerate(origins, 1)),
@@ -177,7 +179,12 @@ class Demo:
             await asyncio.sleep(_POLL_S)
 
     def _on_faults(self, faults: Faults) -> None:
-        """Stop or start the origin's process; the relays apply the other faults."""
+        """Stop, freeze or start processes; the relays apply the other faults."""
+        for name in self._children.keys() & {node.name for node in self.nodes}:
+            if name in faults.without_power:
+                self._children[name].cut_power()
+            else:
+                self._children[name].resume()
         origin = self._children["origin"]
         if faults.origin_away:
             origin.suspend()
@@ -269,7 +276,7 @@ def _banner(demo: Demo, settings: DemoSettings, directory: Path, took_s: float) 
   members     {_edge_command_name()} members{option}
   a failure   kill -9 {demo.pid(victim.name)}   ({victim.name}; it restarts by itself)
   match       buttons on the live page bring and take viewers, as a star, a wicket or rain would
-  faults      buttons on the live page disconnect cities, drop packets and stop the origin
+  faults      buttons on the live page cut power, disconnect cities, drop packets and stop the origin
   logs        {directory}
   viewers     {settings.viewers}, arriving within {settings.arrive_s:.0f} s
 

@@ -16,6 +16,7 @@ from edge.demo.player import (
     parse_variants,
     resolve_url,
 )
+from edge.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
 
 MULTIVARIANT = b"""#EXTM3U
 #EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="a",NAME="hi",URI="a-hi/playlist.m3u8"
@@ -33,6 +34,12 @@ MEDIA = b"""#EXTM3U
 #EXTINF:2,
 8.m4s
 """
+
+
+def test_copies_for_content_steering_are_left_out():
+    steering = SteeringInfo("/steering", (Pathway("pune", "http://pune"), Pathway("goa", "http://goa")))
+    steered = add_hls_steering(MULTIVARIANT, "/live/main.m3u8", steering)
+    assert parse_variants(steered) == parse_variants(MULTIVARIANT)
 
 
 def test_variants_are_ordered_by_bitrate():

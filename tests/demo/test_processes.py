@@ -173,6 +173,25 @@ async def test_suspended_process_stays_down_until_it_is_resumed(start, died_befo
     assert child.running
 
 
+async def test_process_without_power_is_silent_until_a_new_one_starts(start):
+    child = await start(WAITS, restart_after_s=600)
+    frozen = psutil.Process(child.pid)
+    child.cut_power()
+    await until(lambda: frozen.status() == psutil.STATUS_STOPPED)
+    child.resume()
+    await child.wait_for_message("running again")
+    assert has_ended(frozen)
+    child.resume()  # as after each other change of the faults
+    await child.wait_for_line()
+
+
+async def test_process_without_power_is_stopped_at_once(start):
+    child = await start(SAYS_GOODBYE, stop_grace_s=600)
+    child.cut_power()
+    await asyncio.wait_for(child.stop(), PATIENCE_S)
+    assert not child.running
+
+
 async def test_suspended_process_can_be_stopped(start):
     child = await start(SAYS_GOODBYE)
     child.suspend()

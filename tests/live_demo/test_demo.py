@@ -3,8 +3,9 @@
 import re
 
 import orjson
+import psutil
 
-from live_demo.browser import block_stream, play, wait_for
+from live_demo.browser import block_stream, longest_stall_s, play, record_stalls, wait_for
 from live_demo.demo import Demo, press_fault
 from needs import CHROMIUM, needs
 from programs import has_ended, run_edge
@@ -50,12 +51,33 @@ async def test_playback_resumes_with_the_origin(demo, page):
     await play(page, 5)
 
 
+@needs(CHROMIUM)
+async def test_player_goes_on_when_its_node_loses_power(demo, page, speed_limit):
+    await page.goto(demo.url)
+    await play(page, 3)
+    lost = (await page.get_attribute("#player", "data-nodes")).split()[0]
+    await page.evaluate(
+        "document.querySelector('video').addEventListener('emptied', () => (window.hasRestarted = true))"
+    )
+    await record_stalls(page)
+    await press_fault(page, f"power {lost}")
+    await play(page, 9)  # more than its buffer
+    assert (await page.get_attribute("#player", "data-nodes")).split()[0] != lost
+    assert not await page.evaluate("window.hasRestarted")
+    speed_limit(await longest_stall_s(page), 0.5)
+    await page.wait_for_selector(f'#nodes tr[data-node="{lost}"][data-status="unreachable"]')
+    await page.click("#end-faults")
+    await page.wait_for_selector(f'#nodes tr[data-node="{lost}"][data-status="alive"]')
+
+
 async def test_second_demo_uses_other_ports_and_its_children_end_when_it_is_killed(demo, tmp_path):
     second = Demo(tmp_path, "second")
     try:
         await second.wait_until_running()
         assert second.url != demo.url
         children = second.children()
+        children[1].suspend()  # as a node without power
+        await until(lambda: children[1].status() == psutil.STATUS_STOPPED)
     finally:
         second.kill()
     await until(lambda: all(map(has_ended, children)))

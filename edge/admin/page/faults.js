@@ -2,7 +2,7 @@
 import { DemoControl } from "./demo_control.js";
 import { byId, element, setText } from "./dom.js";
 
-const KINDS = { city: "disconnect a city", region: "disconnect a region", isp: "degrade an ISP", origin: "stop the" };
+const KINDS = { power: "cut the power in", city: "disconnect a city", region: "disconnect a region", isp: "degrade an ISP", origin: "stop the" };
 
 export class FaultButtons {
   /** @param {HTMLElement} root hidden if there is no control */
@@ -22,7 +22,7 @@ export class FaultButtons {
   draw({ loss, faults }) {
     if (!this.buttons.size) this.addButtons(faults, loss);
     for (const { kind, name, on } of faults) this.buttons.get(`${kind} ${name}`)?.setAttribute("aria-pressed", on);
-    const active = faults.filter((fault) => fault.on).map((fault) => fault.name);
+    const active = faults.filter((fault) => fault.on).map(({ kind, name }) => (kind === "power" ? `no power in ${name}` : name));
     setText(this.state, active.length ? `active faults: ${active.join(", ")}` : "no active faults");
     this.root.hidden = false;
   }

@@ -111,6 +111,7 @@ export class Player {
     };
     const hls = new window.Hls({ liveSyncDurationCount: 3, xhrSetup });
     this.hls = hls;
+    if (!relay) leaveLostZones(hls);
     hls.on(window.Hls.Events.FRAG_LOADED, (_, data) => this.onSegment(relay, data.networkDetails?.responseURL));
     hls.on(window.Hls.Events.ERROR, (_, data) => {
       if (!data.fatal) return;
@@ -172,6 +173,25 @@ export class Player {
     if (relay) setText(this.nodes, `through the admin port of ${relay.name}: no public port is reachable`);
     else setText(this.nodes, names ? `latest segments from ${names}` : "the cluster chooses a node");
   }
+}
+
+/** The options of docs/players.md. Without content steering there is no other zone, and waiting is the better choice. */
+function leaveLostZones(player) {
+  player.on(window.Hls.Events.MANIFEST_PARSED, () => {
+    if (player.pathways.length < 2) return;
+    for (const { default: policy } of [player.config.playlistLoadPolicy, player.config.fragLoadPolicy]) {
+      policy.maxTimeToFirstByteMs = 1500;
+    }
+    player.on(Hls.Events.ERROR, (_, { details, frag, url = frag?.url }) => {
+      const { pathwayId, uri } = player.loadLevelObj ?? {};
+      if (!details.endsWith("TimeOut") || !uri) return;
+      if (new URL(url).host === new URL(uri).host) {
+        player.pathwayPriority = [...(player.pathwayPriority ?? player.pathways).filter((id) => id !== pathwayId), pathwayId];
+      }
+      player.stopLoad(); // ends the other requests that wait there
+      player.startLoad();
+    });
+  });
 }
 
 /** Resolves to `base` if a node answers there, with any status; rejects otherwise. HEAD does not count as a viewer. */
