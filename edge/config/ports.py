@@ -64,7 +64,7 @@ class PublicConfig:
         str,
         setting(
             "TCP address at which HAProxy's agent-check gets the weight of this node, host:port. Default: none.",
-            examples=["10.0.0.7:7781"],
+            examples=["10.0.0.7:7783"],
             title="host:port",
         ),
     ] = ""

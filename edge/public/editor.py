@@ -83,9 +83,8 @@ class Editor:
         is_capped = body is not original
         route = route_of(node) if node else self._route_of(request, form)
         leaves_route = request.is_routed and not route
-        if (
-            form is Format.MPD and not route
-        ):  # below the BaseURLs of several nodes, no one prefix would be right
+        # Below the BaseURLs of several nodes, no one prefix would be right.
+        if form is Format.MPD and not route:
             body = self._rooted(body, form)
         steered = body if route else self._steering.add(request, form, body, response)
         is_steered = steered is not body
@@ -148,9 +147,8 @@ class Editor:
         moves_all: bool = False,
     ) -> MarkedLinks:
         # A proxy in front may send other paths to other servers, such as those with decryption keys.
-        own_paths = request.key.service.paths or (
-            request.viewer_path[: request.viewer_path.find("/", 1) + 1] or "/",
-        )
+        first_folder = request.viewer_path[: request.viewer_path.find("/", 1) + 1] or "/"
+        own_paths = request.key.service.paths or (first_folder,)
         return MarkedLinks(
             request,
             route,
@@ -215,10 +213,9 @@ def _own_name(request: Request) -> str:
 
 
 def _as_reload(location: bytes) -> bytes:
-    field = f"{QUERY}=".encode()
-    return (
-        location if field in location else location + (b"&amp;" if b"?" in location else b"?") + field + b"0"
-    )
+    """The Location of an MPD with the field of a shard. Without steering, its number has no meaning."""
+    field, separator = f"{QUERY}=".encode(), b"&amp;" if b"?" in location else b"?"
+    return location if field in location else location + separator + field + b"0"
 
 
 def _is_editable(response: Response) -> bool:
