@@ -18,8 +18,7 @@ from loadtest.comparison.systems import System
 from loadtest.comparison.topology import CACHES, ORIGIN, TROUBLED, ZONES, Zone, other_zones, zone_url
 from loadtest.comparison.viewers import Audience, Files, files_of, write_whole
 
-# Time for the viewers' worker processes to start. It grows with the time that all other programs took.
-_LEAD_MIN_S, _LEAD_SHARE = 2.0, 0.4
+_LEAD_S = 0.5  # for the viewers to learn when the run begins
 _SEGMENT_S = 2  # runs begin with a segment, so that faults always hit the stream at the same point
 
 
@@ -44,15 +43,14 @@ def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
 def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list[Result]:
     """Run all at the same time, with logs in `out`/SCENARIO/SYSTEM/SEED; raises ConfigError if a program fails."""
     with ExitStack() as stack:
-        started, since = [], time.monotonic()
+        started = []
         for run in runs:
             folder = out / run.scenario.name / run.system.name / str(run.seed)
             deployment = stack.enter_context(deploy(run.system, run.scenario.trouble(parameters), folder))
             started.append(_StartedRun(run, parameters, deployment))
         for one in started:
             one.wait_until_ready()
-        lead_s = max(_LEAD_MIN_S, _LEAD_SHARE * (time.monotonic() - since))
-        begin_s = _SEGMENT_S * math.ceil((time.time() + lead_s) / _SEGMENT_S)
+        begin_s = _SEGMENT_S * math.ceil((time.time() + _LEAD_S) / _SEGMENT_S)
         for one in started:
             one.begin(begin_s)
         samples = []

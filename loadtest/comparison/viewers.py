@@ -62,18 +62,16 @@ def write_whole(file: Path, content: bytes) -> None:
 
 
 class _CommonStart(NamedTuple):
-    began_s: float
+    files: Files
 
     async def begin(self) -> Start:
-        return Start(self.began_s - time.time(), self.began_s)
-
-
-def _wait_for_start(files: Files) -> _CommonStart:
-    files.ready.touch()
-    deadline = time.monotonic() + _WAIT_S
-    while not files.start.exists() and time.monotonic() < deadline:
-        time.sleep(0.1)
-    return _CommonStart(float(files.start.read_text()))
+        """Called when the worker process is ready, so that its start delays no viewer."""
+        self.files.ready.touch()
+        deadline = time.monotonic() + _WAIT_S
+        while not self.files.start.exists() and time.monotonic() < deadline:
+            await asyncio.sleep(0.1)
+        began_s = float(self.files.start.read_text())
+        return Start(began_s - time.time(), began_s)
 
 
 def _setting(audience: Audience) -> Setting:
@@ -102,7 +100,7 @@ def _setting(audience: Audience) -> Setting:
 
 def _main(files: Files) -> None:
     setting = _setting(msgspec.json.decode(files.audience.read_bytes(), type=Audience))
-    report = asyncio.run(drive(setting, lambda *_: None, _wait_for_start(files)))
+    report = asyncio.run(drive(setting, lambda *_: None, _CommonStart(files)))
     write_whole(files.report, msgspec.json.encode(report))
     time.sleep(_WAIT_S)  # the comparison takes a program that ends for a failure
 
