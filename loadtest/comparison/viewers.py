@@ -68,7 +68,7 @@ class _CommonStart(NamedTuple):
         """Called when the worker process is ready, so that its start delays no viewer."""
         self.files.ready.touch()
         deadline = time.monotonic() + _WAIT_S
-        while not self.files.start.exists() and time.monotonic() < deadline:
+        while not self.files.start.exists() and time.monotonic() < deadline:  # noqa: ASYNC110  (a file)
             await asyncio.sleep(0.1)
         began_s = float(self.files.start.read_text())
         return Start(began_s - time.time(), began_s)
