@@ -8,7 +8,7 @@ from loadtest.comparison.scenarios import NO_WORSE, SCENARIOS
 from loadtest.comparison.systems import BASELINE, EDGE, NO_MONSOON
 from loadtest.comparison.topology import VIEWER_RTT_MS
 
-RESOLUTION = 0.001  # of the viewers' time, about 2 s in a run; smaller differences are chance
+RESOLUTION = 0.001  # of the viewers' time, about 1 s in a run; smaller differences are chance
 # Times to start come in steps of a round trip. One more for most viewers must show; the slowest vary by one.
 _START_P50_MS, _START_P95_MS = VIEWER_RTT_MS / 2, VIEWER_RTT_MS
 _BITRATE_MIN = 0.97  # of the other run's; sessions begin at different points of a segment
