@@ -2,7 +2,6 @@
 
 import ipaddress
 import re
-from urllib.parse import urlsplit
 
 from edge.config.cache import DEFAULT_ORIGIN
 from edge.config.origins import FIELD as ORIGINS
@@ -99,9 +98,10 @@ def _check_zone_address(config: Config) -> None:
         raise ConfigError(
             "node.tags", f"has {len(config.node.tags)} labels", f"use at most {tags_max} with {field}"
         )
-    own, of_zone = (urlsplit(url).path.rstrip("/") for url in (public.advertise, public.zone_advertise))
+    urls = (public.advertise, public.zone_advertise)
+    own, of_zone = (url.partition("://")[2].partition("/")[2].rstrip("/") for url in urls)
     if own != of_zone:
-        problem = f"has the path {of_zone or '/'}, but public.advertise has {own or '/'}"
+        problem = f"has the path /{of_zone}, but public.advertise has /{own}"
         raise ConfigError(field, problem, "give both the same path prefix, or none")
 
 
