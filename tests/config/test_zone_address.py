@@ -11,7 +11,7 @@ ZONE = {"node.name": "a", "public.zone_advertise": "https://pune.example.com"}
     [
         (
             {"public.zone_advertise": "pune.example.com"},
-            "public.zone_advertise: .*https://pune.cdn.example.com",
+            "public.zone_advertise: .* has no scheme",
         ),
         ({"public.zone_advertise": f"https://{'a' * 60}.com"}, "up to 63 characters"),
         ({"public.advertise": "https://a.example.com/cdn"}, "has the path /, but public.advertise has /cdn"),
