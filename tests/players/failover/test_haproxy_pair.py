@@ -9,7 +9,7 @@ from players.failover.machines import PUBLIC_PORT, VIEWERS, host, run_data_centr
 from programs import Process
 from wait import until
 
-pytestmark = needs("curl", "haproxy", "keepalived", "ss", *PROGRAMS)
+pytestmark = needs("curl", "haproxy", "keepalived", "nginx", "ss", *PROGRAMS)
 
 NODE, FLOATING = host("pune-1", "pune", 1), host("floating", "pune", 100)
 FIRST, SECOND = BALANCERS = (host("balancer-1", "pune", 50), host("balancer-2", "pune", 51))
@@ -21,9 +21,13 @@ connection.recv(1)
 """
 
 
+async def has_ready_node(centre):
+    return await centre.fetch(VIEWERS, f"https://{FLOATING.address}/v1/ready") == "ready\n"
+
+
 async def test_address_moves_to_the_second_and_resets_its_connections_when_it_returns(tmp_path):
     async with run_data_centre(tmp_path, (NODE, *BALANCERS), (FLOATING,)) as centre:
-        centre.start_nodes((NODE,))
+        centre.start_nodes((NODE,), cache_backend="nginx")
         await centre.wait_for_nodes()
         for machine in BALANCERS:
             await centre.start_haproxy(machine)
@@ -35,6 +39,7 @@ async def test_address_moves_to_the_second_and_resets_its_connections_when_it_re
             return playlist.startswith("#EXTM3U") and await centre.floating_addresses(machine)
 
         await until(partial(serves_viewers, FIRST), every_s=0.2)
+        await until(partial(has_ready_node, centre), every_s=0.2)
         await centre.cut_power(FIRST)
         await until(partial(serves_viewers, SECOND), every_s=0.2)
         prefix = centre.network.command_prefix(VIEWERS)

@@ -3,7 +3,6 @@
 FAILOVER_RUNS=1 aims at each player in both moments, and then shows what players do with their defaults.
 """
 
-import asyncio
 import math
 
 import pytest
@@ -11,7 +10,7 @@ import pytest
 from loadtest.nodes.network import PROGRAMS
 from needs import CHROMIUM, needs
 from players.failover import watching
-from players.failover.machines import VIEWERS, host, run_data_centre
+from players.failover.machines import host, run_data_centre
 from players.failover.viewers import run_browser
 
 pytestmark = [needs("curl", "npm", CHROMIUM, *PROGRAMS), pytest.mark.timeout(300 + 400 * watching.RUNS)]
@@ -28,6 +27,18 @@ PLAYERS = (
 ALL_AIMS = [(index, in_the_middle) for index in range(len(PLAYERS)) for in_the_middle in (True, False)]
 
 
+async def start_in_pune(open_viewer, with_options):
+    """Viewers who watch in Pune. On a busy machine the short timeouts can make some leave; then all begin anew."""
+    for _ in range(3):
+        viewers = await watching.start_viewers(open_viewer, "pune", PLAYERS, with_options=with_options)
+        await watching.wait_until_steady(viewers)
+        if all(viewer.latest_node == PUNE.name for viewer in viewers):
+            return viewers
+        for viewer in viewers:
+            await viewer.page.context.close()
+    pytest.fail("players leave Pune without a fault")
+
+
 async def lose_pune(centre, open_viewer, report, aim, *, with_options):
     """Let new viewers watch in Pune, and cut its power; returns the zones that they use in the end."""
 
@@ -35,11 +46,7 @@ async def lose_pune(centre, open_viewer, report, aim, *, with_options):
         return PUNE
 
     await centre.wait_for_nodes()
-    # On a busy machine, the short timeouts would let players move before the fault.
-    hidden = centre.network.disconnect((VIEWERS,), (MUMBAI,))
-    viewers = await watching.start_viewers(open_viewer, "pune", PLAYERS, with_options=with_options)
-    await watching.wait_until_steady(viewers)
-    await asyncio.to_thread(centre.network.end, hidden)
+    viewers = await start_in_pune(open_viewer, with_options)
     index, in_the_middle = aim
     await watching.cut_power_during_segment(centre, viewers[index], pune, in_the_middle=in_the_middle)
     options = "published options" if with_options else "defaults"
