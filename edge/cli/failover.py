@@ -60,7 +60,7 @@ def failover_config() -> None:
 )
 @click.option("--bind", metavar="HOST:PORT", help="For viewers [default: 0.0.0.0:443, or :80 without TLS].")
 @click.option(
-    "--cert-file", metavar="FILE", default="", help="Certificate and key for viewers: TLS and HTTP/2."
+    "--cert-file", metavar="FILE", default="", help="Certificate and key for viewers, which turn on TLS."
 )
 @click.option(
     "--ca-file", metavar="FILE", default="", help="Authorities of nodes and backups [default: the system's]."

@@ -36,7 +36,7 @@ def haproxy_config(
     Args:
         nodes: URLs of the public ports of the zone's nodes, http or https.
         bind: host:port for viewers.
-        cert_file: certificate for viewers, which turns on TLS and HTTP/2. The key is in it, or in `cert_file`.key.
+        cert_file: certificate for viewers, which turns on TLS. The key is in it, or in `cert_file`.key.
         ca_file: authorities of the certificates of nodes and backups; those of the system by default.
         tls_name: name in the certificates of nodes; by default the host of each URL, unless it is an IP address.
         backups: URLs of other zones, which get the requests while no node of this zone is ready.
