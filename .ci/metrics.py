@@ -36,6 +36,7 @@ SECTIONS = (
     ("Cache", "The cache of the node's own process, with either backend.", ("cache",)),
     ("nginx", "Only with `cache.backend = nginx`.", ("nginx",)),
     ("Origins", "Per origin in `cache.origin`, `cache.origins` or a service.", ("origin",)),
+    ("Live streams", "Streams that are stuck or moved. `edge origins` names them.", ("stream_",)),
     (
         "Services",
         "Per service in the services file; `-` is what belongs to none. Without services, there are no series.",

@@ -62,6 +62,7 @@ from edge.node.revocations import Revoker
 from edge.node.schedule import Schedule
 from edge.node.shared_tokens import SharedTokens
 from edge.node.sites import watch_sites
+from edge.node.streams import StreamMonitor
 from edge.public.agent import serve_agent
 from edge.public.connections import ViewerConnections
 
@@ -134,10 +135,18 @@ class Node:
             self._viewer_connections = self._create_viewer_connections()
             self._origins = OriginMonitor(self.cache.origins, config.origin, self._on_event)
             self.events = self._create_events()
+            self.streams = StreamMonitor(
+                self.cache, self.gossip, self.events, config.gossip.events_max, self._on_event
+            )
             self.revoker = Revoker(serving.revocations, self.events, serving.queries)
             self._event_handlers = EventHandlers(config.node.event_handlers, self.events)
             self._origin_registry = OriginRegistry(
-                self.gossip, self.events, self.services, self.cache.origins.configured, self._origins.status
+                self.gossip,
+                self.events,
+                self.services,
+                self.cache.origins.configured,
+                self._origins.status,
+                streams=self.streams.status,
             )
             self._cdn_registry = CdnRegistry(self.gossip, self.events, self.cdns)
             purge = PurgeMethod(self.events, self._admin.authorizer).handle
@@ -240,6 +249,7 @@ class Node:
             admin=self._admin,
             events=self.events,
             store=self.store,
+            streams=self.streams,
             event_handlers=self._event_handlers,
             keys=self._keys,
             tasks=self._tasks,
@@ -320,6 +330,7 @@ class Node:
             "strain": self._publisher.measure,
             "monsoon": self.monsoon.run,
             "origins": self._origins.run,
+            "streams": self.streams.run,
             "registry": self._renew_changes,
             "tls-files": self._tls.files.run,
             "admin-files": self._admin.authorizer.files.run,
@@ -451,7 +462,8 @@ class Node:
         )
         served = served_json(self.cache.counters, self.backend.figures())
         services = service_totals(self.cache.services)
-        return view | {"origins": self._origins.status(), "served": served, "services": services}
+        origins, streams = self._origins.status(), self.streams.status()
+        return view | {"origins": origins, "streams": streams, "served": served, "services": services}
 
     def _not_ready(self) -> str:
         """Why this node should get no viewers; empty if it is ready."""

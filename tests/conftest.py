@@ -5,6 +5,7 @@ import gc
 import os
 import random
 import secrets
+import signal
 from urllib.parse import urlsplit
 
 import aiohttp
@@ -36,6 +37,8 @@ hypothesis.settings.register_profile(
 hypothesis.settings.load_profile("edge")
 
 
+# A shell's background job ignores Ctrl-C, and so would the programs that tests start.
+signal.signal(signal.SIGINT, signal.default_int_handler)
 gc.set_threshold(20_000)  # otherwise the garbage collector scans all modules and tests again and again
 
 

@@ -131,7 +131,7 @@ Keys = TypedDict(
     },
 )
 Cdns = TypedDict("Cdns", {"self": str, "cdns": list[Object]})
-Origins = TypedDict("Origins", {"self": str, "origins": list[Object]})
+Origins = TypedDict("Origins", {"self": str, "origins": list[Object], "streams": list[Object]})
 ServiceOrigin = TypedDict(
     "ServiceOrigin",
     {

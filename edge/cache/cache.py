@@ -1,10 +1,12 @@
 """The HTTP cache of a node. It finds stored responses, waits for fills, and serves stale if the origin fails."""
 
 import asyncio
+import logging
 import math
 import time
 from collections.abc import Callable, Container
 from contextlib import suppress
+from dataclasses import replace
 from typing import NamedTuple
 
 from edge.cache.backend import Figures
@@ -16,24 +18,29 @@ from edge.cache.lookup import Lookup, is_usable_on_error, look_up
 from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
 from edge.cache.slices import SlicedBody, SliceReader
+from edge.cache.streams import Streams
 from edge.cache.tiers import TieredStore
 from edge.cache.upstream import peer
 from edge.cache.upstream.fetch import CdnLoop, Failure, Fetch
 from edge.cache.upstream.origin import Origins
 from edge.cache.upstream.remedies import Remedies
 from edge.cache.upstream.sources import Cluster, Sources
+from edge.cache.versions import Versions
 from edge.config import MonsoonConfig
 from edge.config.services import SCOPE, ServiceTable
 from edge.http.body import BrokenBodyError, ChangedBodyError, LargeBody
 from edge.http.explain import explain_not_stored, reason_not_stored
-from edge.http.keys import MEDIA, CacheKey, is_slice
+from edge.http.keys import MEDIA, CacheKey, Kind, is_slice
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.ranges import ByteSpan, UnsatisfiableError, bytes_needed, is_not_modified, requested_range
 from edge.http.request import Client, Request
-from edge.http.response import Response, StoredResponse, text_response
+from edge.http.response import Completeness, Response, StoredResponse, text_response
 from edge.http.variants import fits, variant_key
 
+log = logging.getLogger(__name__)
+
 LOOP_MAX_BYTES = 1024  # of a CDN-Loop field; a longer one has passed far too many caches
+_EARLY = Completeness.EARLY
 _ROUNDING_S = 0.001  # of times that were on disk
 _PIECEWISE_BYTES = 1024 * 1024  # larger media is sent in pieces
 
@@ -71,12 +78,14 @@ class EdgeCache:
         self.live = LiveStreams(self._clock, self.services.text_of)
         self.store = TieredStore(origins.settings, self.counters, self._clock, wall)
         self.remedies = Remedies(monsoon or MonsoonConfig(), self.live)
-        self._sources = Sources(origins, self.counters, self.purges, cluster, self.remedies)
-        filler = Filler(
-            self._sources, self.store, self.counters, self.live, self._on_restart, observer=observer
+        self.streams = Streams(self._clock, wall, self._on_new_numbers)
+        self._versions = Versions(self.store, self.live, self.streams, self._clock, self._purge_front)
+        self._sources = Sources(
+            origins, self.counters, self.purges, cluster, self.remedies, streams=self.streams
         )
+        filler = Filler(self._sources, self.store, self.counters, self._versions, observer=observer)
         self.bodies = filler.bodies
-        self.fills = Fills(filler, origins, self.store, self.counters, self.live)
+        self.fills = Fills(filler, origins, self.store, self.counters, self._versions)
         self._slices = SliceReader(self.store, self.fills, filler, self._sources)
         self._retained: Container[str] = ()
         self._gap_at = -math.inf  # what has been stale since then may be purged, so viewers wait for its fill
@@ -85,9 +94,11 @@ class EdgeCache:
     def lookup(self, request: Request) -> Response | None:
         """The whole response, if a fresh one is in memory. Otherwise `fill` has to follow."""
         key, now = request.key, self._clock()
-        if key.kind in MEDIA and request.client is not Client.PEER:
-            self.live.on_viewer_request(key.path)
         stored = self.store.get(key.text)
+        if request.client is Client.PEER:
+            stored = self._for_peer(request, stored)
+        elif key.kind in MEDIA:
+            self.live.on_viewer_request(key.path)
         if stored and (stored.varies or stored.digest or request.forwarded):
             variant = _variant_key(request, key, stored)
             stored = _if_fitting(request, self.store.get(variant.text) if variant else stored)
@@ -95,6 +106,15 @@ class EdgeCache:
             return None
         is_hit = look_up(request, stored, self.remedies.stale_policy(key), now) is Lookup.HIT
         return self._hit(request, stored, now) if is_hit else None
+
+    def _for_peer(self, request: Request, stored: StoredResponse | None) -> StoredResponse | None:
+        """Learn what another node knows of the object. It may have a playlist that this one lacks."""
+        key, source = request.key, peer.source_in(request.headers)
+        if source.stream and not source.origin and key.kind not in MEDIA:
+            self.streams.on_name(key.path, source.stream)
+        if stored and (expected := peer.expected_by(request.headers)) and expected.is_listed:
+            return self._versions.confirm(stored, self.streams.media_source(source.stream, source.origin))
+        return self._versions.confirm_init(stored, source) if stored and key.kind is Kind.INIT else stored
 
     async def fill(self, request: Request) -> Response:
         """The whole response, from disk or from a fill. A stale one is served as far as that is allowed."""
@@ -124,7 +144,7 @@ class EdgeCache:
             return refusal
         if stored and found in (Lookup.STALE_SERVE, Lookup.STALE_REFRESH):
             if found is Lookup.STALE_REFRESH:
-                self.fills.start(Fetch(key, fetch.forwarded, fetch.cdn_loop), stored)
+                self.fills.start(Fetch(key, fetch.forwarded, fetch.cdn_loop, source=fetch.source), stored)
             self.counters.stale_served += 1
             return self._respond(request, stored, f'"{self._name}"; hit; ttl={int(stored.ttl_s(now))}', now)
         status, collapsed = f'"{self._name}"; fwd={found.value}', self.fills.joinable(fetch) is not None
@@ -155,9 +175,13 @@ class EdgeCache:
     def _fetch_for(self, request: Request, key: CacheKey) -> Fetch:
         from_peer, value = request.client is Client.PEER, request.headers.get("CDN-Loop", "")
         cdn_loop = CdnLoop.of(value if value.isascii() and value.isprintable() else "", from_peer=from_peer)
-        expected = self.live.expected(key) or (peer.expected_by(request.headers) if from_peer else None)
         reload_s = self.live.reload_s(key.target) if key.is_blocking_reload else math.inf
-        return Fetch(key, request.forwarded, cdn_loop, bytes_needed(request), expected, reload_s=reload_s)
+        fetch = Fetch(key, request.forwarded, cdn_loop, bytes_needed(request), reload_s=reload_s)
+        if from_peer:
+            fetch = replace(
+                fetch, expected=peer.expected_by(request.headers), source=peer.source_in(request.headers)
+            )
+        return self._versions.describe(fetch)
 
     def _refusal(self, request: Request, fetch: Fetch) -> Response | None:
         """The response to a request for which this node must not start a fill."""
@@ -200,9 +224,11 @@ class EdgeCache:
         headers = {**stored.headers, "Age": str(int(stored.age_s(now))), "Cache-Status": status}
         if request.client is Client.PEER:
             self.counters.peer_requests += 1
-            headers |= peer.response_fields(
-                request.key.service, stored, now, max(0.0, now - request.received_at)
-            )
+            stream = self.streams.name_of(request.key.path) if stored.playlist else ""
+            held_s = max(0.0, now - request.received_at)
+            headers |= peer.response_fields(request.key.service, stream, stored, now, held_s)
+        elif stored.completeness is _EARLY:
+            headers["Cache-Control"] = "no-cache"
         body = stored.body
         if isinstance(body, LargeBody):
             if not (body.has_ranges or stored.personal):  # only its header is stored
@@ -219,10 +245,8 @@ class EdgeCache:
         if stored and stored.ttl_s(self._clock()) > 0:
             return PrewarmResult(stored)
         forwarded = dict.fromkeys(map(str.title, key.service.forward_headers))
-        fill = self.fills.start(
-            Fetch(key, forwarded, expected=self.live.expected(key), only_from=only_from, is_prefetch=True),
-            stored,
-        )
+        fetch = self._versions.describe(Fetch(key, forwarded, only_from=only_from, is_prefetch=True))
+        fill = self.fills.start(fetch, stored)
         outcome = fill if isinstance(fill, Failure) else await asyncio.shield(fill.ended)
         if isinstance(outcome, Failure):
             return PrewarmResult(None, reason=outcome.value)
@@ -297,8 +321,18 @@ class EdgeCache:
         """Call `subscriber` with each purge that the cache makes itself, because paths have new content."""
         self._restart_subscribers.append(subscriber)
 
+    def _on_new_numbers(self, folder: str) -> None:
+        """Revalidate a live stream, because its objects may have changed under their names."""
+        log.info("the live stream in %s/ has other numbers now; its cached objects are revalidated", folder)
+        self.live.on_restart()
+        if folder:  # else all other streams would be revalidated, too
+            asyncio.get_running_loop().call_soon(self._on_restart, Purge("prefix", f"{folder}/", soft=True))
+
     def _on_restart(self, purge: Purge) -> None:
         self.purge(purge)
+        self._purge_front(purge)
+
+    def _purge_front(self, purge: Purge) -> None:
         for subscriber in self._restart_subscribers:
             subscriber(purge)
 
@@ -314,6 +348,7 @@ class EdgeCache:
     async def close(self) -> None:
         """Cancel fills, close connections and the disk."""
         await self.fills.close()
+        await self._sources.playlists.close()
         await self.remedies.links.close()
         await self.origins.client.close()
         await self.store.close()

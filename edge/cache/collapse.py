@@ -15,18 +15,20 @@ from functools import partial
 from typing import NamedTuple
 
 from edge.cache.counters import CacheCounters
-from edge.cache.fill import Fill, Filler, FillResult, Outcome
+from edge.cache.fill import Fill, Filler, FillResult, Outcome, State
 from edge.cache.live import LiveStreams
 from edge.cache.purge import Purge, matching_keys
 from edge.cache.shared_limit import Claim, Priority, SharedLimit
 from edge.cache.tiers import TieredStore
 from edge.cache.upstream.fetch import Failure, Fetch
 from edge.cache.upstream.origin import Origins
+from edge.cache.versions import Versions
 from edge.http.body import ArrivingBody
 from edge.http.keys import without_directives
 from edge.http.request import has_credentials
-from edge.http.response import StoredResponse
+from edge.http.response import Completeness, StoredResponse
 from edge.http.variants import fits, variant_key
+from edge.playlists.parse import Format
 from edge.state.bounded import BoundedDict
 
 TAG_PURGES_MAX = 256  # that one fill remembers; after more, it counts as purged
@@ -57,7 +59,7 @@ class Fills:
         origins: their settings, services and clock are those of the cache.
         store: has the stored responses.
         counters: of the cache.
-        live: knows the newest segments.
+        versions: know the newest segments, and their origins.
     """
 
     def __init__(
@@ -66,13 +68,13 @@ class Fills:
         origins: Origins,
         store: TieredStore,
         counters: CacheCounters,
-        live: LiveStreams,
+        versions: Versions,
     ) -> None:
         self._settings, self._services, self._clock = origins.settings, origins.services, origins.clock
         self._filler = filler
         self._store = store
         self._counters = counters
-        self._live = live
+        self._versions, self._live = versions, versions.live
         self._tasks: dict[Fill, asyncio.Task[Outcome]] = {}
         self._shared: dict[str, Fill] = {}  # the latest one for each key
         self._limit = SharedLimit(self._settings.fills_max)
@@ -87,9 +89,16 @@ class Fills:
         return len(self._tasks)
 
     def joinable(self, fetch: Fetch) -> Fill | None:
-        """The fill in flight that a request can wait for."""
+        """The fill in flight that a request can wait for. One for a listed segment needs a copy that is complete."""
         fill = self._shared.get(fetch.key.text)
-        return fill if fill and fill.is_joinable and not self._is_personal(fetch) else None
+        if fill is None or not fill.is_joinable or self._is_personal(fetch):
+            return None
+        running = fill.as_listed(fill.fetch)
+        is_early = fetch.is_listed and not running.is_listed
+        is_foreign = (
+            fetch.is_listed and fetch.source.origin != running.source.origin and running.origin_hold_s > 0
+        )
+        return None if (is_early or is_foreign) and fill.state is not State.HOLDING else fill
 
     async def outcome(self, fetch: Fetch, stale: StoredResponse | None) -> Outcome:
         """Join or start fills until one has an outcome that is right for a request. Its body may still be arriving."""
@@ -116,6 +125,8 @@ class Fills:
         key, priority = fetch.key, priority_of(fetch, self._live)
         if not is_alone and (fill := self.joinable(fetch)):
             fill.claim.raise_to(priority)
+            if fetch.is_listed and fill.state is State.HOLDING and not fill.as_listed(fill.fetch).is_listed:
+                fill.on_listed(fetch)
             return fill
         recent = self._failures.get(key.text)
         if recent and recent.until > self._clock() and _applies_to(recent.failure, recent.cause, fetch):
@@ -201,6 +212,8 @@ class Fills:
             self._personal_until.pop(_personal_key(fetch), None)
             if outcome.stored and outcome.response.playlist:
                 self._prefetch_newest(fetch)
+            if outcome.response.format is Format.PATCH and not fetch.cdn_loop.from_peer:
+                self._refresh_mpd(fetch)
         elif fill.is_current:
             self._personal_until.put(_personal_key(fetch), now + self._settings.hit_for_miss_s)
 
@@ -218,11 +231,21 @@ class Fills:
         newest = self._live.newest(playlist.key.target)
         if not newest or not self._live.is_watched(newest):
             return
-        if not (self._store.holds(newest) or newest in self._shared):
+        stored = self._store.peek(newest)
+        is_early = stored is not None and stored.completeness is Completeness.EARLY
+        if (is_early or not self._store.holds(newest)) and newest not in self._shared:
             self._counters.prefetched += 1
             key = self._services.key_of(newest)
             forwarded = playlist.forwarded if key.service.name == playlist.key.service.name else {}
-            self.start(Fetch(key, forwarded, expected=self._live.expected(key)), None)
+            self.start(self._versions.describe(Fetch(key, forwarded)), stored)
+
+    def _refresh_mpd(self, patch: Fetch) -> None:
+        """Fill the MPD that a patch is for. Its players no longer do, but it tells whether the stream advances."""
+        if target := self._versions.streams.playlist_of(patch.key):
+            key = self._services.key_of(target)
+            stored = self._store.peek(key.text)
+            if key.service is patch.key.service and not (stored and stored.ttl_s(self._clock()) > 0):
+                self.start(self._versions.describe(Fetch(key, patch.forwarded)), stored)
 
 
 def priority_of(fetch: Fetch, live: LiveStreams) -> Priority:

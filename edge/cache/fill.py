@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from enum import Enum
@@ -13,13 +13,12 @@ import msgspec
 from edge.cache.bodies_in_flight import BodiesInFlight
 from edge.cache.counters import CacheCounters
 from edge.cache.large_objects import LargeObjects, has_ranges
-from edge.cache.live import LiveStreams, Version, compare_versions
-from edge.cache.purge import Purge
 from edge.cache.shared_limit import Claim, SharedLimit
 from edge.cache.storing import NewResponse, ResponseBuilder, conditions
 from edge.cache.tiers import TieredStore
 from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, UpstreamResponse
 from edge.cache.upstream.sources import Sources
+from edge.cache.versions import Versions
 from edge.http.body import LARGE_BYTES, ArrivingBody, LargeBody
 from edge.http.fields import joined_field
 from edge.http.observer import Observer
@@ -71,6 +70,7 @@ class Fill:
     is_purged: bool = False  # for certain, because of its key or that of a stored response
     purged_tags: dict[str, int] = field(default_factory=dict)  # since its start, with the number of the purge
     tags: Collection[str] = ()  # of the response, once its header has arrived
+    listing: Fetch | None = None  # a request for the object as a listed one, if that came while it was held
     listed: asyncio.Event = field(default_factory=asyncio.Event)  # set when a playlist lists the object
     streamed: asyncio.Future[FillResult] = field(default_factory=asyncio.Future)  # done in `RECEIVING`
     ended: asyncio.Future[Outcome] = field(default_factory=asyncio.Future)
@@ -79,6 +79,19 @@ class Fill:
     def is_current(self) -> bool:
         """Whether no purge since its start matches it, as far as its tags are known."""
         return not self.is_purged and self.purged_tags.keys().isdisjoint(self.tags)
+
+    def on_listed(self, listing: Fetch) -> None:
+        """A playlist lists the object for which it waits in `HOLDING`."""
+        self.listing = listing
+        self.listed.set()
+
+    def as_listed(self, fetch: Fetch) -> Fetch:
+        """Its request, with what it has learned while it was held."""
+        return (
+            replace(fetch, expected=self.listing.expected, source=self.listing.source)
+            if self.listing
+            else fetch
+        )
 
     @property
     def is_joinable(self) -> bool:
@@ -93,8 +106,7 @@ class Filler:
         sources: send the requests. Their settings and clock are those of the cache.
         store: where responses are stored.
         counters: of the cache.
-        live: learns from playlists.
-        on_restart: makes the objects of a restarted stream stale.
+        versions: decide what is kept of live streams.
         observer: of fills.
     """
 
@@ -103,8 +115,7 @@ class Filler:
         sources: Sources,
         store: TieredStore,
         counters: CacheCounters,
-        live: LiveStreams,
-        on_restart: Callable[[Purge], None],
+        versions: Versions,
         *,
         observer: Observer,
     ) -> None:
@@ -112,13 +123,13 @@ class Filler:
         self._sources = sources
         self._store = store
         self._counters = counters
-        self._live = live
-        self._on_restart = on_restart
+        self._live = versions.live
+        self._versions = versions
         self._observer = observer
         bytes_max = settings.in_flight_bytes or settings.memory_bytes
         self.bodies = BodiesInFlight(bytes_max, store, counters, sources.origins.services)
         self.large = LargeObjects(store, settings.object_max_bytes)
-        self._responses = ResponseBuilder(settings, live, counters, clock)
+        self._responses = ResponseBuilder(settings, self._live, counters, clock)
         self._holds = SharedLimit(settings.holds_max)
         self._holding: set[Fill] = set()
 
@@ -128,7 +139,8 @@ class Filler:
         timeout_s = max(
             settings.fill_timeout_s, settings.blocking_timeout_s if key.is_blocking_reload else 0.0
         )
-        fetch = replace(fill.fetch, fields=conditions(fill.stale), claim=fill.claim).within(timeout_s)
+        fetch = fill.fetch.within(timeout_s)
+        fetch = replace(fetch, fields=conditions(fill.stale), claim=fill.claim, stale=fill.stale)
         with self._observer.fill(key) as on_failure:
             try:
                 response = await self._request(fill, fetch)
@@ -136,6 +148,7 @@ class Filler:
                     hold_s = min(fetch.expected.segment_s / 2, settings.hold_max_s, timeout_s / 2)
                     # If another node has held the request already, no time is left.
                     response = await self._hold(fill, fetch, response, hold_s - (timeout_s - fetch.left_s))
+                    fetch = fill.as_listed(fetch)
                 if isinstance(response.body, ArrivingBody):
                     response = await self._reserve(fill, fetch, response, response.body)
                 if isinstance(response.body, ArrivingBody):
@@ -145,11 +158,12 @@ class Filler:
             except UpstreamError as error:
                 log.debug("fill of %s: %s", key.path, error.failure)
                 on_failure(error.failure.value)
+                self._versions.streams.on_failure(key, error.failure)
                 fill.state = State.FAILED
                 return error.failure
             self._counters.revalidated += response.status == 304
             self._counters.filled_bytes += 0 if isinstance(response.body, LargeBody) else len(response.body)
-            return self._finish(fill, response, self._responses.create(fetch, response, fill.stale))
+            return self._finish(fill, response, self._create(fetch, response))
 
     async def _request(self, fill: Fill, fetch: Fetch) -> UpstreamResponse:
         """The response for the object or slice. If slices are to be requested instead, it has a `LargeBody`."""
@@ -181,7 +195,7 @@ class Filler:
                     async with asyncio.timeout(hold_s / _HOLD_TRIES):
                         await fill.listed.wait()
                 fill.listed.clear()
-                if (response := await self._request(fill, fetch)).status not in MISSING:
+                if (response := await self._request(fill, fill.as_listed(fetch))).status not in MISSING:
                     return response
         finally:
             self._holding.remove(fill)
@@ -220,7 +234,7 @@ class Filler:
         if origin := self._sources.origins.by_service.get(fill.claim.service):
             origin.resumes.add(self._settings.retry_share)
         try:
-            new, storable = self._responses.create(fetch, response, None)
+            new, storable = self._create(replace(fetch, stale=None), response)
             fill.state, fill.tags = State.RECEIVING, new.tags
             fill.streamed.set_result(
                 FillResult(new, response.status, storable and fill.is_current, _via(response))
@@ -273,16 +287,23 @@ class Filler:
         body.add(content)
         self._counters.resumed += 1
 
+    def _create(self, fetch: Fetch, response: UpstreamResponse) -> NewResponse:
+        return self._responses.create(fetch, response, self._versions.completeness(fetch, response))
+
     def _finish(self, fill: Fill, received: UpstreamResponse, new: NewResponse) -> FillResult:
         """Store a complete response if that is allowed."""
         key = fill.fetch.key
         log.debug("fill of %s: %s", key.path, received.status)
-        response, storable = self._newest(new, self._store.peek(key.text) or fill.stale)
+        response, storable = self._versions.newest(
+            key, received, new, self._store.peek(key.text) or fill.stale
+        )
         fill.state, fill.tags = State.DONE, response.tags
         if received.status == 200:
             self._live.on_filled(key)
-            self._on_listed(self._live.learn(key.target, response.playlist))
-        if not fill.is_current:  # a newer response may be stored already
+        if response.playlist and (received.status == 200 or self._live.is_live(key)):
+            self._wake(self._versions.learn(key, response))
+        is_overtaken = self._versions.is_overtaken(fill.as_listed(fill.fetch), response, fill.stale)
+        if is_overtaken or not fill.is_current:  # a newer response may be stored already
             self._counters.fills_overtaken += 1
             return FillResult(response, received.status, stored=False, via=_via(received))
         storable = storable and (fill.is_shared or response.status == 200)
@@ -292,33 +313,11 @@ class Filler:
             self._store.drop(key.text)
         return FillResult(response, received.status, stored, _via(received))
 
-    def _newest(self, new: NewResponse, before: StoredResponse | None) -> NewResponse:
-        """`new`, or the stored playlist if that is newer. After a restart, old objects of the stream become stale."""
-        if before is None or new.response.personal or before.digest != new.response.digest:
-            return new
-        now = self._clock()
-        version = compare_versions(new.response, before, now)
-        if version is Version.OUTDATED and before.stale_from > now:
-            age_s = min(before.age_s(now), new.response.age_s(now))
-            return NewResponse(
-                msgspec.structs.replace(before, stored_at=now, initial_age_s=age_s), storable=True
-            )
-        if version is Version.RESTARTED:
-            folder = before.key.partition("?")[0].rpartition("/")[0] + "/"
-            log.info("the live stream in %s has started again; its cached objects are revalidated", folder)
-            self._live.on_restart()
-            if folder != "/":  # other streams would be revalidated, too
-                asyncio.get_running_loop().call_soon(self._on_restart, Purge("prefix", folder, soft=True))
-        return new
-
-    def _on_listed(self, keys: Collection[str]) -> None:
-        """Forget that segments were missing which a playlist lists now, and end the waits for them."""
-        for key in keys:
-            if (stored := self._store.peek(key)) and stored.status in MISSING:
-                self._store.drop(key)
-        for fill in self._holding if keys else ():
-            if fill.fetch.key.target in keys:
-                fill.listed.set()
+    def _wake(self, listed: Collection[str]) -> None:
+        """End the waits for segments that a playlist lists now."""
+        for fill in self._holding if listed else ():
+            if (key := fill.fetch.key).target in listed:
+                fill.on_listed(self._versions.describe(Fetch(key)))
 
 
 def _via(response: UpstreamResponse) -> str:

@@ -1,4 +1,4 @@
-"""What live playlists say: which media is live, DVR or VOD, which segments come next, and when an encoder restarts.
+"""What live playlists say: which media is live, DVR or VOD, and which segments come next.
 
 A segment's path is split into a pattern and a number, e.g. /live/v240/#.m4s and 7. In a live playlist, the segments
 within `LIVE_EDGE_S` of its end are live, and earlier numbers of the same pattern are DVR. Once it has ended, all of its
@@ -14,7 +14,6 @@ from typing import NamedTuple
 
 from edge.cache.upstream.fetch import Expected, Listing
 from edge.http.keys import CacheKey, Kind, kind_of, linked_target, path_of, without_directives
-from edge.http.response import StoredResponse
 from edge.playlists.dash import Mpd
 from edge.playlists.hls import MediaPlaylist
 from edge.playlists.parse import Playlist
@@ -23,8 +22,6 @@ from edge.state.bounded import BoundedDict
 LIVE_EDGE_S = 60.0  # players buffer a few target durations; a viewer further behind watches the past
 PATTERNS_MAX = 4096
 _LISTED_MAX = 8  # last segments of a playlist that an origin may lack because it lags, and as many parts
-_LAG_MAX_S = 60.0  # of one origin behind another
-_STALLED_FACTOR = 1.5  # target durations without a new segment, after which an encoder may have restarted
 _WATCHED_S = 15.0  # after the last request for a segment
 _MPD_SEGMENT_S = 2.0  # if an MPD does not say how long its segments are
 _RELOAD_S = 6.0  # of a blocking reload, until the playlist is known
@@ -42,16 +39,8 @@ class Content(Enum):
     VOD = "vod"
 
 
-class Version(Enum):
-    """How a new playlist relates to the stored one."""
-
-    NEWER = "newer"  # or equal, or not comparable
-    OUTDATED = "outdated"
-    RESTARTED = "restarted"
-
-
 class _Edge(NamedTuple):
-    """The end of a live HLS playlist."""
+    """The end of a live playlist. Of an MPD, only `expected` is known."""
 
     segments: tuple[str, ...]  # keys of its last segments; none if players read parts instead
     expected: tuple[str, ...]  # keys of its last and next segments and parts
@@ -87,14 +76,13 @@ class LiveStreams:
     def learn(self, target: str, playlist: Playlist | None) -> list[str]:
         """Take over what a new version of a playlist says; return the keys of its last segments and parts."""
         path = without_directives(target)
-        if isinstance(playlist, Mpd) and playlist.live:
-            self._live_folders.put(_folder_of(path), None)
-            self._mpd_segment_s.put(_folder_of(path), playlist.segment_s or _MPD_SEGMENT_S)
-        if not isinstance(playlist, MediaPlaylist):
+        if not isinstance(playlist, MediaPlaylist | Mpd):
             return []
         for key in self._edges.pop(path, _Edge((), ())).expected:
             self._expected.pop(key, None)
             self._listed_by.pop(key, None)
+        if isinstance(playlist, Mpd):
+            return self._learn_mpd(path, playlist) if playlist.live and not playlist.is_patch else []
         self._live_from.pop(path, None)
         ended = dict.fromkeys((*_patterns(path, playlist), path), _ENDED) if playlist.ended else None
         for pattern, number in (ended or _live_part(path, playlist)).items():
@@ -102,8 +90,21 @@ class LiveStreams:
         if ended:
             return []
         for uri in _latest_uris(playlist):
-            self._live_folders.put(_folder_of(linked_target(path, uri)), None)
+            self._live_folders.put(folder_of(linked_target(path, uri)), None)
         return self._learn_edge(path, playlist) if playlist.segments else []
+
+    def _learn_mpd(self, path: str, mpd: Mpd) -> list[str]:
+        segment_s = mpd.segment_s or _MPD_SEGMENT_S
+        self._live_folders.put(folder_of(path), None)
+        self._mpd_segment_s.put(folder_of(path), segment_s)
+        listed, upcoming = (
+            [self._text_of(linked_target(path, uri)) for uri in uris] for uris in (mpd.listed, mpd.upcoming)
+        )
+        listings = dict.fromkeys(upcoming, Listing.NEXT) | dict.fromkeys(listed, Listing.LISTED)
+        for key, listing in listings.items():
+            self._expected.put(key, Expected(listing, segment_s))
+        self._edges.put(path, _Edge((), tuple(listings)))
+        return listed
 
     def _learn_edge(self, path: str, playlist: MediaPlaylist) -> list[str]:
         def key_of(uri: str) -> str:
@@ -127,15 +128,15 @@ class LiveStreams:
         part_s = max((one.duration_s for one in parts), default=0.0)
         self._edges.put(path, _Edge(segments, tuple(listings), newest_parts, segment_s, part_s))
         for key in (listed[-1], *(key_of(one.uri) for one in playlist.init_sections[-1:])):
-            self._target_s.put(_folder_of(key), segment_s)
+            self._target_s.put(folder_of(key), segment_s)
         if last.byte_range:
             self._growing.put(listed[-1], None)
         return listed
 
     def on_filled(self, key: CacheKey) -> None:
         """An object exists. MPDs have templates in place of lists, so this tells which segments come next."""
-        if key.kind is Kind.SEGMENT and _folder_above(key.path, self._mpd_segment_s) is not None:
-            pattern, number = _split(key.target)
+        if key.kind is Kind.SEGMENT and folder_above(key.path, self._mpd_segment_s) is not None:
+            pattern, number = split_number(key.target)
             self._filled_up_to.put(pattern, max(number, self._filled_up_to.get(pattern, 0)))
 
     def on_restart(self) -> None:
@@ -148,12 +149,12 @@ class LiveStreams:
 
     def is_watched(self, target: str) -> bool:
         """Whether viewers have requested media from the folder of a target lately."""
-        return self._clock() < self._watched_at.get(_folder_of(target), -math.inf) + _WATCHED_S
+        return self._clock() < self._watched_at.get(folder_of(target), -math.inf) + _WATCHED_S
 
     def content(self, target: str) -> Content:
         """What the object with this target is, as far as playlists have said."""
         target = without_directives(target)
-        pattern, number = (target, 0) if kind_of(target) is Kind.PLAYLIST else _split(target)
+        pattern, number = (target, 0) if kind_of(target) is Kind.PLAYLIST else split_number(target)
         live_from = self._live_from.get(pattern) or self._live_from.get(path_of(target), 0)
         if live_from == _ENDED:
             return Content.VOD
@@ -172,12 +173,17 @@ class LiveStreams:
         """What live playlists say of a segment at their end; None for other objects."""
         if known := self._expected.get(key.target):
             return known
-        folder = _folder_above(key.path, self._mpd_segment_s) if key.kind is Kind.SEGMENT else None
+        folder = folder_above(key.path, self._mpd_segment_s) if key.kind is Kind.SEGMENT else None
         if folder is None:
             return None
-        pattern, number = _split(key.target)
+        pattern, number = split_number(key.target)
         is_next = number > self._filled_up_to.get(pattern, -1)
         return Expected(Listing.NEXT, self._mpd_segment_s[folder]) if is_next else None
+
+    def is_upcoming(self, target: str) -> bool:
+        """Whether a segment is the one that a playlist will list next."""
+        expected = self._expected.get(target)
+        return expected is not None and not expected.is_listed
 
     def listed_by(self, target: str) -> str:
         """The target of the live playlist that has a segment at its end; empty if none is known."""
@@ -185,7 +191,7 @@ class LiveStreams:
 
     def has_live_folder(self, path: str) -> bool:
         """Whether a path is in or below a folder with live media."""
-        return _folder_above(path, self._live_folders) is not None
+        return folder_above(path, self._live_folders) is not None
 
     def newest(self, target: str) -> str:
         """The key of the last segment in a live playlist; empty if none is known, or players read its parts."""
@@ -212,44 +218,22 @@ class LiveStreams:
 
     def target_s(self, path: str) -> float:
         """The target duration, seconds, of the live playlist whose media are in the folder of a path; 0 if unknown."""
-        return self._target_s.get(_folder_of(path), 0.0)
+        return self._target_s.get(folder_of(path), 0.0)
 
     def __len__(self) -> int:
         return len(self._live_from)
 
 
-def compare_versions(new: StoredResponse, stored: StoredResponse, now: float) -> Version:
-    """Compare a new playlist with the stored one; `now` is the cache's clock.
-
-    A playlist must not lose segments at its end because an origin or node answers that lags (RFC 8216 §6.2.2). But an
-    encoder that restarts begins again with low numbers. It has, if the stream has stalled and the playlist is too short
-    or too far behind to be an earlier version. An MPD says when its encoder has started.
-    """
-    match stored.playlist, new.playlist:
-        case Mpd() as before, Mpd(live=True) as after if after.available_from > before.available_from:
-            return Version.RESTARTED
-        case MediaPlaylist() as before, MediaPlaylist(ended=False) as after if after.end < before.end:
-            segment_s = before.target_duration_s
-            # An old copy of another cache says nothing about the encoder.
-            stalled_s = now - new.age_s(now) - stored.changed_at
-            behind_s = (before.end[0] - after.end[0]) * segment_s
-            is_short = (after.end[0] - 2) * segment_s <= stalled_s  # numbers begin at 0 or 1
-            may_lag = not (is_short or before.ended) and max(behind_s, stalled_s) <= _LAG_MAX_S
-            return (
-                Version.OUTDATED if may_lag or stalled_s < _STALLED_FACTOR * segment_s else Version.RESTARTED
-            )
-    return Version.NEWER
-
-
-def _folder_above(path: str, folders: Container[str]) -> str | None:
+def folder_above(path: str, folders: Container[str]) -> str | None:
     """The one of `folders` that a path is in or below. MPDs often have a subfolder for each bitrate."""
     while path and folders:
-        if (path := _folder_of(path)) in folders:
+        if (path := folder_of(path)) in folders:
             return path
     return None
 
 
-def _folder_of(target: str) -> str:
+def folder_of(target: str) -> str:
+    """The folder of a target, without the last slash."""
     return path_of(target).rpartition("/")[0]
 
 
@@ -266,7 +250,7 @@ def _live_part(path: str, playlist: MediaPlaylist) -> dict[str, float]:
     for segment in reversed(playlist.segments):
         if left_s <= 0:
             break
-        pattern, number = _split(linked_target(path, segment.uri))
+        pattern, number = split_number(linked_target(path, segment.uri))
         live_from[pattern] = min(number, live_from.get(pattern, math.inf))
         left_s -= segment.duration_s
     return live_from
@@ -284,7 +268,7 @@ def _patterns(path: str, playlist: MediaPlaylist) -> dict[str, None]:
             and uri[len(before) : len(uri) - len(after)].isdigit()
         ):
             continue
-        pattern, _ = _split(segment.uri)
+        pattern, _ = split_number(segment.uri)
         before, _, after = pattern.rpartition("#")
         name, mark, query = pattern.partition("?")
         folder, slash, name = name.rpartition("/")
@@ -298,7 +282,7 @@ def _following(target: str) -> tuple[str, ...]:
     return (f"{before}{int(digits) + 1:0{len(digits)}}{after}",) if digits else ()
 
 
-def _split(target: str) -> tuple[str, int]:
+def split_number(target: str) -> tuple[str, int]:
     """Pattern and number of a segment, e.g. /live/v240/#.m4s and 7; its path and 0 if it has no number."""
     before, digits, after = _find_number(target)
     if not digits:

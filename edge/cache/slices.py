@@ -31,7 +31,7 @@ class SliceReader:
             ChangedBodyError: the origin has another version now.
             BrokenBodyError: the body cannot be read to its end.
         """
-        fetch, failures = Fetch(fetch.key, fetch.forwarded, fetch.cdn_loop), 0
+        fetch, failures = Fetch(fetch.key, fetch.forwarded, fetch.cdn_loop, source=fetch.source), 0
         while first < end and body.has_ranges:
             number, offset = divmod(first, SLICE_BYTES)
             slice_end = min((number + 1) * SLICE_BYTES, end)

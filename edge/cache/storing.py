@@ -23,12 +23,14 @@ from edge.cache.live import Content, LiveStreams
 from edge.cache.purge import has_tags, parse_tags
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.fetch import MISSING, Fetch, UpstreamResponse
+from edge.decide.timelines import has_advanced
 from edge.http.cors import CORS, credentials_fields
 from edge.http.fields import field_lines, joined_field, unmodified_s
 from edge.http.request import Forwarded, has_credentials
-from edge.http.response import Lifetime, StoredResponse
+from edge.http.response import Completeness, Lifetime, StoredResponse
 from edge.http.variants import forwarded_digest, varies_by_language
-from edge.playlists.parse import PLAYLISTS, Playlist, format_of, parse_playlist
+from edge.playlists.parse import PARSED, Playlist, format_of, parse_playlist
+from edge.playlists.timeline import timeline_of
 
 # Fields that the cache reads, under the names that it uses.
 _FOR_CACHING = ("Date", "ETag", "Expires", "Last-Modified")
@@ -64,30 +66,34 @@ class ResponseBuilder:
         self._counters = counters
         self._clock = clock
 
-    def create(self, fetch: Fetch, response: UpstreamResponse, before: StoredResponse | None) -> NewResponse:
-        """Create the response to store in place of `before`. A 304 renews that one (RFC 9111 §4.3.4)."""
-        key, received = fetch.key, response.headers
+    def create(self, fetch: Fetch, response: UpstreamResponse, completeness: Completeness) -> NewResponse:
+        """Create the response to store in place of the stale one. A 304 renews that one (RFC 9111 §4.3.4)."""
+        key, received, before = fetch.key, response.headers, fetch.stale
         renewed = before if response.status == 304 else None
         status, body = (renewed.status, renewed.body) if renewed else (response.status, response.body)
         form = format_of(body) if isinstance(body, bytes) and not key.slice else None
-        playlist = _parse(body, before) if isinstance(body, bytes) and form in PLAYLISTS else None
+        playlist = response.playlist
+        if renewed and not playlist and isinstance(body, bytes) and form in PARSED:  # it was read from disk
+            playlist = parse_playlist(body)
         personal = is_personal(status, received, with_credentials=has_credentials(fetch.forwarded))
         life = None if personal else lifetime(key.target, status, received, playlist, self._settings)
         fields: Mapping[str, str] = received
         if renewed and not has_lifetime(received):
             if personal:  # the 304 confirms the body for all viewers, but its fields may be about one
                 fields, personal = {"Date": received.get("Date", "")}, False
-            life = replace(
-                renewed.lifetime, fresh_s=max(renewed.lifetime.fresh_s, life.fresh_s if life else 0)
-            )
+            kept = life if life and renewed.completeness is Completeness.EARLY else renewed.lifetime
+            life = replace(kept, fresh_s=max(kept.fresh_s, life.fresh_s if life else 0))
         elif life:
             life = self._for_live_stream(fetch, status, life, is_explicit=has_lifetime(received))
         headers = _viewer_headers(fields, renewed, fetch.forwarded)
-        listed = form in PLAYLISTS or is_playlist(key.path, headers)
+        listed = form in PARSED or is_playlist(key.path, headers)
         if life:
             max_s = playlist_lifetimes_s(key.target, playlist)[1] if listed else math.inf
             min_s = min(key.service.ttl_min_s, max_s) if status == 200 else 0.0
             life = replace(life, fresh_s=min(max(life.fresh_s, min_s), key.service.ttl_max_s))
+        completeness = completeness if status == 200 else Completeness.UNKNOWN
+        if life and completeness is Completeness.EARLY:
+            life = Lifetime(min(life.fresh_s, LIVE_NEGATIVE_S))
         if life and listed:
             headers["Cache-Control"] = viewer_cache_control(headers.get("Cache-Control", ""), life)
         stored = StoredResponse(
@@ -103,13 +109,20 @@ class ResponseBuilder:
             tags=self._tags(received, renewed),
             format=form,
             playlist=playlist,
-            changed_at=before.changed_at if before and body == before.body else self._clock(),
+            advanced_at=self._advanced_at(playlist, before),
+            origin=response.origin,
+            completeness=completeness,
             varies=varies_by_language(headers),
             digest=forwarded_digest(fetch.forwarded, status, headers.get("Vary", "")),
             personal=personal,
             cookies=tuple(field_lines(fields, "Set-Cookie")),
         )
         return NewResponse(stored, life is not None)
+
+    def _advanced_at(self, playlist: Playlist | None, before: StoredResponse | None) -> float:
+        if playlist and before and not has_advanced(timeline_of(playlist), timeline_of(before.playlist)):
+            return before.advanced_at
+        return self._clock()
 
     def _for_live_stream(
         self, fetch: Fetch, status: int, life: Lifetime, *, is_explicit: bool
@@ -159,13 +172,6 @@ def _initial_age_s(fetch: Fetch, response: UpstreamResponse) -> float:
     if response.age_s is not None:
         return response.age_s
     return parse_age(response.headers) + (0.0 if fetch.origin_hold_s else response.delay_s)
-
-
-def _parse(body: bytes, before: StoredResponse | None) -> Playlist | None:
-    """The parsed playlist. What was parsed for the version before is used again."""
-    if before is None or before.playlist is None or not isinstance(before.body, bytes):
-        return parse_playlist(body)
-    return before.playlist if body == before.body else parse_playlist(body, before.body, before.playlist)
 
 
 def _viewer_headers(

@@ -30,7 +30,7 @@ from edge.model import Address
 )
 @click.option("--open", "browser", is_flag=True, help="Open the live page in a browser.")
 def demo(viewers: int, seed: int, arrive_s: float, browser: bool) -> None:
-    """Run a whole cluster on this machine, until Ctrl-C. It has eight cities, an origin, viewers and the live page."""
+    """Run a whole cluster on this machine, until Ctrl-C. It has eight cities, origins, viewers and the live page."""
     settings = DemoSettings(viewers=viewers, seed=seed, arrive_s=arrive_s, browser=browser)
 
     async def work(stop: asyncio.Event) -> int:

@@ -1,12 +1,14 @@
 """`edge event` and `edge events`: durable events, and what happened in the cluster."""
 
 import asyncio
+import contextlib
 import sys
 import time
 from collections.abc import Callable
 from typing import Any
 
 import click
+import msgspec
 import orjson
 from rich.table import Table
 from rich.text import Text
@@ -16,6 +18,7 @@ from edge.cli.examples import examples
 from edge.cli.follow import STREAM_TIMEOUT, EventFollower
 from edge.cli.output import clock, make_console, plain_table, print_json
 from edge.cli.service import run_service, until_stopped
+from edge.decide.stream_moves import KEY_PREFIX, Move
 from edge.model import ConfigError
 from edge.net.text import printable
 
@@ -139,7 +142,19 @@ def _print_notice(text: str) -> None:
 
 
 def _event_text(event: dict[str, Any]) -> str:
-    return f"{event['key']} {event['body']}" if event["body"] else str(event["key"])
+    return f"{event['key']} {_body_text(event)}" if event["body"] else str(event["key"])
+
+
+def _body_text(event: dict[str, Any]) -> str:
+    """The body of a durable event; in words if it is the move of a stream."""
+    if event["kind"] == "override" and event["key"].startswith(KEY_PREFIX):
+        with contextlib.suppress(msgspec.DecodeError):
+            move = msgspec.json.decode(event["body"], type=Move)
+            if not move.to:
+                return "returned to its usual origin"
+            text = f"{move.reason} at {move.left} since {clock(move.since)}; moved to {move.to}"
+            return text if move.aligned else f"{text}, which is not aligned"
+    return str(event["body"])
 
 
 def _event_with_progress(event: dict[str, Any]) -> str:
@@ -151,7 +166,7 @@ def _durable_table(data: list[dict[str, Any]]) -> Table:
     for item in data:
         reached = f"{len(item['reached'])} of {item['members']}"
         when = clock(item["time"])
-        table.add_row(when, item["kind"], item["key"], item["body"], item["origin"], reached)
+        table.add_row(when, item["kind"], item["key"], _body_text(item), item["origin"], reached)
     return table
 
 

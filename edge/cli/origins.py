@@ -4,12 +4,15 @@ from typing import Any
 
 import click
 from rich.markup import escape
+from rich.table import Table
+from rich.text import Text
 
 from edge.cli.client import majority_option, node_options, request
 from edge.cli.examples import examples
 from edge.cli.listing import ListingGroup, has_subcommand, send_change
-from edge.cli.output import make_console, plain_table, print_json
+from edge.cli.output import date_and_clock, make_console, plain_table, print_json
 from edge.config.origins import PRIORITY_MAX, WEIGHT_MAX
+from edge.net.text import printable
 
 _PATH = "/v1/origins"
 _SERVICE = click.option("--service", metavar="NAME", help="Service of the origin [default: section cache].")
@@ -25,12 +28,15 @@ _SERVICE = click.option("--service", metavar="NAME", help="Service of the origin
 )
 @node_options
 def origins(admin: str, token_file: str | None, output: str) -> None:
-    """List the origins, the best first. STATE says whether this node considers them healthy."""
+    """List the origins, the best first. STATE says whether this node considers them healthy.
+
+    Live streams that are stuck, or have been moved to another origin, are listed below them.
+    """
     if has_subcommand():
         return
     data = request(admin, _PATH, token_file)
     if output == "json":
-        print_json({"self": data["self"], "origins": data["origins"]})
+        print_json({name: data[name] for name in ("self", "origins", "streams") if name in data})
         return
     with_services = any(item.get("service") for item in data["origins"])
     names = ("SERVICE", "ORIGIN", "STATE") if with_services else ("ORIGIN", "STATE")
@@ -47,6 +53,9 @@ def origins(admin: str, token_file: str | None, output: str) -> None:
         changed_at = item.get("changed_at")
         table.add_row(*cells, escape(item["reason"] or (f"changed at {changed_at}" if changed_at else "")))
     make_console().print(table)
+    if streams := data.get("streams"):  # earlier versions have none
+        click.echo()
+        make_console(markup=False).print(_stream_table(streams))
 
 
 @origins.command()
@@ -103,3 +112,26 @@ def _state(item: dict[str, Any]) -> str:
     if not item["weight"]:
         return "[yellow]drained[/]"
     return "[green]up[/]" if item["up"] else "[red]down[/]"
+
+
+def _stream_table(streams: list[dict[str, Any]]) -> Table:
+    """The stuck streams first, and of these the oldest."""
+    services = ("SERVICE",) if any(one["service"] for one in streams) else ()
+    table = plain_table(texts=(*services, "STREAM", "STATE", "SINCE", "WHAT"))
+    for one in sorted(streams, key=lambda one: (not one["stuck"], one["since"])):
+        state = Text("stuck", "red") if one["stuck"] else Text("moved", "yellow")
+        service = [one["service"] or "-"] if services else []
+        path = Text(printable(one["stream"]))  # in a string, rich would replace :name: with an emoji
+        table.add_row(*service, path, state, date_and_clock(one["since"]), _describe_stream(one))
+    return table
+
+
+def _describe_stream(stream: dict[str, Any]) -> str:
+    parts = [f"{stream['reason']} at {stream['origin']}" if stream["origin"] else stream["reason"]]
+    if stream["moved_to"]:
+        parts.append(f"moved to {stream['moved_to']}")
+    if stream["stuck"]:
+        parts.append("no origin has anything newer")
+    elif not stream["aligned"]:
+        parts.append("stays there, because the encoders are not aligned")
+    return "; ".join(parts)

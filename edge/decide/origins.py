@@ -1,7 +1,8 @@
 """Chooses the origin for each fill, and stops using origins that fail.
 
 Of the origins with the lowest priority number that has a usable one, weighted rendezvous hashing chooses by path. So
-all nodes request a path from the same origin, and its cache is used well.
+all nodes request a path from the same origin, and its cache is used well. All objects of a live stream come from one
+origin, which `edge.decide.playlist_watch` chooses.
 
 Each origin has a circuit breaker. With health checks configured, an origin that fails them is not used, and a paused
 one is tried by a check instead of a viewer's request. If no origin is usable, the one whose last failure is oldest is
@@ -67,25 +68,37 @@ class OriginPool:
 
     def is_up(self, state: OriginState) -> bool:
         """Whether an origin is healthy; False until the trial after a pause has succeeded."""
-        return state.paused_until is None and self._passes_checks(state)
+        return state.paused_until is None and self.passes_checks(state)
 
-    def choose(self, path: str, now: float, tried: Sequence[OriginState] = ()) -> OriginState:
+    def choose(
+        self, path: str, now: float, tried: Sequence[OriginState] = (), wanted: str = ""
+    ) -> OriginState:
         """Choose the origin for a request.
 
         Args:
             path: path of the object.
             now: seconds, monotonic.
             tried: origins that failed in this fill, in order; used again only if no other is usable.
+            wanted: name of the origin that comes before all others, if it is usable.
         """
-        if usable := [one for one in self.states if one not in tried and self._is_usable(one, now)]:
-            return min(usable, key=lambda one: self._rank(path, one))
+        if usable := [one for one in self.states if one not in tried and self.is_usable(one, now)]:
+            return min(usable, key=lambda one: (one.server.name != wanted, *self._rank(path, one)))
         if tried and self.is_up(tried[-1]):
             return tried[-1]
         return min(self.states, key=lambda one: (one.is_drained, one.last_failure, *self._rank(path, one)))
 
+    def ranked(self, path: str) -> list[str]:
+        """The names of the origins that are not drained, or else of all, in their order for a path."""
+        states = [one for one in self.states if not one.is_drained] or self.states
+        return [one.server.name for one in sorted(states, key=lambda one: self._rank(path, one))]
+
+    def named(self, name: str) -> OriginState | None:
+        """The origin with a name."""
+        return next((one for one in self.states if one.server.name == name), None)
+
     def has_alternative(self, tried: Sequence[OriginState], now: float) -> bool:
         """Whether an origin that is not in `tried` is usable."""
-        return any(one not in tried and self._is_usable(one, now) for one in self.states)
+        return any(one not in tried and self.is_usable(one, now) for one in self.states)
 
     def on_request(self, state: OriginState, now: float) -> None:
         """A fill sends a request. Report its result to `on_success`, `on_failure` or `on_abort`."""
@@ -120,14 +133,16 @@ class OriginPool:
             state.failures_in_row = 0
             state.resume()
 
-    def _is_usable(self, state: OriginState, now: float) -> bool:
+    def is_usable(self, state: OriginState, now: float) -> bool:
+        """Whether an origin may get a request although there is another one."""
         if state.is_drained:
             return False
         if state.paused_until is None:
-            return self._passes_checks(state)
+            return self.passes_checks(state)
         return state.may_try(now) and not self._config.check_path
 
-    def _passes_checks(self, state: OriginState) -> bool:
+    def passes_checks(self, state: OriginState) -> bool:
+        """Whether the health checks of an origin, if there are any, allow to use it."""
         return state.check_failures_in_row < self._config.failures
 
     def _rank(self, path: str, state: OriginState) -> tuple[int, float, str]:

@@ -30,5 +30,5 @@ CITIES = (
     City("pune", 0.06, 18.52, 73.86, "west", "jio", 0.45),
     City("ahmedabad", 0.04, 23.02, 72.57, "west", "airtel", 0.40),
 )
-# Where the origin stands: the primary site, then the backup. One process serves both.
+# Where the origin stands: the primary site, then the backup. Each has a process, and their encoders are aligned.
 ORIGIN_SITES = tuple(city for city in CITIES if city.name in ("mumbai", "hyderabad"))

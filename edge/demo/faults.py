@@ -1,4 +1,4 @@
-"""The demo's active faults as a value: disconnected cities and regions, packet loss, lost power, a stopped origin."""
+"""The demo's active faults as a value: disconnected cities and regions, packet loss, lost power, failed origins."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -9,6 +9,7 @@ from edge.model import ConfigError
 
 PACKET_LOSS = 0.3  # of the datagrams of a degraded ISP: half of the probes to its nodes then fail
 _POWER, _CITY, _REGION, _ISP, _ORIGIN, _ALL = "power", "city", "region", "isp", "origin", "all"
+_ENCODER = "encoder"
 _FIELDS = {"kind", "name", "on"}
 
 
@@ -24,6 +25,7 @@ NAMES: dict[str, tuple[str, ...]] = {
     _REGION: _shared_names(city.region for city in CITIES),
     _ISP: tuple(dict.fromkeys(city.isp for city in CITIES)),
     _ORIGIN: (_ORIGIN,),
+    _ENCODER: (_ENCODER,),
 }
 
 
@@ -34,7 +36,8 @@ class Faults:
     cities: tuple[str, ...] = ()  # disconnected from all other cities
     regions: tuple[str, ...] = ()  # disconnected from all other regions
     isps: tuple[str, ...] = ()  # providers that drop `PACKET_LOSS` of their nodes' datagrams
-    origin_away: bool = False
+    origin_away: bool = False  # the primary and the backup
+    encoder_frozen: bool = False  # of the primary origin, whose web server still answers
     without_power: tuple[str, ...] = ()  # cities whose node is silent
 
     def reaches(self, sender: City, receiver: City) -> bool:
@@ -67,6 +70,8 @@ class Faults:
             raise ConfigError("fault", f"unknown {kind} {name}", f"known are {known}")
         if kind == _ORIGIN:
             return replace(self, origin_away=on)
+        if kind == _ENCODER:
+            return replace(self, encoder_frozen=on)
         if kind == _POWER:
             return replace(self, without_power=_with_name(self.without_power, name, on=on))
         if kind == _CITY:
@@ -79,6 +84,7 @@ class Faults:
         """All possible faults and whether they are active, for the buttons of the live page."""
         on = {_POWER: self.without_power, _CITY: self.cities, _REGION: self.regions, _ISP: self.isps}
         on[_ORIGIN] = (_ORIGIN,) if self.origin_away else ()
+        on[_ENCODER] = (_ENCODER,) if self.encoder_frozen else ()
         return [
             {"kind": kind, "name": name, "on": name in on[kind]}
             for kind, names in NAMES.items()

@@ -15,6 +15,7 @@ HOST = "127.0.0.1"
 FIRST_PORT = 7700
 PAGE_PORT = 7701  # where `edge members` asks by default
 ORIGIN_PORT = 7790
+BACKUP_ORIGIN_PORT = 7791
 CONTROL_PORT = 7798
 CLAIM_PORT = 7799
 _STEP = 10
@@ -34,6 +35,7 @@ class DemoPorts(NamedTuple):
     """All ports of one demo."""
 
     origin: int
+    backup_origin: int
     control: int  # HTTP control of the faults
     cities: tuple[CityPorts, ...]
 
@@ -46,7 +48,7 @@ def claim_default_ports(port: int = CLAIM_PORT) -> Iterator[bool]:
 
 
 def choose_ports(cities: int, *, well_known: bool, page_port: int = PAGE_PORT) -> DemoPorts:
-    """Choose ports for an origin and this many cities: 7700 to 7704 for the first city, plus ten for each further one.
+    """Choose ports for the origins and this many cities: 7700 to 7704 for the first, plus ten for each further one.
 
     Args:
         cities: number of nodes.
@@ -62,6 +64,7 @@ def choose_ports(cities: int, *, well_known: bool, page_port: int = PAGE_PORT) -
             sockets, page_port if well_known or page_port != PAGE_PORT else 0, socket.SOCK_STREAM
         )
         origin = take(ORIGIN_PORT, socket.SOCK_STREAM)
+        backup_origin = take(BACKUP_ORIGIN_PORT, socket.SOCK_STREAM)
         control = take(CONTROL_PORT, socket.SOCK_STREAM)
         chosen = []
         for index in range(cities):
@@ -71,7 +74,7 @@ def choose_ports(cities: int, *, well_known: bool, page_port: int = PAGE_PORT) -
             public, inner = take(first + 2, socket.SOCK_STREAM), take(first + 3, socket.SOCK_DGRAM)
             backup = take(first + 4, socket.SOCK_DGRAM)
             chosen.append(CityPorts(gossip, admin, public, inner, backup))
-        return DemoPorts(origin, control, tuple(chosen))
+        return DemoPorts(origin, backup_origin, control, tuple(chosen))
 
 
 def _free_port(sockets: contextlib.ExitStack, preferred: int, kind: socket.SocketKind) -> int:

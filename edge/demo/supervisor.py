@@ -14,6 +14,7 @@ import time
 import webbrowser
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +24,7 @@ from edge.demo import cluster
 from edge.demo.cities import CITIES, ORIGIN_SITES
 from edge.demo.cluster import DemoNode
 from edge.demo.control import Controls, ControlServer
+from edge.demo.encoder import EncoderSwitch
 from edge.demo.fault_controller import PATH as FAULTS
 from edge.demo.fault_controller import FaultController
 from edge.demo.faults import Faults
@@ -62,7 +64,8 @@ class Demo:
         self.killed = False
         self._settings = settings
         self._process_settings = process_settings
-        self._origin, self._origin_port = f"{HOST}:{ports.origin}", ports.origin
+        self._origin_ports = {"origin": ports.origin, "backup-origin": ports.backup_origin}  # by process
+        self._encoder = EncoderSwitch(f"http://{HOST}:{ports.origin}")
         self._children: dict[str, SupervisedProcess] = {}
         rng = random.Random(settings.seed)
         self._fault_controller = FaultController(self.nodes, self._on_faults, rng)
@@ -74,21 +77,23 @@ class Demo:
         self._control_server = ControlServer(self.nodes, ports.control, controls)
 
     async def start(self) -> None:
-        """Start relays and origin, then all nodes, and the viewers once all nodes see each other.
+        """Start relays and origins, then all nodes, and the viewers once all nodes see each other.
 
         Raises:
             ConfigError: a part did not start; the message has its last output.
         """
         self._fault_controller.relay.start()
         await self._control_server.start()
-        await self._add("origin", edge_command("origin", "--bind", self._origin)).start()
+        for name, port in self._origin_ports.items():
+            await self._add(name, edge_command("origin", "--bind", f"{HOST}:{port}")).start()
         async with cluster.http_session() as session:
-            await self._wait_until_ready(
-                lambda: cluster.origin_problem(session, f"http://{self._origin}"), ORIGIN_WITHIN_S
-            )
+            for port in self._origin_ports.values():
+                find_problem = partial(cluster.origin_problem, session, f"http://{HOST}:{port}")
+                await self._wait_until_ready(find_problem, ORIGIN_WITHIN_S)
             key = base64.b64encode(secrets.token_bytes(KEY_BYTES)).decode()
             listen = self._fault_controller.fill_relay.listen
-            origins = [await listen(city, self._origin_port) for city in ORIGIN_SITES]
+            sites = zip(ORIGIN_SITES, self._origin_ports.values(), strict=True)
+            origins = [await listen(city, port) for city, port in sites]
             commands = {
                 node.name: self._node_command(node, key, origins, await listen(node.city, node.ports.public))
                 for node in self.nodes
@@ -101,12 +106,13 @@ class Demo:
             await self._add("viewers", self._viewers_command(), self._on_viewers).start()
 
     async def stop(self) -> None:
-        """Stop the viewers first, so that they do not count stopped nodes as failures, and the origin last."""
+        """Stop the viewers first, so that they do not count stopped nodes as failures, and the origins last."""
         nodes = {node.name for node in self.nodes}
-        for names in ({"viewers"}, nodes, {"origin"}):
+        for names in ({"viewers"}, nodes, set(self._origin_ports)):
             await asyncio.gather(*(self._children[name].stop() for name in names & self._children.keys()))
         await self._control_server.close()
         await self._match_controller.close()
+        await self._encoder.close()
         self._fault_controller.relay.close()
         await self._fault_controller.fill_relay.close()
 
@@ -185,11 +191,12 @@ class Demo:
                 self._children[name].cut_power()
             else:
                 self._children[name].resume()
-        origin = self._children["origin"]
-        if faults.origin_away:
-            origin.suspend()
-        else:
-            origin.resume()
+        for name in self._children.keys() & self._origin_ports.keys():
+            if faults.origin_away:
+                self._children[name].suspend()
+            else:
+                self._children[name].resume()
+        self._encoder.set_frozen(faults.encoder_frozen)
 
     def _on_viewers(self, line: str) -> bool:
         with contextlib.suppress(orjson.JSONDecodeError):
@@ -276,7 +283,7 @@ def _banner(demo: Demo, settings: DemoSettings, directory: Path, took_s: float) 
   members     {_edge_command_name()} members{option}
   a failure   kill -9 {demo.pid(victim.name)}   ({victim.name}; it restarts by itself)
   match       buttons on the live page bring and take viewers, as a star, a wicket or rain would
-  faults      buttons on the live page cut power, disconnect cities, drop packets and stop the origin
+  faults      buttons on the live page cut power, disconnect cities, drop packets, stop the origins, freeze an encoder
   logs        {directory}
   viewers     {settings.viewers}, arriving within {settings.arrive_s:.0f} s
 

@@ -43,6 +43,7 @@ IGNORED_FIELD = (
 )
 _is_ignored = re.compile(IGNORED_FIELD, re.ASCII).match
 _is_directive = re.compile(r"_HLS_(?:msn|part|skip)=").match
+_WANTED_SEGMENT = re.compile(r"[?&]_HLS_msn=([0-9]{1,18})")
 _UNRESERVED = frozenset(string.ascii_letters + string.digits + "-._~")
 _ESCAPE = re.compile(r"%([0-9A-Fa-f]{2})?")
 _NOT_IN_PATH = re.compile(r"[^\x21-\x7e]|[?#]")
@@ -194,6 +195,11 @@ def without_directives(key: str) -> str:
     path, _, query = key.partition("?")
     query = "&".join(field for field in query.split("&") if not _is_directive(field))
     return f"{path}?{query}" if query else path
+
+
+def wanted_segment(key: str) -> int | None:
+    """The number of the segment that a blocking reload waits for."""
+    return int(found[1]) if (found := _WANTED_SEGMENT.search(key)) else None
 
 
 def normal_path(path: str) -> str:

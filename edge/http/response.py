@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Callable, Mapping
-from enum import IntFlag
+from enum import Enum, IntFlag
 
 from msgspec import Struct
 from msgspec.structs import force_setattr
@@ -26,6 +26,14 @@ class Lifetime(Struct, frozen=True, gc=False, array_like=True):
     stale_if_error_s: float = 0.0  # or if revalidating it fails
 
 
+class Completeness(Enum):
+    """Whether the encoder had finished a segment when it was fetched."""
+
+    UNKNOWN = "unknown"  # or it is no live segment
+    EARLY = "early"  # perhaps not, so it is used for a moment only
+    LISTED = "listed"  # its origin had listed it
+
+
 class StoredResponse(Struct, frozen=True, eq=False, gc=False):
     """A response of the origin that is stored, or about to be.
 
@@ -45,7 +53,9 @@ class StoredResponse(Struct, frozen=True, eq=False, gc=False):
     format: Format | None = None  # of a body in memory that has URIs; None for media
     playlist: Playlist | None = None  # the parsed body; None if it is not a playlist, or was read from disk
     stale_from: float = math.inf  # the cache's clock; set by a soft purge. Nothing else ever changes.
-    changed_at: float = 0.0  # the cache's clock, when the body changed last
+    advanced_at: float = 0.0  # the cache's clock, when the playlist last had something new
+    origin: str = ""  # name of the one that it is from; empty if that is not known
+    completeness: Completeness = Completeness.UNKNOWN
     varies: bool = False  # there are variants for other languages
     digest: str = ""  # of the forwarded fields that it is for, see `forwarded_digest`
     personal: bool = False  # only for the request that caused it; never stored

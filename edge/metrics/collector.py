@@ -14,6 +14,7 @@ from edge.kubernetes.platform import Kubernetes
 from edge.metrics import cache, cluster, operations, viewers
 from edge.metrics.cdns import cdn_metrics
 from edge.metrics.families import counter, gauge
+from edge.metrics.streams import stream_metrics
 from edge.net.backup import BackupSocket
 from edge.net.discovery import Discovery
 from edge.net.file_watcher import FileWatcher
@@ -30,6 +31,7 @@ from edge.node.monsoon import MonsoonRunner
 from edge.node.order_store import OrderStore
 from edge.node.prewarm import Prewarmer
 from edge.node.schedule import Schedule
+from edge.node.streams import StreamMonitor
 from edge.public.connections import ViewerConnections
 
 if TYPE_CHECKING:  # an extra, which may not be installed
@@ -57,6 +59,7 @@ class MetricSources:
     admin: AdminPort
     events: DurableEvents
     store: OrderStore
+    streams: StreamMonitor
     event_handlers: EventHandlers
     keys: KeyringManager
     tasks: TaskSupervisor
@@ -103,6 +106,7 @@ class NodeCollector(Collector):
         yield from cache.disk_metrics(serving.cache)
         yield from cache.backend_metrics(serving.backend)
         yield from cache.origin_metrics(serving.cache.origins.pools)
+        yield from stream_metrics(sources.streams)
         yield from cache.service_metrics(serving.cache.services, _services_files(sources))
         yield from cache.prewarm_metrics(sources.prewarm)
         yield from cdn_metrics(serving.cdns, sources.cdn_purges)

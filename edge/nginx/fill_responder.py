@@ -9,7 +9,7 @@ from edge.http.body import LargeBody
 from edge.http.explain import BY_NGINX, explain_not_stored
 from edge.http.keys import Kind, path_of
 from edge.http.request import Request
-from edge.http.response import Response, StoredResponse
+from edge.http.response import Completeness, Response, StoredResponse
 from edge.nginx import large_files, pacing
 from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState
 from edge.nginx.headers import REPLACED_BY_STALE, Now, reason_not_storable, storable_headers
@@ -172,6 +172,8 @@ class FillResponder:
             return "unchecked"
         if live.is_growing(stored.key):
             return "growing"  # nginx would not notice that a range exists by now
+        if stored.completeness is Completeness.EARLY:
+            return "early"  # the encoder may still be writing it
         if stored.status != 200 and live.expected(request.key):
             return "expected"  # nginx would say for up to a second more that the segment is missing
         return (

@@ -22,7 +22,7 @@ from edge.nginx.protocol import (
     VIEWER_ADDRESS,
     VIEWER_CACHE_CONTROL,
 )
-from edge.playlists.parse import PLAYLISTS, Format
+from edge.playlists.parse import PARSED, Format
 from edge.public.front import Forwarding
 from edge.public.steering import STEERING_HEADER
 
@@ -144,4 +144,4 @@ def _nginx_cache_control(stored: StoredResponse) -> str:
 
 
 def _is_playlist(stored: StoredResponse) -> bool:
-    return stored.format in PLAYLISTS or is_playlist(stored.key, stored.headers)
+    return stored.format in PARSED or is_playlist(stored.key, stored.headers)

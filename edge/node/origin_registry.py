@@ -28,6 +28,7 @@ class OriginRegistry:
         services: the services whose origins change.
         default: the origins of section `cache`.
         states: describes all origins, as `OriginMonitor.status`.
+        streams: describes the streams that are stuck or moved, as `StreamMonitor.status`.
     """
 
     def __init__(
@@ -37,12 +38,14 @@ class OriginRegistry:
         services: Services,
         default: tuple[OriginServer, ...],
         states: Callable[[], list[dict[str, Any]]],
+        *,
+        streams: Callable[[], list[dict[str, Any]]] = list,
     ) -> None:
         self.changes = OperatorChanges(node, events, parse_change, self._lasts)
         self._name = node.member.name
         self._services = services
         self._default = default
-        self._states = states
+        self._states, self._streams = states, streams
         events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: services.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:
@@ -79,7 +82,7 @@ class OriginRegistry:
         for state in self._states():
             change = changes.get((state["service"], state["url"]))
             listed.append(state | {"changed_at": change.accepted_by if change else ""})
-        return {"self": self._name, "origins": sorted(listed, key=_order)}
+        return {"self": self._name, "origins": sorted(listed, key=_order), "streams": self._streams()}
 
     def _configured(self, service: str) -> tuple[OriginServer, ...]:
         """The origins of a service without its changes.

@@ -1,21 +1,37 @@
-"""MPDs (MPEG-DASH, ISO/IEC 23009-1): what the root element says of updates. Media segments are plain objects."""
+"""MPDs (MPEG-DASH, ISO/IEC 23009-1): what the root element says of updates. `mpd_timeline` reads the rest."""
 
 import re
 from collections.abc import Mapping
+from html import unescape
 from typing import Never
 from xml.parsers import expat
 
 from msgspec import Struct
 
-_DURATION = re.compile(r"PT(?:(\d{1,6})H)?(?:(\d{1,6})M)?(?:(\d{1,6}(?:\.\d{1,9})?)S)?", re.ASCII)
+from edge.playlists.dates import unix_time
+
+_DURATION = re.compile(
+    r"P(?:0Y)?(?:0M)?(?:(\d{1,6})D)?T(?:(\d{1,8})H)?(?:(\d{1,10})M)?(?:(\d{1,12}(?:\.\d{1,9})?)S)?", re.ASCII
+)
+_PATCH_LOCATION = re.compile(rb"PatchLocation[^<>]{0,256}>\s{0,64}([^<\s]{1,4096})")
+_HEAD_BYTES = 16 * 1024
 
 
 class Mpd(Struct, frozen=True, gc=False):
-    """The attributes of an MPD's root element that the cache uses."""
+    """What the cache uses of an MPD, or of a patch to one."""
 
     live: bool  # type="dynamic"
     segment_s: float | None = None  # longest segment, else the update period, seconds; None: neither is given
     available_from: str = ""  # when the encoder has started, ISO 8601
+    published: float = 0.0  # Unix time; 0: not given
+    is_patch: bool = False
+    patch_uri: str = ""
+    # From its segment timelines
+    end_s: float | None = None  # in the presentation; None: it has none
+    longest_s: float = 0.0  # of its last segments
+    listed: tuple[str, ...] = ()  # URIs of the last segments of all representations
+    upcoming: tuple[str, ...] = ()  # URIs of the next ones
+    inits: tuple[str, ...] = ()  # URIs of their initialization segments
 
 
 class _RootReadError(Exception):
@@ -23,13 +39,16 @@ class _RootReadError(Exception):
 
 
 def parse_mpd(body: bytes) -> Mpd | None:
-    """The root element of an MPD; None if this is not an MPD, or has a document type."""
+    """The root element of an MPD or a patch; None if this is neither, or has a document type."""
     root: Mpd | None = None
 
     def start(name: str, attributes: dict[str, str]) -> Never:
         nonlocal root
         if name.rpartition(":")[2] == "MPD":
-            root = mpd_of_root(attributes)
+            patch = _PATCH_LOCATION.search(body, 0, _HEAD_BYTES)
+            root = mpd_of_root(attributes, unescape(patch[1].decode(errors="replace")) if patch else "")
+        elif name.rpartition(":")[2] == "Patch":
+            root = Mpd(live=True, published=unix_time(attributes.get("publishTime", "")), is_patch=True)
         raise _RootReadError
 
     parser = expat.ParserCreate("utf-8")
@@ -42,13 +61,18 @@ def parse_mpd(body: bytes) -> Mpd | None:
     return None
 
 
-def mpd_of_root(attributes: Mapping[str, str]) -> Mpd:
+def mpd_of_root(attributes: Mapping[str, str], patch_uri: str = "") -> Mpd:
     """What the attributes of the root element say."""
-    live, available_from = attributes.get("type") == "dynamic", attributes.get("availabilityStartTime", "")
-    for name in ("maxSegmentDuration", "minimumUpdatePeriod"):
-        if (segment_s := duration_s(attributes.get(name, ""))) is not None:
-            return Mpd(live, segment_s, available_from)
-    return Mpd(live, None, available_from)
+    segment_s, update_s = (
+        duration_s(attributes.get(name, "")) for name in ("maxSegmentDuration", "minimumUpdatePeriod")
+    )
+    return Mpd(
+        live=attributes.get("type") == "dynamic",
+        segment_s=update_s if segment_s is None else segment_s,
+        available_from=attributes.get("availabilityStartTime", ""),
+        published=unix_time(attributes.get("publishTime", "")),
+        patch_uri=patch_uri,
+    )
 
 
 def duration_s(text: str) -> float | None:
@@ -56,8 +80,8 @@ def duration_s(text: str) -> float | None:
     match = _DURATION.fullmatch(text)
     if not (match and any(match.groups())):
         return None
-    hours, minutes, seconds = (float(group or 0) for group in match.groups())
-    return 3600 * hours + 60 * minutes + seconds
+    days, hours, minutes, seconds = (float(group or 0) for group in match.groups())
+    return 86_400 * days + 3600 * hours + 60 * minutes + seconds
 
 
 def _refuse_doctype(*_: object) -> Never:

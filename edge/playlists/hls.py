@@ -82,6 +82,7 @@ class MediaPlaylist(Struct, frozen=True, gc=False):
     init_sections: tuple[InitSection, ...] = ()
     keys: tuple[Attributes, ...] = ()
     preload_hints: tuple[Attributes, ...] = ()
+    ends_at: float = 0.0  # the date of the end of its last segment, Unix time; only `parse_playlist` sets it
 
     @property
     def end(self) -> tuple[int, int]:

@@ -6,6 +6,7 @@ from enum import Enum
 from msgspec.structs import replace
 
 from edge.playlists.dash import Mpd, parse_mpd
+from edge.playlists.dates import end_of_segments
 from edge.playlists.hls import (
     MediaPlaylist,
     MultivariantPlaylist,
@@ -14,6 +15,7 @@ from edge.playlists.hls import (
     parse_media,
     parse_multivariant,
 )
+from edge.playlists.mpd_timeline import with_timeline
 
 _HEAD_MAX_BYTES = 8192
 _COMPARED_BYTES = 256
@@ -37,6 +39,7 @@ class Format(Enum):
 
 HLS = (Format.MULTIVARIANT, Format.MEDIA)
 PLAYLISTS = (*HLS, Format.MPD)
+PARSED = (*PLAYLISTS, Format.PATCH)
 
 
 def format_of(body: bytes) -> Format | None:
@@ -62,16 +65,28 @@ def parse_playlist(body: bytes, before_body: bytes = b"", before: Playlist | Non
     """
     if len(body) > PLAYLIST_MAX_BYTES:
         return None
-    if not body.startswith(b"#EXTM3U"):
-        return parse_mpd(body) if b"MPD" in body else None
+    if format_of(body) not in HLS:
+        mpd = parse_mpd(body)
+        return with_timeline(mpd, body) if mpd and mpd.live and not mpd.is_patch else mpd
     if has_variants(body):
-        return parse_multivariant(body.decode(errors="replace"))
+        return parse_multivariant(body.decode("utf-8-sig", "replace"))
+    return replace(_parse_media(body, before_body, before), ends_at=end_of_segments(body))
+
+
+def init_uris(playlist: Playlist | None) -> tuple[str, ...]:
+    """The URIs of the initialization segments that a new viewer of a live playlist needs."""
+    if isinstance(playlist, MediaPlaylist) and not playlist.ended:
+        return tuple(one.uri for one in playlist.init_sections[-1:] if not one.byte_range)
+    return playlist.inits if isinstance(playlist, Mpd) else ()
+
+
+def _parse_media(body: bytes, before_body: bytes, before: Playlist | None) -> MediaPlaylist:
     if isinstance(before, MediaPlaylist) and _ends_with_segment(before_body):
         if body.startswith(before_body):
-            return extend_media(before, body[len(before_body) :].decode(errors="replace"))
+            return extend_media(before, body[len(before_body) :].decode("utf-8-sig", "replace"))
         if moved := _move_window(body, before_body, before):
             return moved
-    return parse_media(body.decode(errors="replace"))
+    return parse_media(body.decode("utf-8-sig", "replace"))
 
 
 def _move_window(body: bytes, before_body: bytes, before: MediaPlaylist) -> MediaPlaylist | None:
@@ -88,13 +103,15 @@ def _move_window(body: bytes, before_body: bytes, before: MediaPlaylist) -> Medi
     removed = before_body[:kept_at]
     if not _ends_with_segment(removed):
         return None
-    old_start = parse_media(removed.decode(errors="replace"))
-    new_start = parse_media(body[:first_end].decode(errors="replace"))
+    old_start = parse_media(removed.decode("utf-8-sig", "replace"))
+    new_start = parse_media(body[:first_end].decode("utf-8-sig", "replace"))
     lists = {
         name: getattr(new_start, name) + getattr(before, name)[len(getattr(old_start, name)) :]
         for name in ("segments", "init_sections", "keys", "preload_hints")
     }
-    return extend_media(replace(new_start, **lists), body[first_end + len(kept) :].decode(errors="replace"))
+    return extend_media(
+        replace(new_start, **lists), body[first_end + len(kept) :].decode("utf-8-sig", "replace")
+    )
 
 
 def _end_of_first_segment(body: bytes) -> int:

@@ -1,4 +1,4 @@
-"""The video representations of a live MPD: what their segments are called, and how long they are."""
+"""The representations of a live MPD: what their segments are called, and how long they are."""
 
 import math
 import re
@@ -11,13 +11,32 @@ from xml.etree import ElementTree as ET
 from edge.playlists.dash import duration_s, parse_mpd
 
 NUMBER = "$Number$"  # stands for the number or the time of a segment
-_REPRESENTATIONS_MAX = 64
+REPRESENTATIONS_MAX = 64
 _PERIODS_MAX = 2  # the last ones, because players may still be in the one before the newest
 _BUFFERED_MIN = (
     2.9  # segments behind the live edge, which vary a little; a shorter delay counts as low latency
 )
 _TIMELINE_MAX = 4  # last entries
 _NUMBER_OR_TIME = re.compile(r"\$(?:Number|Time)(?:%0\d{1,2}d)?\$")
+
+
+class Template(NamedTuple):
+    """The segment template of a representation, with all that it inherits."""
+
+    kind: str  # content type or MIME type
+    media: str  # URI of its segments, relative to the MPD, with the identifier of their number or time
+    init: str  # URI of its initialization segment; empty if it has none
+    attributes: dict[str, str]
+    timeline: ET.Element | None
+
+    @property
+    def is_chunked(self) -> bool:
+        """Whether segments are sent while they are encoded."""
+        return self.attributes.get("availabilityTimeComplete") == "false"
+
+    def number(self, name: str) -> int:
+        """The value of an attribute; 0 if it is absent or malformed."""
+        return integer(self.attributes.get(name))
 
 
 class Representation(NamedTuple):
@@ -41,7 +60,7 @@ def read_live_mpd(body: bytes) -> LiveMpd:
         return LiveMpd()
     try:
         root = ET.fromstring(body.decode(errors="replace"))  # noqa: S314
-        found = tuple(islice(_representations(root), _REPRESENTATIONS_MAX))
+        found = tuple(islice(_representations(root), REPRESENTATIONS_MAX))
     except (ET.ParseError, ValueError):
         return LiveMpd()
     return LiveMpd(duration_s(root.get("minimumUpdatePeriod", "")), found)
@@ -51,34 +70,44 @@ def _representations(root: ET.Element) -> Iterator[Representation]:
     delay_s = duration_s(root.get("suggestedPresentationDelay", "")) or math.inf
     for period in root.findall("{*}Period")[-_PERIODS_MAX:]:
         for group in period.findall("{*}AdaptationSet"):
-            members = group.findall("{*}Representation")[:_REPRESENTATIONS_MAX]
-            choices_kbps = [-(-_integer(one.get("bandwidth")) // 1000) for one in members]
+            members = group.findall("{*}Representation")[:REPRESENTATIONS_MAX]
+            choices_kbps = [-(-integer(one.get("bandwidth")) // 1000) for one in members]
             for one, kbps in zip(members, choices_kbps, strict=True):
-                kind = group.get("contentType") or one.get("mimeType") or group.get("mimeType") or ""
-                template, segment_s = _segments((root, period, group, one))
-                if kind.startswith("video") and template and 0 < _BUFFERED_MIN * segment_s <= delay_s:
-                    yield Representation(template, segment_s, (kbps, *choices_kbps))
+                template = template_of((root, period, group, one))
+                media, segment_s = _NUMBER_OR_TIME.sub(NUMBER, template.media), _segment_s(template)
+                is_whole_video = (
+                    template.kind.startswith("video") and NUMBER in media and not template.is_chunked
+                )
+                if is_whole_video and 0 < _BUFFERED_MIN * segment_s <= delay_s:
+                    yield Representation(media, segment_s, (kbps, *choices_kbps))
 
 
-def _segments(levels: tuple[ET.Element, ...]) -> tuple[str, float]:
-    """Template and duration of the segments of a representation, which is the last of the nested `levels`."""
-    base, attributes, timeline = "", dict[str, str](), list[ET.Element]()
+def _segment_s(template: Template) -> float:
+    timeline = [] if template.timeline is None else template.timeline.findall("{*}S")[-_TIMELINE_MAX:]
+    units = min((integer(one.get("d")) for one in timeline), default=template.number("duration"))
+    return units / (template.number("timescale") or 1)
+
+
+def template_of(levels: tuple[ET.Element, ...]) -> Template:
+    """That of a representation. `levels` are the MPD, its period, its adaptation set and itself."""
+    base, attributes, timeline = "", dict[str, str](), None
     for level in levels:
         if (url := level.find("{*}BaseURL")) is not None:
             base = urljoin(base, (url.text or "").strip())
             attributes |= url.attrib
         if (template := level.find("{*}SegmentTemplate")) is not None:
             attributes |= template.attrib
-            timeline = template.findall("{*}SegmentTimeline/{*}S")[-_TIMELINE_MAX:] or timeline
-    if attributes.get("availabilityTimeComplete") == "false":  # segments are sent while they are encoded
-        return "", 0.0
-    media = attributes.get("media", "").replace("$RepresentationID$", levels[-1].get("id", ""))
-    media = _NUMBER_OR_TIME.sub(NUMBER, media.replace("$Bandwidth$", levels[-1].get("bandwidth", "")))
-    units = min((_integer(one.get("d")) for one in timeline), default=_integer(attributes.get("duration")))
-    return urljoin(base, media) if NUMBER in media else "", units / (
-        _integer(attributes.get("timescale")) or 1
-    )
+            timeline = next(iter(template.findall("{*}SegmentTimeline")), timeline)
+    group, one = levels[-2:]
+
+    def uri(name: str) -> str:
+        text = attributes.get(name, "").replace("$RepresentationID$", one.get("id", ""))
+        return text and urljoin(base, text.replace("$Bandwidth$", one.get("bandwidth", "")))
+
+    kind = group.get("contentType") or one.get("mimeType") or group.get("mimeType") or ""
+    return Template(kind, uri("media"), uri("initialization"), attributes, timeline)
 
 
-def _integer(text: str | None) -> int:
+def integer(text: str | None) -> int:
+    """The value of an attribute; 0 if it is absent or malformed."""
     return int(text) if text and text.isascii() and text.isdigit() and len(text) <= 18 else 0

@@ -5,6 +5,8 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
+from edge.cli.output import clock, date_and_clock
+from edge.decide.stream_moves import Move, Reason
 from programs import run_edge
 
 TOKEN = "a long random token"
@@ -100,6 +102,27 @@ async def test_origins_table(ask):
     assert " ".join(down[9:]) == ORIGINS[1]["reason"]
 
 
+async def test_origins_lists_stuck_and_moved_streams_as_text(ask, monkeypatch):
+    moved = {"stream": "/a.m3u8", "service": "", "origin": "http://a:80", "reason": "frozen", "since": 10.0}
+    moved |= {"stuck": False, "moved_to": "http://b:80", "aligned": False}
+    stuck = moved | {"stream": "/[/red]\x1b[2J:smile:.mpd", "service": "tv", "origin": "", "reason": "gone"}
+    stuck |= {"since": 20.0, "stuck": True, "moved_to": ""}
+    monkeypatch.setitem(VIEW, "streams", [moved, stuck])
+    titles, first, second = (
+        " ".join(line.split()) for line in (await ask("origins")).output.splitlines()[4:]
+    )
+    assert titles == "SERVICE STREAM STATE SINCE WHAT"
+    assert (
+        first
+        == f"tv /[/red]\ufffd[2J:smile:.mpd stuck {date_and_clock(20)} gone; no origin has anything newer"
+    )
+    assert second == (
+        f"- /a.m3u8 moved {date_and_clock(10)} frozen at http://a:80; moved to http://b:80; "
+        "stays there, because the encoders are not aligned"
+    )
+    assert orjson.loads((await ask("origins", "--output=json")).output)["streams"] == [moved, stuck]
+
+
 async def test_events_are_listed_by_time(ask):
     lines = (await ask("events")).output.splitlines()[1:]
     assert [line.split()[1:3] for line in lines] == [
@@ -112,6 +135,26 @@ async def test_events_are_listed_by_time(ask):
     assert len((await ask("events", "--last", "1")).output.splitlines()) == 2
     _, durable = (await ask("events", "--durable")).output.splitlines()
     assert durable.split()[1:] == ["purge", "prefix:/live/", "hard", "delhi", "1", "of", "3"]
+
+
+async def test_moves_of_streams_are_listed_in_words(ask, monkeypatch):
+    move = Move("http://b", "http://a", Reason.GONE, "/v.m3u8", 4.0, aligned=False)
+    back = Move("", "http://b", Reason.GONE, "/v.m3u8", 4.0, aligned=True)
+    cases = [
+        (
+            "override",
+            move.body,
+            f"gone at http://a since {clock(4)}; moved to http://b, which is not aligned",
+        ),
+        ("override", back.body, "returned to its usual origin"),
+        ("override", '{"of":"a later version"}', '{"of":"a later version"}'),
+        ("user", back.body, back.body),
+    ]
+    for kind, body, text in cases:
+        event = EVENTS["events"][0] | {"kind": kind, "key": "stream/a.m3u8", "body": body}
+        monkeypatch.setitem(EVENTS, "events", [event])
+        for options in ((), ("--durable",)):
+            assert f"stream/a.m3u8 {text}" in (await ask("events", *options)).output
 
 
 @pytest.mark.parametrize(

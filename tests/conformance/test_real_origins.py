@@ -167,5 +167,5 @@ class TestTwoOrigins:
         second.serve(SEGMENT, b"media")
         await subject.get(PLAYLIST)
         assert (await subject.get(SEGMENT)).body == b"media"
-        assert (await subject.get("/live/v240/1.m4s")).status == 404
+        assert (await subject.get("/films/1.m4s")).status == 404
         assert set(second.counts) == {SEGMENT}

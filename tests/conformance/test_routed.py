@@ -1,5 +1,6 @@
 """At /v1/route/<path>, a viewer stays with one node while that is healthy, and counts only there."""
 
+import re
 import time
 from urllib.parse import urljoin
 
@@ -30,6 +31,18 @@ async def follow(subjects, router, path):
         answer = await router.get(answer.headers["Location"].removeprefix(router.url))
     assert answer.body == b"media"
     return router.node.member.name
+
+
+async def test_the_base_url_of_an_mpd_works_against_its_location_too(subject, origin):
+    """Shaka Player resolves it that way."""
+    origin.serve("/live/final/main.mpd", b'<MPD type="dynamic"><Period/></MPD>')
+    origin.serve("/live/final/1.m4s", b"media", HOUR)
+    await until(lambda: routed_to(subject.node))
+    mpd = (await subject.get(path := "/v1/route/live/final/main.mpd")).body.decode()
+    base, location = (re.search(f"<{name}>(.*?)<", mpd)[1] for name in ("BaseURL", "Location"))
+    for reference in (path, urljoin(path, location)):
+        assert (await subject.get(urljoin(reference, base) + "1.m4s")).body == b"media"
+    assert origin.counts["/live/final/1.m4s"] == 1
 
 
 @pytest.mark.parametrize("backend", BACKENDS)

@@ -76,4 +76,10 @@ def test_json_lists_all_faults_and_which_are_active():
     faults = Faults(regions=("south",), origin_away=True).to_json()
     assert {"kind": "city", "name": "kolkata", "on": False} in faults
     assert [fault["name"] for fault in faults if fault["on"]] == ["south", "origin"]
-    assert len(faults) == 8 + 8 + 2 + 3 + 1
+    assert len(faults) == 8 + 8 + 2 + 3 + 1 + 1
+
+
+def test_frozen_encoder_is_a_fault_of_its_own():
+    faults = Faults().apply_request({"kind": "encoder", "name": "encoder", "on": True})
+    assert faults == Faults(encoder_frozen=True)
+    assert [fault["kind"] for fault in faults.to_json() if fault["on"]] == ["encoder"]

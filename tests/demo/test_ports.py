@@ -37,12 +37,13 @@ def first(monkeypatch):
     monkeypatch.setattr(ports, "HOST", f"127.77.{unique // 256}.{unique % 256}")
     for name, offset in (("FIRST_PORT", 0), ("PAGE_PORT", 1), ("CONTROL_PORT", 78), ("ORIGIN_PORT", 79)):
         monkeypatch.setattr(ports, name, start + offset)
+    monkeypatch.setattr(ports, "BACKUP_ORIGIN_PORT", start + 80)
     return start
 
 
 def test_default_ports_are_used_if_free(first):
     chosen = choose_ports(8, well_known=True, page_port=first + 1)
-    assert (chosen.control, chosen.origin) == (first + 78, first + 79)
+    assert (chosen.control, chosen.origin, chosen.backup_origin) == (first + 78, first + 79, first + 80)
     assert chosen.cities[0] == tuple(range(first, first + 5))
     assert chosen.cities[7] == tuple(range(first + 70, first + 75))
 
@@ -70,7 +71,8 @@ def test_page_port_is_not_given_to_another_city(first):
 def test_second_demo_uses_no_default_port(first):
     demos = [choose_ports(8, well_known=well_known, page_port=first + 1) for well_known in (True, False)]
     default, other = (
-        {demo.origin, demo.control, *(port for city in demo.cities for port in city)} for demo in demos
+        {demo.origin, demo.backup_origin, demo.control, *(port for city in demo.cities for port in city)}
+        for demo in demos
     )
     assert not default & other
 

@@ -70,6 +70,16 @@
       warning origin=http://a: 2 nodes have stopped using the origin http://a because it fails.
     EdgeNoOrigin 6 10 40:
       critical: No node has a working origin; only cached content is served.
+- name: a stream that is stuck, one that is moved, and one that has ended
+  series:
+    edge_stream_stuck_seconds{service_name="tv",origin="http://a",reason="frozen"}: _x8 15+15x19 stale
+    edge_stream_stuck_seconds{service_name="radio",origin="http://a",reason="ended"}: _x8 15+15x19 stale
+    edge_stream_moved{service_name="-",origin="http://b"}: _x8 2x19 stale
+  alerts:
+    EdgeStreamStuck 2 4 8:
+      critical service_name=tv origin=http://a: A live stream from http://a has been stuck for 2m 15s, and no origin has anything newer.
+    EdgeStreamMoved 3 5 8:
+      warning service_name=- origin=http://b: 2 live streams have been moved to http://b because they stopped at their origin.
 - name: certificates
   interval: 1m
   series:
@@ -313,6 +323,8 @@
     edge_requests_total: 0+4000x40 160000+30000x320
     edge_origin_requests_total{origin="http://a"}: 0+60x360
     edge_origin_up{origin="http://a"}: 1x360
+    edge_stream_stuck_seconds{service_name="-",origin="http://a",reason="frozen"}: _x100 4 stale
+    edge_stream_moved{service_name="-",origin="http://b"}: _x101 1x3 stale
     edge_cache_fills_total: 0+60x360
     edge_cache_fill_errors_total{reason="timeout"}: 0x120 1x100 2x140
     edge_cache_fill_seconds_bucket{outcome="origin",le="0.5"}: 0+58x360

@@ -27,7 +27,7 @@ class Demo(Process):
     def end(self, number):
         """Send a signal, which must end the demo and all its processes in good order."""
         children = self.children()
-        assert len(children) == 10  # eight nodes, the origin, the viewers
+        assert len(children) == 11  # eight nodes, two origins, the viewers
         self.popen.send_signal(number)
         assert self.popen.wait(PATIENCE_S) == 0
         assert all(map(has_ended, children))

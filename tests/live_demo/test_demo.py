@@ -40,6 +40,23 @@ async def test_match_buttons_bring_and_take_viewers(demo, page):
 
 
 @needs(CHROMIUM)
+async def test_stream_moves_to_the_backup_when_the_encoder_freezes(demo, page):
+    await page.goto(demo.url)
+    await play(page, 2)
+    await press_fault(page, "encoder encoder")
+    try:
+        await page.wait_for_selector('#streams li[data-state="moved"]:has-text("/live/main.m3u8")')
+        await play(page, 9)  # more than its buffer
+        data = orjson.loads((await run_edge("origins", "--admin", demo.url, "--output", "json")).output)
+        urls = {one["priority"]: one["url"] for one in data["origins"]}
+        what = f"frozen at {urls[1]}; moved to {urls[2]}"
+        assert what in (await run_edge("origins", "--admin", demo.url)).output
+        assert "/live/main.m3u8" in (await run_edge("events", "--durable", "--admin", demo.url)).output
+    finally:
+        await page.click("#end-faults")
+
+
+@needs(CHROMIUM)
 async def test_playback_resumes_with_the_origin(demo, page):
     await page.goto(demo.url)
     await play(page, 2)
@@ -76,8 +93,8 @@ async def test_second_demo_uses_other_ports_and_its_children_end_when_it_is_kill
         await second.wait_until_running()
         assert second.url != demo.url
         children = second.children()
-        children[1].suspend()  # as a node without power
-        await until(lambda: children[1].status() == psutil.STATUS_STOPPED)
+        children[2].suspend()  # as a node without power
+        await until(lambda: children[2].status() == psutil.STATUS_STOPPED)
     finally:
         second.kill()
     await until(lambda: all(map(has_ended, children)))

@@ -190,9 +190,10 @@ async def test_partitions_and_their_end_are_reported(demo, page, http, speed_lim
 
 async def check_that_one_event_tells_the_partition(page):
     kinds = ("partition", "island", "healed", "suspect", "unreachable", "alive", "refuted")
-    [text] = await page.locator(
+    text, *others = await page.locator(
         ", ".join(f'#events li[data-kind="{kind}"]' for kind in kinds)
     ).all_inner_texts()
+    assert not others, [text, *others]
     lost = "ahmedabad, bangalore, chennai, delhi, hyderabad, kolkata, pune"
     assert f"Network partition: no contact with {lost}; over after " in text
 
@@ -204,7 +205,7 @@ async def check_that_a_purge_reaches_all_nodes(http, admin):
 
     async def has_reached_all():
         async with http.get(f"{admin}/v1/events") as response:
-            [event] = (await response.json())["events"]
+            [event] = [one for one in (await response.json())["events"] if one["kind"] == "purge"]
             return len(event["reached"]) == 8
 
     await until(has_reached_all, every_s=0.2)

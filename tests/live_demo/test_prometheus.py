@@ -158,9 +158,9 @@ async def check_alerts(prometheus):
 
 
 async def check_panels_with_faults(prometheus, demo):
-    """Invalid datagrams and an origin that hangs appear in their panels."""
+    """Invalid datagrams and origins that hang appear in their panels."""
     commands = {process: process.cmdline() for process in demo.children()}
-    [origin] = [process for process, command in commands.items() if "origin" in command]
+    origins = [process for process, command in commands.items() if "origin" in command]
     flag = "--gossip-bind="  # the node's own port: the relay drops invalid datagrams
     bind = next(
         argument for command in commands.values() for argument in command if argument.startswith(flag)
@@ -172,11 +172,13 @@ async def check_panels_with_faults(prometheus, demo):
             sock.sendto(b"junk", gossip)
         return not await queries_without_data(prometheus) & WITH_JUNK_AND_HANGING_ORIGIN
 
-    origin.suspend()
+    for origin in origins:
+        origin.suspend()
     try:
         await until(panels_have_data, every_s=1)
     finally:
-        origin.resume()
+        for origin in origins:
+            origin.resume()
 
 
 async def test_make_monitoring_prints_its_url_and_ends_with_ctrl_c(demo, http, tmp_path):

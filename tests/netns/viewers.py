@@ -46,6 +46,7 @@ class Request(NamedTuple):
     status: int  # 0 without a response
     error: str
     cache_status: str
+    cache_control: str
     age_s: int
     published_at: float  # from Last-Modified, seconds since 1970
 
@@ -68,6 +69,11 @@ class Request(NamedTuple):
     def met_a_cap(self):
         """Whether it was for a playlist above a bitrate cap. The viewer then changes to a lower bitrate."""
         return self.status == 404 and self.path.endswith(".m3u8") and not self.cache_status
+
+    @property
+    def is_early(self):
+        """Whether the node fetched the segment before its own playlist listed it. Another node's playlist did."""
+        return self.segment >= 0 and self.cache_control == "no-cache"
 
     @property
     def is_stale(self):
@@ -126,6 +132,7 @@ def _parse_request(entry):
         status=entry["status"],
         error=entry["error"],
         cache_status=headers.get("Cache-Status", ""),
+        cache_control=headers.get("Cache-Control", ""),
         age_s=int(headers.get("Age") or -1),
         published_at=parsedate_to_datetime(modified).timestamp() if modified else 0.0,
     )
@@ -174,7 +181,7 @@ def wrong_headers(requests):
     first_served, problems = {}, []
     for request in requests:
         if request.is_media and request.succeeded:
-            key = (request.node, request.path)
+            key = (request.node, request.path, request.is_early)  # revalidation resets the age
             first_at = first_served.setdefault(key, request.at + request.took_s)
             problems += [f"{problem}: {request}" for problem in _header_problems(request, first_at)]
     return problems
@@ -186,19 +193,21 @@ def _header_problems(request, first_served_at):
     if status is None or status[1] != request.node:
         yield "Cache-Status does not begin with the node's name"
         return
-    is_segment, is_playlist = request.segment >= 0, request.path.endswith("playlist.m3u8")
-    is_main = request.path.endswith("main.m3u8")
+    is_playlist, is_main = request.path.endswith("playlist.m3u8"), request.path.endswith("main.m3u8")
     if request.age_s > request.at + request.took_s - request.published_at + _TOLERANCE_S:
         yield "Age is greater than the time since publication"
     if is_playlist and request.age_s < request.at - request.published_at - SEGMENT_S - _TOLERANCE_S:
         yield "Age is too small for a playlist of that time"
-    if is_segment and request.age_s < request.at - first_served_at - _TOLERANCE_S:
+    if request.is_early and status[3] not in (None, "0"):
+        yield "a segment that may be incomplete is kept for long"
+    is_complete = request.segment >= 0 and not request.is_early
+    if is_complete and request.age_s < request.at - first_served_at - _TOLERANCE_S:
         yield "Age is smaller than the time since it was first served"
-    if is_segment and status[3] and abs(int(status[3]) + request.age_s - MEDIA_FRESH_S) > 1:
+    if is_complete and status[3] and abs(int(status[3]) + request.age_s - MEDIA_FRESH_S) > 1:
         yield "ttl is wrong"
     if is_playlist and request.age_s > PLAYLIST_FRESH_S + _TOLERANCE_S and not request.is_stale:
         yield "a stale playlist is not marked as stale"
     if request.is_stale and not request.cache_status.endswith(_ORIGIN_UNREACHABLE) and not from_node:
         yield "stale for another reason than an unreachable origin"
-    if request.is_stale and not (is_playlist or is_main):
+    if request.is_stale and not (is_playlist or is_main or request.is_early):
         yield "a fresh object is marked as stale"

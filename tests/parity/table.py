@@ -116,6 +116,7 @@ RULES = (
     Rule("preflight", "/free/", 204, fields={"Access-Control-Request-Headers": "x-a"}, method="OPTIONS"),
     Rule("preflight of a site", "/listed/", 204, "/v1/route{folder}{name}", _FROM_SITE, "OPTIONS"),
     Rule("routed, at a zone address", "/free/", 200, "/v1/route{folder}{name}"),
+    Rule("routed, two marks", "/free/", 200, "/v1/route/edge-node=pune/edge-node=pune{folder}{name}"),
     Rule("routed, token", "/paid/", 200, "/v1/route" + _mark("{sealed}"), _FROM_SITE),
     Rule("purge", "/free/", 200, is_purged=True),
     Rule("purge, token", "/paid/", 200, _mark("{sealed}"), is_purged=True),

@@ -24,9 +24,8 @@ def test_figures_are_plausible(speed_limit):
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 async def test_all_processes_end_with_the_first(number, tmp_path):
-    handler = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)"  # a shell's job may ignore it
     benchmark = "from loadtest.bench.sockets import *; run(SocketRun(nodes=4, processes=2, seconds=600))"
-    process = Process("benchmark", tmp_path, sys.executable, "-c", f"{handler}; {benchmark}")
+    process = Process("benchmark", tmp_path, sys.executable, "-c", benchmark)
     try:  # unshare, the process that measures, and two with nodes
         await until(lambda: len(process.popen.children(recursive=True)) >= 4)
         children = process.popen.children(recursive=True)

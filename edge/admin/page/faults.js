@@ -2,7 +2,14 @@
 import { DemoControl } from "./demo_control.js";
 import { byId, element, setText } from "./dom.js";
 
-const KINDS = { power: "cut the power in", city: "disconnect a city", region: "disconnect a region", isp: "degrade an ISP", origin: "stop the" };
+const KINDS = {
+  power: "cut the power in",
+  city: "disconnect a city",
+  region: "disconnect a region",
+  isp: "degrade an ISP",
+  origin: "stop the",
+  encoder: "freeze the primary",
+};
 
 export class FaultButtons {
   /** @param {HTMLElement} root hidden if there is no control */

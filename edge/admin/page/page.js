@@ -5,7 +5,7 @@
  * #nodes tr[data-node][data-status][data-side][data-level], #map g[data-node][data-status][data-side=near|far],
  * #map svg[data-picture=india|zones], in large clusters #map g[data-place][data-count][data-status][aria-expanded] and #map svg[data-zoom],
  * body[data-partition] and #banner[data-state]: majority|minority|changing or empty, #banner[data-partition][data-mode],
- * #banner li[data-kind], #timeline .mode[data-mode][data-level], #timeline .mark[data-kind],
+ * #banner li[data-kind], #streams li[data-state=stuck|moved], #timeline .mode[data-mode][data-level], #timeline .mark[data-kind],
  * in the demo only: #match button[data-moment][aria-current], #match .story, #faults button[data-fault][aria-pressed],
  * #popular li, #services tr[data-service], #events li[data-kind][data-node], #purge and #override [role=status][data-outcome=waiting|done|failed],
  * #player video, #player[data-engine=native|hlsjs|none][data-source=public|admin],
@@ -21,6 +21,7 @@ import { MonsoonStatus } from "./monsoon.js";
 import { drawBanner } from "./partition.js";
 import { Player } from "./player.js";
 import { ServiceTable } from "./services.js";
+import { drawStreams } from "./streams.js";
 import { NodeTable } from "./table.js";
 import { Timeline } from "./timeline.js";
 import { Token } from "./token.js";
@@ -63,6 +64,7 @@ watchView(location.origin, token, {
     monsoon.update(base);
     latestView = view;
     drawBanner(byId("banner"), view, monsoon);
+    drawStreams(byId("streams"), view);
     timeline.draw(view, monsoon.status);
     map.draw(view);
     table.draw(view);

@@ -21,6 +21,7 @@ from edge.cache.lifetime import is_playlist
 from edge.cache.settings import CacheSettings
 from edge.cache.shared_limit import Claim, SharedLimit
 from edge.cache.upstream.cookies import drop_cookies
+from edge.cache.upstream.dns import CachingResolver, FollowingConnector
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
 from edge.http.body import LARGE_BYTES, PIECE_BYTES, ArrivingBody
 from edge.http.keys import MEDIA, SLICE_BYTES, Kind
@@ -30,8 +31,8 @@ from edge.playlists.parse import format_of
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
 SMALL_BYTES = 64 * 1024  # arrives in a few packets, so streaming it gains nothing
+_PAGE_MAX_BYTES = 512 * 1024
 _FIELD_MAX_BYTES = 70 * 1024  # CDNs accept response headers of 69 KB, which may be one field
-_DNS_TTL_S = 60  # so that slow DNS servers do not delay fills
 
 
 class UpstreamClient:
@@ -56,12 +57,14 @@ class UpstreamClient:
         self.name, self.settings, self.clock = name, settings, clock
         self._traces = list(traces)
         self._session: aiohttp.ClientSession | None = None
+        self._resolver: CachingResolver | None = None
         self._slots = WeakValueDictionary[tuple[str, str], SharedLimit]()  # by service and server
 
     async def start(self) -> None:
         """Open the connection pool."""
+        self._resolver = CachingResolver()
         self._session = create_client(
-            connector=aiohttp.TCPConnector(limit=0, ttl_dns_cache=_DNS_TTL_S),
+            connector=FollowingConnector(self._resolver),
             timeout=aiohttp.ClientTimeout(sock_connect=self.settings.connect_timeout_s),
             auto_decompress=False,
             trace_configs=self._traces,
@@ -74,6 +77,14 @@ class UpstreamClient:
         """Close all connections."""
         if self._session:
             await self._session.close()
+        if self._resolver:
+            await self._resolver.close()
+
+    def look_up_again(self, url: URL) -> None:
+        """Look up the host of `url` in the background, at most once a second. Later requests go where it has moved."""
+        if self._resolver:
+            with suppress(ValueError):  # an invalid port
+                self._resolver.look_up_again(url)
 
     async def get(
         self, fetch: Fetch, url: URL, fields: Mapping[str, str], tls: ClientTls, slow_at: float = math.inf
@@ -88,7 +99,7 @@ class UpstreamClient:
         headers = {"Accept-Encoding": "identity", "User-Agent": "edge", "Via": f"1.1 {self.name}"}
         headers |= {**fetch.fields, **fields, "CDN-Loop": fetch.cdn_loop.after(self.name).field}
         timeout = asyncio.timeout_at(min(slow_at, fetch.deadline))
-        with self._failures(url, timeout, fetch), ExitStack() as release:
+        with self._look_up_after_failure(url), _failures(timeout, fetch), ExitStack() as release:
             async with timeout:
                 if not fetch.origin_hold_s:
                     await self._take_slot(fetch, url, release)
@@ -155,9 +166,10 @@ class UpstreamClient:
         return body.finish()
 
     async def _read(self, response: aiohttp.ClientResponse, body: ArrivingBody) -> None:
-        while piece := await self._read_piece(response, self.settings.read_timeout_s):
-            body.add(piece)
-            await body.wait_until_needed()
+        with self._look_up_after_failure(response.url):
+            while piece := await self._read_piece(response, self.settings.read_timeout_s):
+                body.add(piece)
+                await body.wait_until_needed()
 
     async def _read_piece(self, response: aiohttp.ClientResponse, pause_s: float) -> bytes:
         """The next bytes of a body; empty at its end. The server may pause for `pause_s`."""
@@ -172,18 +184,26 @@ class UpstreamClient:
             raise UpstreamError(Failure.BROKEN) from None
 
     @contextmanager
-    def _failures(self, url: URL, timeout: asyncio.Timeout, fetch: Fetch) -> Iterator[None]:
-        """Convert errors to `UpstreamError`. Without a connection, look up the name again: it may have moved."""
+    def _look_up_after_failure(self, url: URL) -> Iterator[None]:
+        """If the server fails in any way, look up its name again: it may have moved."""
         try:
             yield
-        except (aiohttp.ClientError, TimeoutError) as error:
-            failure = next(failure for kind, failure in _FAILURES if isinstance(error, kind))
-            if timeout.expired() and timeout.when() != fetch.deadline:
-                failure = Failure.SLOW
-            connector = self._session and self._session.connector
-            if failure.is_unconnected and isinstance(connector, aiohttp.TCPConnector):
-                connector.clear_dns_cache(url.raw_host, url.port)
-            raise UpstreamError(failure) from None
+        except UpstreamError as error:
+            if error.failure.is_servers_fault:
+                self.look_up_again(url)
+            raise
+
+
+@contextmanager
+def _failures(timeout: asyncio.Timeout, fetch: Fetch) -> Iterator[None]:
+    """Convert errors to `UpstreamError`."""
+    try:
+        yield
+    except (aiohttp.ClientError, TimeoutError) as error:
+        failure = next(failure for kind, failure in _FAILURES if isinstance(error, kind))
+        if timeout.expired() and timeout.when() != fetch.deadline:
+            failure = Failure.SLOW
+        raise UpstreamError(failure) from None
 
 
 _FAILURES = (  # subclasses first
@@ -229,6 +249,8 @@ def _may_stream(response: aiohttp.ClientResponse, fetch: Fetch, size_max: int) -
         return False
     if _is_gzip(response.headers) and fetch.key.kind not in MEDIA and (size or 0) <= size_max:
         return False  # it may be a playlist
+    if fetch.key.kind in MEDIA and response.content_type == "text/html" and (size or 0) <= _PAGE_MAX_BYTES:
+        return False  # it may be an error page
     return size is None or size > min(SMALL_BYTES, size_max)
 
 

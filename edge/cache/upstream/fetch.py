@@ -13,9 +13,12 @@ from edge.cache.shared_limit import Claim
 from edge.http.body import ArrivingBody, LargeBody
 from edge.http.keys import CacheKey
 from edge.http.request import Forwarded
+from edge.http.response import StoredResponse
+from edge.playlists.parse import Playlist
 
 # For an object that does not exist. Buckets that may not be listed answer 403.
 MISSING = frozenset({403, 404})
+_CONDITIONS = ("If-None-Match", "If-Modified-Since")
 
 
 class Failure(StrEnum):
@@ -44,6 +47,11 @@ class Failure(StrEnum):
     TOO_MANY_REDIRECTS = "too_many_redirects"
     CHANGED = "changed"  # a part of another version
     NO_RANGES = "no_ranges"
+    TRUNCATED = "truncated"  # a playlist that is cut off or empty, or an empty live segment
+    NOT_MEDIA = "not_media"  # an error page with status 200
+    NOT_ALIGNED = (
+        "not_aligned"  # the origin of a stream fails, and it is too early to move to one with other numbers
+    )
     # Of other nodes
     STRANGER = "stranger"  # it does not accept this node as a member
     OLD_VERSION = "old_version"  # it ignores queries
@@ -72,6 +80,11 @@ class Failure(StrEnum):
     def is_repeatable(self) -> bool:
         """Whether the same server may be asked again at once."""
         return self in _REPEATABLE
+
+    @property
+    def is_bad_content(self) -> bool:
+        """Whether the server works, but has a useless file. That says nothing about its other files."""
+        return self in (Failure.TRUNCATED, Failure.NOT_MEDIA)
 
     @property
     def is_servers_fault(self) -> bool:
@@ -146,6 +159,22 @@ class Expected(NamedTuple):
     listing: Listing
     segment_s: float  # target duration
 
+    @property
+    def is_listed(self) -> bool:
+        """Whether the origin that has announced it sends all of it."""
+        return self.listing is not Listing.NEXT
+
+
+class Source(NamedTuple):
+    """Where an object of a live stream comes from."""
+
+    stream: str = ""  # see `edge.cache.streams`; empty: it belongs to none that is known
+    origin: str = ""  # name of the one to ask first; for media, the one whose playlist leads to it
+    is_exclusive: bool = False  # the objects of other origins differ, although they may have the same names
+
+
+NO_SOURCE = Source()
+
 
 @dataclass(frozen=True, slots=True)
 class Fetch:
@@ -162,6 +191,13 @@ class Fetch:
     is_prefetch: bool = False  # no viewer has asked for the object yet
     claim: Claim | None = None  # that of its fill; None: it is part of no fill
     reload_s: float = math.inf  # how long it usually takes if it is a blocking reload
+    source: Source = NO_SOURCE
+    stale: StoredResponse | None = None  # the version that the conditions in `fields` are about
+
+    @property
+    def is_listed(self) -> bool:
+        """Whether it is for a segment that a playlist lists."""
+        return self.expected is not None and self.expected.is_listed
 
     @property
     def viewer_fields(self) -> dict[str, str]:
@@ -197,6 +233,14 @@ class Fetch:
         """Seconds until the deadline."""
         return self.deadline - asyncio.get_running_loop().time()
 
+    def for_origin(self, name: str) -> "Fetch":
+        """Without conditions if they are about the file of another origin, whose validators may be equal by chance."""
+        if not (name and self.stale) or self.stale.origin in ("", name):
+            return self
+        return replace(
+            self, fields={field: one for field, one in self.fields.items() if field not in _CONDITIONS}
+        )
+
     def within(self, seconds: float) -> "Fetch":
         """A copy whose deadline is `seconds` from now."""
         return replace(self, deadline=asyncio.get_running_loop().time() + seconds)
@@ -211,6 +255,10 @@ class UpstreamResponse:
     body: bytes | ArrivingBody | LargeBody
     delay_s: float = 0.0  # from the request to the response header
     age_s: float | None = None  # exact age, which only other nodes give; None: see the Age field
+    origin: str = ""  # name of the one that it is from; empty if a node does not say
+    stream: str = ""  # what a node calls the stream of a playlist
+    is_listed: bool = False  # it is a segment that its origin had listed before it was requested
+    playlist: Playlist | None = None  # the parsed body; for a 304, that of the stale response
 
     def discard(self) -> None:
         """Do not receive the rest of the body."""

@@ -3,8 +3,8 @@
 import asyncio
 import math
 import random
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from string import punctuation
 from urllib.parse import quote
@@ -13,11 +13,13 @@ from yarl import URL
 
 from edge.cache.upstream.bucket import VIEWER_FIELDS, Bucket, BucketKeys, missing_object, object_name
 from edge.cache.upstream.client import UpstreamClient, parse_url
+from edge.cache.upstream.content import read_content
 from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, UpstreamResponse
 from edge.config.origins import OriginServer
 from edge.config.services import Service, ServiceTable, service_origins
 from edge.decide.origins import OriginPool, OriginState
 from edge.http.body import ArrivingBody
+from edge.http.keys import MEDIA
 from edge.http.services import DEFAULT_SERVICE, ServiceIndex
 from edge.http_client import ClientTls
 from edge.playlists.origin_uris import OriginUris
@@ -46,6 +48,7 @@ class Origin:
     ) -> None:
         self.service = service
         self.pool = pool
+        self.clock = shared.clock
         self.tls = ClientTls(name=service.origin_host.partition(":")[0] or None)
         self._headers = headers
         self._keys = keys
@@ -73,48 +76,85 @@ class Origin:
         return self._buckets[server.url] if server.bucket else None
 
     async def fetch(self, fetch: Fetch) -> UpstreamResponse:
-        """Ask an origin. If it fails, ask again or ask another one; also if it lacks an expected segment.
+        """Ask an origin. If it fails, ask again or ask another one; also if it lacks media of a live stream.
 
         Raises:
             UpstreamError: all attempts failed that the budgets and the deadline allow.
         """
-        path, clock = fetch.key.path, self._shared.clock
+        (stream, wanted, is_exclusive), clock = fetch.source, self.clock
+        path = stream or fetch.key.path
         self._retries.add(self._shared.settings.retry_share)
         self._failovers.add(self._shared.settings.retry_share)
+        is_live_media = fetch.expected or (wanted and fetch.key.kind in MEDIA)
         tried: list[OriginState] = []
         missing: UpstreamResponse | None = None
-        state = self.pool.choose(path, clock())
+        state = self.pool.choose(path, clock(), wanted=wanted)
         while True:
             is_last = state in tried or len(tried) == _TRIES - 1
             tried.append(state)
-            has_other = not is_last and self.pool.has_alternative(tried, clock())
+            has_other = not is_last and not is_exclusive and self.pool.has_alternative(tried, clock())
             try:
                 response = await self._request(fetch, state, has_other=has_other)
             except UpstreamError as error:
                 if missing:
                     return missing
-                state = self.pool.choose(path, clock(), tried)
+                state = state if is_exclusive else self.pool.choose(path, clock(), tried)
                 if is_last or fetch.left_s <= 0 or not self._may_retry(error.failure, is_same=state in tried):
                     raise
                 if state in tried:
                     await asyncio.sleep(_RETRY_PAUSE_S * self._shared.rng.uniform(0.5, 1.5))
             else:
-                if not (response.status in MISSING and fetch.expected and has_other):
+                if not (response.status in MISSING and is_live_media and has_other):
                     return response
                 missing, state = response, self.pool.choose(path, clock(), tried)
 
+    async def check(self, fetch: Fetch, name: str, *, even_if_paused: bool) -> UpstreamResponse:
+        """Ask one origin once, and not for long.
+
+        Raises:
+            UpstreamError: it fails, is paused, or fails its health checks.
+        """
+        pool, state = self.pool, self.pool.named(name)
+        if not (
+            state and (pool.passes_checks(state) if even_if_paused else pool.is_usable(state, self.clock()))
+        ):
+            raise UpstreamError(Failure.NOBODY_TO_ASK)
+        return await self._request(
+            fetch.within(self._shared.settings.failover_after_s), state, has_other=False
+        )
+
+    def look_up_again(self, name: str) -> None:
+        """An origin answers, but not as it should. Its name may lead to another machine by now."""
+        if state := self.pool.named(name):
+            with suppress(UpstreamError):
+                self._shared.client.look_up_again(parse_url(state.server.url))
+
     def _may_retry(self, failure: Failure, *, is_same: bool) -> bool:
         """Whether a failed request may be repeated, at the same origin or at another one."""
+        if failure.is_bad_content:  # a packager takes a moment to write a file
+            return not is_same or (failure is Failure.TRUNCATED and self._retries.take(0.0))
         if is_same and failure is not Failure.SLOW:
             return failure.is_repeatable and self._retries.take(0.0)
         may_help = failure.is_servers_fault or failure is Failure.NOT_YET
         return failure.is_unconnected or (may_help and self._failovers.take(0.0))
 
-    async def _request(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> UpstreamResponse:
-        """Ask one origin, follow its redirects if the service says so, and record how it went."""
-        service, shared, bucket = self.service, self._shared, self.bucket_at(state.server)
-        if bucket:
-            return await self._request_object(fetch, state, bucket, has_other=has_other)
+    def _request(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> Awaitable[UpstreamResponse]:
+        """Ask one origin, and record how it went."""
+        fetch = fetch.for_origin(state.server.name)
+        if bucket := self.bucket_at(state.server):
+            return self._request_object(fetch, state, bucket, has_other=has_other)
+        return self._request_file(fetch, state, has_other=has_other)
+
+    def _read(self, fetch: Fetch, state: OriginState, response: UpstreamResponse) -> UpstreamResponse:
+        """The response with its origin, and with what its content says."""
+        name = state.server.name
+        has_listed = fetch.source.origin == name or self.pool.named(fetch.source.origin) is None
+        response = replace(response, origin=name, is_listed=fetch.is_listed and has_listed)
+        return read_content(fetch, response, self.clock())
+
+    async def _request_file(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> UpstreamResponse:
+        """Ask a web server, and follow its redirects if the service says so."""
+        service, shared = self.service, self._shared
         target = service.origin_path + fetch.key.target.removeprefix(service.scope)
         with self._attempt(fetch, state, has_other=has_other) as slow_at:
             url = asked = parse_url(state.server.url + target)
@@ -128,14 +168,14 @@ class Origin:
             else:
                 raise UpstreamError(Failure.TOO_MANY_REDIRECTS)
         self._on_response(fetch, state, response)
-        return self._for_viewers(response, url, asked)
+        return self._read(fetch, state, self._for_viewers(response, url, asked))
 
     async def _request_object(
         self, fetch: Fetch, state: OriginState, bucket: Bucket, *, has_other: bool
     ) -> UpstreamResponse:
-        """As `_request`, for a bucket. Each attempt has its own signature, with the current keys."""
+        """Ask a bucket. Each attempt has its own signature, with the current keys."""
         if (name := self._object_name(fetch)) is None:
-            return missing_object()
+            return self._read(fetch, state, missing_object())
         of_viewer = {field: value for field, value in fetch.viewer_fields.items() if field in VIEWER_FIELDS}
         with self._attempt(fetch, state, has_other=has_other) as slow_at:
             url, fields = bucket.request(name, of_viewer | self.fields)
@@ -143,7 +183,7 @@ class Origin:
                 await self._shared.client.get(fetch, url, fields, self.tls, slow_at)
             )
         self._on_response(fetch, state, response)
-        return self._for_viewers(response, url, url)
+        return self._read(fetch, state, self._for_viewers(response, url, url))
 
     @contextmanager
     def _attempt(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> Iterator[float]:

@@ -11,6 +11,7 @@ import math
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import NamedTuple
+from urllib.parse import quote, unquote
 
 from multidict import CIMultiDict
 
@@ -18,13 +19,22 @@ from edge.cache.counters import CacheCounters
 from edge.cache.purge import parse_tags
 from edge.cache.purge_log import PurgeLog
 from edge.cache.upstream.client import parse_url
-from edge.cache.upstream.fetch import Expected, Failure, Fetch, Listing, UpstreamError, UpstreamResponse
+from edge.cache.upstream.content import read_content
+from edge.cache.upstream.fetch import (
+    Expected,
+    Failure,
+    Fetch,
+    Listing,
+    Source,
+    UpstreamError,
+    UpstreamResponse,
+)
 from edge.cache.upstream.origin import Origins
 from edge.config.services import Service
 from edge.decide.placement import FillSource
 from edge.http.body import ArrivingBody
 from edge.http.keys import without_directives
-from edge.http.response import StoredResponse
+from edge.http.response import Completeness, StoredResponse
 from edge.http_client import ClientTls
 from edge.state.bounded import BoundedDict
 from edge.wire.peer_auth import HEADER
@@ -35,7 +45,10 @@ log = logging.getLogger(__name__)
 LISTING_HEADER = "Edge-Listing"  # listing and target duration of an expected segment
 UPCOMING_HEADER = "Edge-Soon"  # for versions before 0.3.0: the target duration, if it is not listed yet
 PRIVATE_HEADER = "Edge-Private"  # the node that asks can undo `hide_lifetime`
+# In both. In a response, the origin is the one that it is from.
+STREAM_HEADER, ORIGIN_HEADER = "Edge-Stream", "Edge-Origin"  # see `Source`
 # In responses.
+LISTED_HEADER = "Edge-Listed"  # the origin had listed the segment when it was fetched
 QUERY_HEADER = "Edge-Query"  # the object is the one with the requested query; earlier versions ignore queries
 HELD_HEADER = "Edge-Held"  # seconds from the request to the moment at which the age was true
 SERVICE_HEADER = "Edge-Service"  # nodes may not know a new service yet, and would then ask another origin
@@ -95,9 +108,11 @@ class Peers:
         """
         # Half of the time is left for other sources.
         fetch = fetch.within(min(fetch.left_s, self._settings.fill_timeout_s / 2 + fetch.node_hold_s))
+        fetch = fetch.for_origin(fetch.source.origin)
         fields = {
             **fetch.viewer_fields,
             **_expected_fields(fetch.expected),
+            **_source_fields(fetch.source),
             HEADER: self._header_for(source.node),
             PRIVATE_HEADER: "1",
         }
@@ -136,7 +151,7 @@ class Peers:
         purge would seem newer by the time that it took to arrive.
 
         Raises:
-            UpstreamError: it is not that of a member for this object, or is older than a purge.
+            UpstreamError: it is not that of a member for this object, is older than a purge, or is useless.
         """
         key, headers = fetch.key, response.headers
         age_s = _parse_seconds(headers.get(HEADER, ""))
@@ -150,7 +165,13 @@ class Peers:
         elif self._purges.purged_since(key.target, parse_tags(headers).valid, asked_at + held_s - age_s):
             failure = Failure.PURGED
         else:
-            return replace(response, headers=_with_lifetime(headers), age_s=age_s)
+            stream, origin, _ = source_in(headers)
+            is_listed = (
+                LISTED_HEADER in headers if origin else fetch.is_listed
+            )  # earlier versions say neither
+            response = replace(response, headers=_with_lifetime(headers), age_s=age_s)
+            response = replace(response, origin=origin, stream=stream, is_listed=is_listed)
+            return read_content(fetch, response, self._clock())
         response.discard()
         raise UpstreamError(failure)
 
@@ -180,10 +201,15 @@ def is_stale_copy(response: UpstreamResponse) -> bool:
     return "; detail=" in response.headers.get("Cache-Status", "").rpartition(",")[2]
 
 
-def response_fields(service: Service, stored: StoredResponse, now: float, held_s: float) -> dict[str, str]:
+def response_fields(
+    service: Service, stream: str, stored: StoredResponse, now: float, held_s: float
+) -> dict[str, str]:
     """The additional fields of a response to another node; `now` is the cache's clock."""
     life = stored.lifetime
     fields = {HEADER: f"{stored.age_s(now):.3f}", HELD_HEADER: f"{held_s:.3f}", QUERY_HEADER: "used"}
+    fields |= _source_fields(Source(stream, stored.origin))
+    if stored.completeness is Completeness.LISTED:
+        fields[LISTED_HEADER] = "1"
     if service.name:
         fields[SERVICE_HEADER] = service.name
     if stored.personal:
@@ -219,6 +245,18 @@ def expected_by(headers: Mapping[str, str]) -> Expected | None:
     name, _, seconds = headers.get(LISTING_HEADER, f"next {headers.get(UPCOMING_HEADER, '')}").partition(" ")
     listing, segment_s = next((one for one in Listing if one.value == name), None), _parse_seconds(seconds)
     return Expected(listing, segment_s) if listing and segment_s and segment_s <= _SEGMENT_MAX_S else None
+
+
+def source_in(headers: Mapping[str, str]) -> Source:
+    """What the request or response of another node says of the source of its object."""
+    stream = headers.get(STREAM_HEADER, "")
+    is_path = stream.startswith("/") and stream.isascii() and stream.isprintable()
+    return Source(stream if is_path else "", unquote(headers.get(ORIGIN_HEADER, "")))
+
+
+def _source_fields(source: Source) -> dict[str, str]:
+    fields = {STREAM_HEADER: source.stream, ORIGIN_HEADER: quote(source.origin, safe=":/[]")}
+    return {name: value for name, value in fields.items() if value}
 
 
 def _expected_fields(expected: Expected | None) -> dict[str, str]:

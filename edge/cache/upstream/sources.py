@@ -17,6 +17,7 @@ from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamRes
 from edge.cache.upstream.links import OtherWay
 from edge.cache.upstream.origin import Origin, Origins
 from edge.cache.upstream.peer import Peers, is_stale_copy
+from edge.cache.upstream.playlists import PlaylistFetcher, Streams
 from edge.cache.upstream.remedies import Remedies
 from edge.config.services import ServiceTable
 from edge.decide.placement import FillSource, Order
@@ -81,6 +82,7 @@ class Sources:
         purges: of the cache.
         cluster: None: only origins are asked.
         remedies: learn how fills go, and say whom to ask first.
+        streams: say from which origin a live stream comes.
     """
 
     def __init__(
@@ -90,8 +92,11 @@ class Sources:
         purges: PurgeLog,
         cluster: Cluster | None,
         remedies: Remedies,
+        *,
+        streams: Streams,
     ) -> None:
         self.origins = origins
+        self.playlists = PlaylistFetcher(streams)
         self._counters = counters
         self._cluster = cluster
         self._remedies = remedies
@@ -117,7 +122,7 @@ class Sources:
         with self._attempting(fetch) as attempts, ExitStack() as turn:
             await self._remedies.links.wait_for_turn(fetch, turn)
             if not self._cluster:
-                return self._follow(fetch, origin, turn, ORIGIN, await origin.fetch(fetch))
+                return self._follow(fetch, origin, turn, ORIGIN, await self.playlists.fetch(origin, fetch))
             for patience_s in self._ask_next(fetch, origin, attempts):
                 if first := await self._first_response(attempts, patience_s):
                     return self._follow(fetch, origin, turn, *first)
@@ -156,7 +161,9 @@ class Sources:
                 return
             if source.is_extra and not (is_hedge or self._is_cut_off(health) or health.may_hedge()):
                 return
-            request = self._peers.fetch(for_peers, source) if source.node else origin.fetch(fetch)
+            request = (
+                self._peers.fetch(for_peers, source) if source.node else self.playlists.fetch(origin, fetch)
+            )
             health.on_request(source.node, self._clock())
             task, is_held = asyncio.create_task(request), fetch.node_hold_s > 0
             attempt = _Attempt(source, self._clock(), task, health, asyncio.Future(), is_held)

@@ -4,7 +4,10 @@
 /live/<track>/playlist.m3u8           sliding window
 /live/<track>/init.mp4, <number>.m4s  media; number = Unix seconds // 2
 /_origin/requests                     {"total": …, "paths": {…}, "caches": {name in Via: {path: …}}, "uncounted": …}
-POST /_origin/fault                   {"mode": "down" | "slow" | "ok", "for_s": 30}, as JSON, from loopback only
+POST /_origin/fault                   {"mode": "down", "for_s": 30}, as JSON, from loopback only
+
+The modes of a fault are `down` (503), `slow`, `gone` (404), `frozen` and `ok`. While the encoder is frozen, playlists
+stay as they are, and later segments are 404.
 """
 
 import asyncio
@@ -28,6 +31,7 @@ DVR_S = 600  # how long segments are served after they left the playlist
 PATHS_MAX = 10_000
 SLOW_S = 3.0
 FAULT_MAX_S = 3600.0
+_MODES = ("down", "slow", "gone", "frozen", "ok")
 _CACHE_NAME_MAX = 63
 _PLAYLIST = "application/vnd.apple.mpegurl"
 _IMMUTABLE = "public, max-age=3600, immutable"
@@ -73,6 +77,7 @@ class Origin:
         self._uncounted = 0
         self._fault = "ok"
         self._fault_until = 0.0
+        self._frozen_at_s = 0.0
 
     def app(self) -> web.Application:
         """The aiohttp application."""
@@ -99,6 +104,8 @@ class Origin:
         if self._clock() < self._fault_until:
             if self._fault == "down":
                 return web.Response(status=503, headers={"Cache-Control": "no-store", "Retry-After": "1"})
+            if self._fault == "gone":
+                raise web.HTTPNotFound(text="no such stream\n")
             if self._fault == "slow":
                 await asyncio.sleep(SLOW_S)
         return await handler(request)
@@ -109,7 +116,7 @@ class Origin:
 
     async def _playlist(self, request: web.Request) -> web.Response:
         track = self._track(request)
-        now_s = self._clock()
+        now_s = self._encoder_time_s()
         text = playlist.media(self._library, track, now_s, self._window)
         modified_s = self._published_s(playlist.newest_segment(self._library, now_s))
         return _respond(request, Resource(text.encode(), _PLAYLIST, "public, max-age=1", modified_s))
@@ -122,13 +129,18 @@ class Origin:
 
     async def _segment(self, request: web.Request) -> web.Response:
         track, number = self._track(request), int(request.match_info["number"])
-        newest = playlist.newest_segment(self._library, self._clock())
+        newest = playlist.newest_segment(self._library, self._encoder_time_s())
         if number > newest:
             raise web.HTTPNotFound(headers={"Cache-Control": "max-age=1"}, text="not published yet\n")
         if number <= newest - self._window - DVR_S // self._library.segment_s:
             raise web.HTTPNotFound(headers={"Cache-Control": "max-age=60"}, text="no longer kept\n")
         body = self._library.segment(track, number)
         return _respond(request, Resource(body, f"{track.kind}/mp4", _IMMUTABLE, self._published_s(number)))
+
+    def _encoder_time_s(self) -> float:
+        """Up to when the stream is encoded, Unix seconds."""
+        now_s = self._clock()
+        return self._frozen_at_s if self._fault == "frozen" and now_s < self._fault_until else now_s
 
     def _published_s(self, number: int) -> int:
         """When segment `number` was published, Unix seconds."""
@@ -160,9 +172,11 @@ class Origin:
             mode, for_s = str(fault["mode"]), float(fault["for_s"])
         except (ValueError, KeyError, TypeError):
             mode, for_s = "", 0.0
-        if mode not in ("down", "slow", "ok") or not 0 <= for_s <= FAULT_MAX_S:
-            text = f'the body must be {{"mode": "down", "slow" or "ok", "for_s": 0 to {FAULT_MAX_S:.0f}}}\n'
+        if mode not in _MODES or not 0 <= for_s <= FAULT_MAX_S:
+            modes = " | ".join(f'"{one}"' for one in _MODES)
+            text = f'the body must be {{"mode": {modes}, "for_s": 0 to {FAULT_MAX_S:.0f}}}\n'
             raise web.HTTPBadRequest(text=text)
+        self._frozen_at_s = self._encoder_time_s()  # a repeated `frozen` only extends the fault
         self._fault, self._fault_until = mode, self._clock() + for_s
         return web.json_response({"mode": mode, "for_s": for_s})
 

@@ -77,6 +77,20 @@ groups:
         annotations:
           summary: No node has a working origin; only cached content is served.
           runbook_url: docs/runbooks/EdgeNoOrigin.md
+      - alert: EdgeStreamStuck
+        expr: max by (namespace, job, service_name, origin) (edge_stream_stuck_seconds{job="edge",reason!="ended"}) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: A live stream from {{ $labels.origin }} has been stuck for {{ $value | humanizeDuration }}, and no origin has anything newer.
+          runbook_url: docs/runbooks/EdgeStreamStuck.md
+      - alert: EdgeStreamMoved
+        expr: max by (namespace, job, service_name, origin) (edge_stream_moved{job="edge"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} live streams have been moved to {{ $labels.origin }} because they stopped at their origin."
+          runbook_url: docs/runbooks/EdgeStreamMoved.md
       - alert: EdgeCertificateExpires
         expr: >-
           min by (namespace, job) ({__name__=~"edge_(tls|admin)_certificate_expiry_timestamp_seconds",job="edge"})

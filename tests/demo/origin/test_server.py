@@ -191,6 +191,31 @@ async def test_fault_ends_after_its_time_or_on_request(client, clock):
     assert (await client.get(SEGMENT)).status == 200
 
 
+async def test_frozen_encoder_repeats_its_last_playlist_and_has_no_later_segment(client, clock):
+    async def read_playlist():
+        response = await client.get("/live/v240/playlist.m3u8")
+        assert response.status == 200
+        return await response.text(), response.headers["ETag"], response.headers["Last-Modified"]
+
+    last = await read_playlist()
+    newest = int(last[0].split()[-1].removesuffix(".m4s"))
+    for _ in range(3):  # a repeated request extends the fault
+        await client.post("/_origin/fault", json={"mode": "frozen", "for_s": 30})
+        clock.now_s += 20
+        assert await read_playlist() == last
+    assert (await client.get(f"/live/v240/{newest}.m4s")).status == 200
+    assert (await client.get(f"/live/v240/{newest + 1}.m4s")).status == 404
+    clock.now_s += 20
+    assert (await read_playlist())[0].endswith(f"\n{newest + 40}.m4s\n")
+    assert (await client.get(f"/live/v240/{newest + 1}.m4s")).status == 200
+
+
+async def test_stream_that_is_gone_has_no_file(client):
+    await client.post("/_origin/fault", json={"mode": "gone", "for_s": 30})
+    for path in ("/live/main.m3u8", "/live/v240/playlist.m3u8", "/live/v240/init.mp4", SEGMENT):
+        assert (await client.get(path)).status == 404
+
+
 async def test_slow_origin_responds_late(client, monkeypatch):
     monkeypatch.setattr(server, "SLOW_S", 0.1)
     await client.post("/_origin/fault", json={"mode": "slow", "for_s": 30})

@@ -1,0 +1,39 @@
+/** The live streams that are stuck, or have been moved to another origin. */
+import { element, set, setText } from "./dom.js";
+import { duration } from "./partition.js";
+
+const STREAMS_MAX = 4;
+const REASONS = {
+  frozen: "its playlist stood still",
+  gone: "it was not found",
+  failing: "its requests failed",
+  ended: "it ended",
+  restarted: "its encoder restarted",
+};
+
+/** @param {HTMLElement} list hidden while there are no such streams */
+export function drawStreams(list, { streams = [] }) {
+  const sorted = streams.toSorted((a, b) => b.stuck - a.stuck || a.since - b.since);
+  const lines = sorted.slice(0, STREAMS_MAX).map(describe);
+  const rest = streams.length - lines.length;
+  if (rest) lines.push(["", "", `And ${rest} more, which "edge origins" lists.`]);
+  while (list.children.length > lines.length) list.lastChild.remove();
+  while (list.children.length < lines.length) list.append(element("li", "", "", element("strong"), element("span")));
+  lines.forEach(([state, what, details], index) => {
+    const item = list.children[index];
+    set(item, { "data-state": state });
+    setText(item.firstChild, what);
+    setText(item.lastChild, details);
+  });
+  list.hidden = !lines.length;
+}
+
+function describe({ stream, service, origin, reason, since, stuck, moved_to, aligned }) {
+  const name = `The stream ${stream}${service ? ` of ${service}` : ""}`;
+  const age = duration(Math.max(0, Date.now() / 1000 - since));
+  const time = new Date(since * 1000).toLocaleTimeString();
+  const cause = ` At ${time}, ${age} ago, ${REASONS[reason] ?? reason}${origin ? ` at ${origin}` : ""}.`;
+  if (stuck) return ["stuck", `${name} is stuck.`, `${cause}${moved_to ? ` It was moved to ${moved_to}.` : ""} No origin has anything newer.`];
+  const next = aligned ? "It returns when that origin works again." : "It does not return by itself, because the encoders are not aligned.";
+  return ["moved", `${name} was moved to ${moved_to}.`, `${cause} ${next}`];
+}

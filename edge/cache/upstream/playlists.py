@@ -1,0 +1,195 @@
+"""Fetches a playlist from the origin at which its stream advances. `edge.decide.playlist_watch` says which that is."""
+
+import asyncio
+from collections.abc import Coroutine, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Protocol
+
+import msgspec
+
+from edge.cache.upstream.fetch import MISSING, Failure, Fetch, Source, UpstreamError, UpstreamResponse
+from edge.cache.upstream.origin import Origin
+from edge.decide.playlist_watch import PlaylistWatch
+from edge.decide.stream_moves import Move, Reason
+from edge.http.fields import unmodified_s
+from edge.http.keys import CacheKey, wanted_segment, without_directives
+from edge.playlists.timeline import timeline_of
+
+_WAIT_MAX_S = 0.5  # for a check; viewers then get what the current origin has
+_POLL_MIN_S = 0.05
+_POLL_MAX_S = 0.25  # a blocking reload notices so soon that another node has moved its stream
+_CHECKS_MAX = 256  # in flight
+
+
+class Streams(Protocol):
+    """See `edge.cache.streams.Streams`."""
+
+    def is_playlist(self, key: CacheKey) -> bool:
+        """Whether an object is a playlist."""
+
+    def name_of(self, path: str) -> str:
+        """The stream of a playlist."""
+
+    def watch(self, key: CacheKey) -> PlaylistWatch:
+        """The watch of a playlist."""
+
+    def move_of(self, stream: str) -> Move | None:
+        """The move that is in force for a stream."""
+
+    def decide(self, watch: PlaylistWatch, origins: Sequence[str]) -> None:
+        """Do what a watch says."""
+
+
+class PlaylistFetcher:
+    """Asks origins for playlists, and checks the other origins of those that are in trouble."""
+
+    def __init__(self, streams: Streams) -> None:
+        self._streams = streams
+        self._checks: dict[PlaylistWatch, asyncio.Task[None]] = {}
+        self._checked: dict[PlaylistWatch, asyncio.Event] = {}  # set after the first round
+
+    def fetch(self, origin: Origin, fetch: Fetch) -> Coroutine[None, None, UpstreamResponse]:
+        """As `Origin.fetch`, for any object."""
+        is_playlist = self._streams.is_playlist(fetch.key)
+        return self._fetch_playlist(origin, fetch) if is_playlist else origin.fetch(fetch)
+
+    async def close(self) -> None:
+        """End all checks."""
+        for task in self._checks.values():
+            task.cancel()
+        await asyncio.gather(*self._checks.values(), return_exceptions=True)
+
+    async def _fetch_playlist(self, origin: Origin, fetch: Fetch) -> UpstreamResponse:
+        """Ask the chosen origin, and once more if another one has a better playlist."""
+        run = _Run(self._streams, origin, fetch)
+        if len(run.origins) < 2:
+            run.watch.current = run.origins[0]
+            return await run.ask(run.origins[0])
+        response = await self._ask_while_chosen(run, run.choose())
+        if response is None:
+            return await run.ask(run.choose())
+        self._streams.decide(run.watch, run.origins)
+        if response.origin == run.watch.current and run.watch.is_overdue(run.clock()):
+            await self._check_soon(run)
+        else:
+            self._start_check(run)
+        if (better := run.choose()) != response.origin and better not in run.failed:
+            with suppress(UpstreamError):
+                response, worse = await run.ask(better), response
+                worse.discard()
+        if run.watch.would_confuse(response.origin):
+            response.discard()
+            raise UpstreamError(Failure.NOT_ALIGNED)
+        return response
+
+    async def _ask_while_chosen(self, run: "_Run", name: str) -> UpstreamResponse | None:
+        """The response; None if the origin holds a blocking reload, and another one is chosen meanwhile."""
+        if not run.fetch.key.is_blocking_reload:
+            return await run.ask(name)
+        request = asyncio.create_task(run.ask(name))
+        try:
+            while True:
+                wait_s = min(_POLL_MAX_S, max(_POLL_MIN_S, run.watch.check_in_s(run.clock())))
+                if (await asyncio.wait((request,), timeout=wait_s))[0]:
+                    return request.result()
+                if run.choose() != name:
+                    return None
+                self._start_check(run)
+        finally:
+            request.cancel()
+
+    async def _check_soon(self, run: "_Run") -> None:
+        """Wait for the check that an overdue playlist needs, if that is due in a moment."""
+        with suppress(TimeoutError):
+            if (wait_s := run.watch.check_in_s(run.clock())) < _WAIT_MAX_S and not run.watch.has_checked:
+                await asyncio.sleep(wait_s + 0.001)
+            self._start_check(run)
+            if checked := self._checked.get(run.watch):
+                await asyncio.wait_for(checked.wait(), _WAIT_MAX_S)
+
+    def _start_check(self, run: "_Run") -> None:
+        watch = run.watch
+        if watch in self._checks or len(self._checks) >= _CHECKS_MAX or not (names := run.begin_check()):
+            return
+        self._checked[watch] = asyncio.Event()
+        self._checks[watch] = asyncio.create_task(self._check(run, names))
+
+    async def _check(self, run: "_Run", names: list[str]) -> None:
+        """Ask origins, and decide. Go on while a decision is near, so that it does not wait for viewers' requests."""
+        try:
+            while True:
+                await asyncio.gather(*map(run.check, names))
+                self._streams.decide(run.watch, run.origins)
+                self._checked[run.watch].set()
+                if not run.watch.is_undecided(run.origins, run.clock()):
+                    return
+                await asyncio.sleep(max(_POLL_MIN_S, run.watch.check_in_s(run.clock())))
+                if not (names := run.begin_check()):
+                    return
+        finally:
+            del self._checks[run.watch], self._checked[run.watch]
+
+
+class _Run:
+    """The requests for one fill of a playlist. Its watch learns from each."""
+
+    def __init__(self, streams: Streams, origin: Origin, fetch: Fetch) -> None:
+        self.fetch, self.clock = fetch, origin.clock
+        self.watch = streams.watch(fetch.key)
+        self.failed: list[str] = []
+        self._streams, self._origin = streams, origin
+        self._stream = streams.name_of(fetch.key.path)
+        self.origins = origin.pool.ranked(self._stream)
+
+    def choose(self) -> str:
+        return self.watch.choose(self.origins, self._streams.move_of(self._stream), self.clock())
+
+    def begin_check(self) -> list[str]:
+        return self.watch.begin_check(self.origins, self._streams.move_of(self._stream), self.clock())
+
+    async def ask(self, name: str) -> UpstreamResponse:
+        """Send the request of the fill to an origin, and to others if that fails."""
+        state = self._origin.pool.named(name)
+        is_asked = state is not None and self._origin.pool.is_usable(state, self.clock())
+        try:
+            response = await self._origin.fetch(replace(self.fetch, source=Source(self._stream, name)))
+        except UpstreamError:
+            self._on_failure(name, is_asked=is_asked)
+            raise
+        if response.origin != name:
+            self._on_failure(name, is_asked=is_asked)
+        self._on_response(response)
+        return response
+
+    async def check(self, name: str) -> None:
+        """Ask one origin for the playlist as it is now."""
+        key = self.fetch.key
+        plain = msgspec.structs.replace(key, target=without_directives(key.target))
+        fetch = replace(self.fetch, key=plain, fields={}, stale=None)
+        try:
+            # A paused origin may have recovered, and a stream does not leave it on suspicion.
+            response = await self._origin.check(fetch, name, even_if_paused=name == self.watch.current)
+        except UpstreamError:
+            self.watch.on_problem(name, Reason.FAILING, self.clock())
+        else:
+            response.discard()
+            self._on_response(response)
+
+    def _on_failure(self, name: str, *, is_asked: bool) -> None:
+        self.failed.append(name)
+        if is_asked:
+            self.watch.on_problem(name, Reason.FAILING, self.clock())
+
+    def _on_response(self, response: UpstreamResponse) -> None:
+        is_about_viewer = response.status == 403 and self.fetch.is_individual
+        if response.status in (200, 304):
+            timeline = timeline_of(response.playlist)
+            age_s = max(0.0, (unmodified_s(response.headers) or 0.0) - 1)  # both dates are whole seconds
+            self.watch.on_answer(response.origin, timeline, self.clock(), age_s)
+        elif response.status in (*MISSING, 410) and not is_about_viewer:
+            self.watch.on_problem(response.origin, Reason.GONE, self.clock())
+        elif response.status == 400 and self.watch.is_near_end(wanted_segment(self.fetch.key.target)):
+            self.watch.on_problem(response.origin, Reason.FAILING, self.clock())  # it may have restarted
+        if self.watch.is_overdue(self.clock()) and response.origin == self.watch.current:
+            self._origin.look_up_again(response.origin)

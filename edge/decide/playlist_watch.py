@@ -1,0 +1,238 @@
+"""Watches one playlist at all origins, and says which of them to ask.
+
+The playlist comes from one origin, the current one. If that is in trouble, the node checks the others, in three steps:
+
+1. A segment is late, or the playlist is missing, has ended or has other numbers. An aligned origin that has more stands
+   in at once. Viewers notice nothing, and other nodes are not told.
+2. The trouble has lasted for `DEAD_TARGETS`. The stream moves to an origin at which the playlist was seen to advance,
+   aligned or not. So a stream that pauses or ends everywhere stays where it is.
+3. The node that has moved it lets it return once the usual origin has been sound and aligned for `RETURN_S`.
+
+A watch follows the moves of others, except to an origin that it has lately found in trouble itself. So two renditions
+or zones that disagree do not send the stream back and forth. Times are seconds of the caller's monotonic clock.
+"""
+
+import math
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from edge.decide.sightings import Served, Sighting
+from edge.decide.stream_moves import Move, Reason
+from edge.decide.timelines import DEAD_TARGETS, Timeline, Version, continues, may_have_own_numbers
+
+RETURN_S = 30.0
+CHECK_MAX_S = 5.0  # between two checks of an origin that is needed
+_OTHERS_MAX = 3  # origins in one check
+_JUST_SEEN_S = 0.1
+_FORGET_S = 3 * CHECK_MAX_S  # what an origin did before says nothing about its encoder now
+_LEVEL_CHECKS = 2  # in a row, before a return: viewers would wait for an origin that lags
+_UNKNOWN = Timeline()
+
+
+class PlaylistWatch:
+    """One playlist at one node. `origins` are always the names of all that are not drained, the usual one first."""
+
+    def __init__(self, path: str) -> None:
+        self.path = path
+        self.current = ""  # empty until this node asks an origin itself
+        self.used_at = -math.inf  # when a fill last ended
+        self.served = Served()
+        self._sightings: dict[str, Sighting] = {}
+        self._bad_at: dict[str, float] = {}  # when each was last found in trouble
+        self._checked_at = -math.inf
+
+    def choose(self, origins: Sequence[str], move: Move | None, now: float) -> str:
+        """The origin to ask."""
+        wanted = _wanted(origins, move)
+        if self.current not in origins or (self.current != wanted and self._may_follow(wanted, move, now)):
+            self._adopt(wanted, origins)
+        return self._stand_in(origins, now) or self.current
+
+    def on_answer(self, origin: str, timeline: Timeline, now: float, unmodified_s: float = 0.0) -> None:
+        """An origin has the playlist. `unmodified_s` is its age by its header."""
+        seen = self._sighting(origin, now)
+        seen.on_answer(timeline, self.served, unmodified_s)
+        if seen.problem or (seen.is_standing and origin != self.current):
+            self._bad_at[origin] = now
+
+    def on_problem(self, origin: str, problem: Reason, now: float) -> None:
+        """An origin lacks the playlist, or fails. One such answer after a pause in the requests moves no stream."""
+        seen = self._sighting(origin, now)
+        if seen.problem is None:
+            seen.good_at = max(seen.good_at, now - self._timeline.target_s)
+        seen.problem, seen.proven_at, self._bad_at[origin] = problem, math.inf, now
+
+    def on_served(self, origin: str, timeline: Timeline, at: float, *, from_peer: bool) -> None:
+        """A fill has ended with a version that an origin had at the time `at`."""
+        served = self.served
+        served.on_fill(Reason.FROZEN, at)
+        if not (
+            from_peer or origin == self.current or (served.timeline and served.can_continue(timeline, at))
+        ):
+            return  # it was only asked because a request has failed
+        if served.on_version(origin, timeline, at) is Version.RESTARTED and origin in self._sightings:
+            self._sightings[origin].accept()
+
+    def is_near_end(self, number: int | None) -> bool:
+        """Whether a player that has the newest version may wait for the segment with this number."""
+        end = (self.served.timeline or _UNKNOWN).end
+        return number is not None and end is not None and int(end) <= number <= end + 1
+
+    def would_confuse(self, origin: str) -> bool:
+        """Whether an origin has other numbers than viewers, and the stream has not moved there."""
+        seen = self._sightings.get(origin)
+        if origin == self.current or not (
+            seen and seen.timeline and (self.served.timeline or _UNKNOWN).is_live
+        ):
+            return False
+        return not self.served.can_continue(seen.timeline, seen.seen_at)
+
+    def check_in_s(self, now: float) -> float:
+        """Seconds until the other origins are to be checked, if the current one shows nothing new meanwhile."""
+        seen = self._sightings.get(self.current) or self._sighting(self.current, now)
+        pause_s = min(CHECK_MAX_S, max(self._timeline.late_s, now - seen.good_at) / 4)
+        if any(one.is_unproven and name != self.served.origin for name, one in self._sightings.items()):
+            pause_s = min(pause_s, self._timeline.segment_s / 8)  # viewers wait for its next segment
+        due_at = now if seen.problem else seen.good_at + self._timeline.late_s
+        return max(0.0, due_at - now, self._checked_at + pause_s - now)
+
+    @property
+    def has_checked(self) -> bool:
+        """Whether the others were checked since the current origin was due."""
+        seen = self._sightings.get(self.current)
+        return seen is not None and self._checked_at >= seen.good_at + self._timeline.late_s
+
+    def is_overdue(self, now: float) -> bool:
+        """Whether the current origin is in trouble, or should have a new segment by now."""
+        seen = self._sightings.get(self.current)
+        return seen is not None and bool(seen.trouble or now - seen.good_at >= self._timeline.segment_s)
+
+    def begin_check(self, origins: Sequence[str], move: Move | None, now: float) -> list[str]:
+        """The origins to check now, if any: for a way out, or for the way back."""
+        if self.check_in_s(now) <= 0:
+            others = sorted((one for one in origins if one != self.current), key=self._seen_at)
+            needed = [self.current, *others[:_OTHERS_MAX]]
+        elif now - self._checked_at >= min(CHECK_MAX_S, 2.5 * self._timeline.segment_s):
+            preferred = dict.fromkeys((origins[0], _wanted(origins, move)))
+            needed = [one for one in preferred if one != self.current]
+        else:
+            return []
+        self._checked_at = now if needed else self._checked_at
+        return [one for one in needed if now - self._seen_at(one) > _JUST_SEEN_S]
+
+    def is_undecided(self, origins: Sequence[str], now: float) -> bool:
+        """Whether the current origin is in trouble, and further checks will soon tell if the stream can move."""
+        seen = self._sightings.get(self.current)
+        return bool(seen and seen.trouble) and any(one.is_live for _, one in self._others(origins, now))
+
+    def decide(
+        self, origins: Sequence[str], move: Move | None, now: float, wall: float, *, is_own: bool
+    ) -> Move | None:
+        """What all nodes should do after a check, if that differs from `move`, which this node may have made."""
+        seen, usual = self._sightings.get(self.current), origins[0]
+        if seen and (reason := seen.trouble):
+            return self._leave(seen, reason, origins, now, wall)
+        home = self._sightings.get(usual)
+        if not (seen and seen.is_live and home) or self.current == usual:
+            return None
+        if reason := home.trouble:
+            if move or now - home.seen_at >= CHECK_MAX_S:
+                return None
+            since = round(wall - now + home.good_at, 1)  # its move has expired too early
+            return Move(self.current, usual, reason, self.path, since, reason is not Reason.RESTARTED)
+        if not (move and is_own and move.playlist == self.path):
+            return None
+        if now - self._bad_at.get(usual, -math.inf) >= RETURN_S and home.level_checks >= _LEVEL_CHECKS:
+            return replace(move, to="", left=move.to, aligned=True)
+        return None if move.aligned else replace(move, aligned=True)
+
+    def _may_follow(self, wanted: str, move: Move | None, now: float) -> bool:
+        """Whether an origin has lately been sound. Numbers of its own are no fault once the stream has moved there."""
+        seen, other = self._sightings.get(self.current), self._sightings.get(wanted)
+        if move and not move.aligned and seen and seen.trouble and other and other.is_live:
+            return True
+        return now - self._bad_at.get(wanted, -math.inf) >= RETURN_S / 2
+
+    def _leave(
+        self, seen: Sighting, reason: Reason, origins: Sequence[str], now: float, wall: float
+    ) -> Move | None:
+        """Leave the current origin, if it is dead and another one advances."""
+        # After an outage of both, the other may only have been asked first.
+        latest = seen.seen_at + _JUST_SEEN_S
+        proven = [
+            pair for pair in self._others(origins, now) if pair[1].is_live and pair[1].proven_at <= latest
+        ]
+        if not proven or not self._is_dead(seen):
+            return None
+        name, other = min(proven, key=lambda pair: (bool(pair[1].problem), not pair[1].level_checks))
+        left, aligned = self.current, self.served.timeline is not None and other.problem is None
+        if reason is not Reason.FAILING and may_have_own_numbers(other.timeline or _UNKNOWN, self._timeline):
+            aligned = False  # the encoder itself has failed, so what advances is no late copy of its stream
+        self._bad_at[left] = now
+        self._adopt(name, origins)
+        return Move(name, left, reason, self.path, round(wall - now + seen.good_at, 1), aligned)
+
+    @property
+    def _timeline(self) -> Timeline:
+        seen = self._sightings.get(self.current)
+        return self.served.timeline or (seen and seen.timeline) or _UNKNOWN
+
+    def _seen_at(self, origin: str) -> float:
+        return self._sightings[origin].seen_at if origin in self._sightings else -math.inf
+
+    def _is_recent(self, seen: Sighting, now: float) -> bool:
+        return now - seen.seen_at <= max(_FORGET_S, 3 * self._timeline.target_s)
+
+    def _is_dead(self, seen: Sighting) -> bool:
+        return seen.seen_at - seen.good_at >= DEAD_TARGETS * self._timeline.target_s
+
+    def _sighting(self, origin: str, now: float) -> Sighting:
+        """What is known of an origin that answers now. Other nodes may have shown its playlist before."""
+        seen = self._sightings.get(origin)
+        if seen is None or not self._is_recent(seen, now):
+            seen = self._sightings[origin] = Sighting(now, now, now)
+            served = self.served
+            if served.timeline and origin == served.origin and now - served.seen_at <= _FORGET_S:
+                seen.timeline = served.timeline
+                seen.good_at = seen.advanced_at = served.advanced_at
+        seen.seen_at = now
+        return seen
+
+    def _others(self, origins: Sequence[str], now: float) -> list[tuple[str, Sighting]]:
+        known = ((one, self._sightings[one]) for one in origins if one in self._sightings)
+        return [(name, seen) for name, seen in known if name != self.current and self._is_recent(seen, now)]
+
+    def _adopt(self, origin: str, origins: Sequence[str]) -> None:
+        """Make an origin the current one. Its numbers count from now on."""
+        self.current = origin
+        self._sightings = {name: one for name, one in self._sightings.items() if name in origins}
+        self._bad_at = {name: at for name, at in self._bad_at.items() if name in origins}
+        if origin != self.served.origin:
+            self.served.timeline = None
+        if seen := self._sightings.get(origin):
+            seen.accept()
+
+    def _stand_in(self, origins: Sequence[str], now: float) -> str:
+        """An aligned origin that has more for viewers than the current one; empty if there is none."""
+        seen = self._sightings.get(self.current)
+        if seen is None or not seen.trouble or not self._is_recent(seen, now):
+            return ""
+        has_nothing = seen.problem in (Reason.GONE, Reason.FAILING)
+        ranked: list[tuple[int, str]] = []
+        for name, other in self._others(origins, now):
+            if other.timeline is None:
+                continue
+            is_ahead = seen.timeline is None or other.timeline.is_after(seen.timeline)
+            has_ended = other.problem is Reason.ENDED and seen.problem is not Reason.ENDED
+            if other.problem is None and other.is_live and (seen.problem or is_ahead):
+                ranked.append((0 if other.level_checks else 1, name))
+            elif has_ended and self._is_dead(seen) and continues(other.timeline, self._timeline, CHECK_MAX_S):
+                ranked.append((2, name))
+            elif other.problem is None and has_nothing:
+                ranked.append((3, name))
+        return min(ranked, key=lambda pair: pair[0], default=(0, ""))[1]
+
+
+def _wanted(origins: Sequence[str], move: Move | None) -> str:
+    return move.to if move and move.to in origins else origins[0]

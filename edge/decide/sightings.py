@@ -1,0 +1,123 @@
+"""What a node has seen of one playlist: at an origin, and in what its viewers get. Times are of a monotonic clock."""
+
+import math
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from edge.decide.stream_moves import Reason
+from edge.decide.timelines import Timeline, Version, compare, continues, has_advanced
+
+_STUCK_TARGETS = 2.5  # by then a move would have helped
+
+
+class Stuck(NamedTuple):
+    """A playlist that does not advance for viewers."""
+
+    origin: str
+    reason: Reason
+    since: float
+
+
+@dataclass(slots=True)
+class Served:
+    """The playlist that viewers get."""
+
+    timeline: Timeline | None = None
+    origin: str = ""
+    advanced_at: float = 0.0
+    seen_at: float = 0.0  # of the latest fill
+    problem: Reason = Reason.FROZEN  # if nothing new comes
+
+    def on_fill(self, problem: Reason, at: float) -> None:
+        """A fill has ended, with or without a playlist."""
+        self.seen_at, self.problem = max(at, self.seen_at), problem
+
+    def on_version(self, origin: str, timeline: Timeline, at: float) -> Version:
+        """Take over a version, unless it is outdated."""
+        old, version = self.timeline, Version.NEWER
+        if old:
+            version = compare(timeline, old, at - self.advanced_at, is_other_origin=origin != self.origin)
+        if version is not Version.OUTDATED:
+            if old is None or has_advanced(timeline, old):
+                self.advanced_at = at
+            self.timeline, self.origin = timeline, origin
+        return version
+
+    def can_continue(self, timeline: Timeline, at: float) -> bool:
+        """Whether viewers can go on with a version. They can if they have none yet."""
+        return self.timeline is None or continues(timeline, self.timeline, at - self.advanced_at)
+
+    def stuck(self) -> Stuck | None:
+        """Why viewers have got nothing new for too long; None if they have, or the playlist is not live."""
+        live, stalled_s = self.timeline, self.seen_at - self.advanced_at
+        if not (live and live.is_live) or stalled_s < _STUCK_TARGETS * live.target_s:
+            return None
+        return Stuck(self.origin, self.problem, self.advanced_at)
+
+
+@dataclass(slots=True)
+class Sighting:
+    """What one origin has shown of the playlist."""
+
+    seen_at: float  # of its latest answer or failure
+    good_at: float  # when it last advanced in a way that viewers can follow
+    advanced_at: float  # when it last advanced in any way
+    timeline: Timeline | None = None  # the newest
+    problem: Reason | None = None  # of the latest answer, other than standing still
+    proven_at: float = math.inf  # when it was first seen to advance, since it last failed or stood still
+    level_checks: int = 0  # answers in a row that were not behind what viewers have
+
+    @property
+    def is_standing(self) -> bool:
+        """Whether its next segment or part was late at its latest answer."""
+        return self.seen_at - self.advanced_at >= (self.timeline or Timeline()).late_s
+
+    @property
+    def is_live(self) -> bool:
+        """Whether it may advance, with whatever numbers."""
+        if self.timeline is None or self.problem not in (None, Reason.RESTARTED):
+            return False
+        return self.timeline.is_live and not self.is_standing
+
+    @property
+    def is_unproven(self) -> bool:
+        """Whether it may advance, but has not been seen to."""
+        return self.is_live and self.proven_at == math.inf
+
+    @property
+    def trouble(self) -> Reason | None:
+        """What is wrong with it, if anything."""
+        return self.problem or (Reason.FROZEN if self.is_standing else None)
+
+    def on_answer(self, timeline: Timeline, served: Served, unmodified_s: float) -> None:
+        """It had a version at `seen_at`. `unmodified_s` is what its header says; it counts for the first one only."""
+        was_live = any(one and one.is_live for one in (self.timeline, served.timeline))
+        is_progress = self._advance(timeline, unmodified_s)
+        if self.is_standing:
+            self.proven_at = math.inf
+        if not timeline.is_live and (was_live or self.problem is Reason.ENDED):
+            self.problem = Reason.ENDED
+        else:
+            self.problem = None if served.can_continue(timeline, self.seen_at) else Reason.RESTARTED
+        if is_progress and not self.problem:
+            self.good_at = self.advanced_at
+        is_behind = served.timeline is not None and served.timeline.is_after(timeline)
+        self.level_checks = 0 if is_behind else self.level_checks + 1
+
+    def accept(self) -> None:
+        """Its numbers count from now on."""
+        self.good_at, self.problem = self.advanced_at, None
+
+    def _advance(self, timeline: Timeline, unmodified_s: float) -> bool:
+        """Take over a version, unless it is outdated. Returns whether it is the first, or shows progress."""
+        old, now = self.timeline, self.seen_at
+        if old and compare(timeline, old, now - self.advanced_at) is Version.OUTDATED:
+            return False
+        self.timeline = timeline
+        if old is None:
+            self.advanced_at = now - (unmodified_s if timeline.is_live and timeline.end is not None else 0.0)
+        elif has_advanced(timeline, old) or not timeline.is_live:
+            self.advanced_at, self.proven_at = now, min(now, self.proven_at)
+        else:
+            return False
+        return True

@@ -1,0 +1,112 @@
+"""How far a live playlist has come, and which of two versions is newer. The same rules hold for HLS and DASH.
+
+A playlist must not go back because an origin or a node answers that lags (RFC 8216 §6.2.2). But an encoder that
+restarts begins again with low numbers, and a backup encoder may have numbers of its own.
+"""
+
+import math
+import re
+from enum import Enum
+from typing import NamedTuple
+
+DEAD_TARGETS = 1.5  # without a new segment for so long, an encoder breaks RFC 8216 §6.2.1
+_LATE_SEGMENTS = 1.15
+_LATE_PARTS = 2.0  # players hold back three
+_LAG_MAX_S = 60.0  # of one origin behind another
+# Segments by which an aligned origin may differ
+_NEAR = 3.0  # in any case: players bridge that, whatever the reason is
+_BEHIND_UNDATED = 5.0  # if no dates tell a lag from other numbers
+_NUMBER = re.compile("[0-9]+")
+
+
+class Timeline(NamedTuple):
+    """The end of one version of a playlist. By default that of a playlist that is not live."""
+
+    # HLS: the number of the next segment, and a fraction for its parts. DASH: seconds of the presentation.
+    # None: it lists no segments, like a multivariant playlist, or an MPD whose players compute them from the time.
+    end: float | None = None
+    step: float = 1.0  # what a segment adds to `end`
+    target_s: float = 2.0  # of the longest segment that may come
+    segment_s: float = 2.0  # of the longest of its last segments
+    part_s: float = 0.0  # the same for parts; 0 without any
+    names: tuple[str, ...] = ()  # HLS: file names of its last segments
+    ends_at: float = 0.0  # HLS: the date of the end of its last segment, Unix time; 0: not given
+    epoch: str = ""  # DASH: when the encoder has started, ISO 8601
+    published: float = 0.0  # DASH: Unix time
+    is_live: bool = False
+    is_empty: bool = False  # it has no segment yet
+
+    @property
+    def late_s(self) -> float:
+        """After how long without a new segment or part the next one is late."""
+        return min(_LATE_SEGMENTS * self.segment_s, _LATE_PARTS * self.part_s or math.inf)
+
+    def is_after(self, other: "Timeline") -> bool:
+        """Whether it lists a segment or part that comes after all of the other's."""
+        return self.end is not None and other.end is not None and self.end > other.end
+
+
+class Version(Enum):
+    """How a new version of a playlist relates to the one that viewers have."""
+
+    NEWER = "newer"  # or equal, or not comparable
+    OUTDATED = "outdated"
+    RESTARTED = "restarted"  # it has other numbers or names, which count from now on
+
+
+def continues(new: Timeline, old: Timeline, stalled_s: float) -> bool:
+    """Whether players can go on from `old`, which has not advanced for `stalled_s`, with another origin's version."""
+    if new.epoch != old.epoch or new.is_empty:
+        return False
+    if new.end is None or old.end is None:
+        return True
+    ahead = (new.end - old.end) / old.step
+    if new.epoch:  # both count from the same moment
+        return -ahead * old.segment_s <= _LAG_MAX_S
+    if new.ends_at and old.ends_at:
+        offset = ahead - (new.ends_at - old.ends_at) / old.segment_s
+        is_near = abs(offset) < _NEAR and -ahead * old.segment_s <= _LAG_MAX_S
+    else:
+        is_near = -_BEHIND_UNDATED <= ahead <= _NEAR + stalled_s / old.segment_s
+    return is_near and _has_same_names(new, old, int(min(new.end, old.end)))
+
+
+def _has_same_names(new: Timeline, old: Timeline, common_end: int) -> bool:
+    """Whether both have one name for their last common segment. Without any, names may differ in numbers only."""
+    new_names, old_names = (
+        one.names[: max(0, len(one.names) + common_end - int(one.end or 0))] for one in (new, old)
+    )
+    if new_names and old_names:
+        return new_names[-1] == old_names[-1]
+    new_forms, old_forms = ({_NUMBER.sub("0", name) for name in one.names} for one in (new, old))
+    return len(old_forms) != 1 or not new_forms or old_forms <= new_forms  # random names tell nothing
+
+
+def may_have_own_numbers(new: Timeline, old: Timeline) -> bool:
+    """Whether a version that `continues` another is behind it, and no date shows that it only lags."""
+    return old.is_after(new) and not (new.epoch or (new.ends_at and old.ends_at))
+
+
+def compare(new: Timeline, old: Timeline, stalled_s: float, *, is_other_origin: bool = False) -> Version:
+    """Compare a new version with the old one, which had not advanced for `stalled_s` when the new one was fetched."""
+    if new.is_empty and old.is_live and not old.is_empty:
+        return Version.OUTDATED
+    once_dead = Version.RESTARTED if stalled_s >= DEAD_TARGETS * old.target_s else Version.OUTDATED
+    if is_other_origin and old.is_live and not continues(new, old, stalled_s):
+        return once_dead
+    if not new.is_live:
+        return Version.NEWER
+    if new.epoch != old.epoch:
+        return Version.RESTARTED if new.epoch > old.epoch else once_dead
+    if new.end is not None and old.end is not None and new.end < old.end:
+        behind_s = (old.end - new.end) / old.step * old.target_s
+        is_short = (int(new.end / old.step) - 2) * old.target_s <= stalled_s  # numbers begin at 0 or 1
+        may_lag = old.is_live and not is_short and max(behind_s, stalled_s) <= _LAG_MAX_S
+        return Version.OUTDATED if may_lag else once_dead
+    is_earlier = not new.is_after(old) and 0 < new.published < old.published and stalled_s <= _LAG_MAX_S
+    return Version.OUTDATED if is_earlier else Version.NEWER
+
+
+def has_advanced(new: Timeline, old: Timeline) -> bool:
+    """Whether a version that is not outdated shows that its encoder works. Without an end, any version does."""
+    return new.end is None or (new.end, new.epoch) != (old.end, old.epoch)

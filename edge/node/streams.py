@@ -1,0 +1,131 @@
+"""Tells other nodes when a live stream moves to another origin, and operators which streams are stuck or moved."""
+
+import asyncio
+import logging
+import time
+from collections import Counter
+from collections.abc import Callable
+from typing import Any
+
+from edge.cache.cache import EdgeCache
+from edge.decide.stream_moves import KEY_PREFIX, MOVE_TTL_S, Move, event_key, parse_move
+from edge.gossip import GossipNode
+from edge.gossip.events import EventRejectedError
+from edge.http.keys import BadTargetError
+from edge.model import BODY_MAX_BYTES, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
+from edge.node.events import DurableEvents
+
+log = logging.getLogger(__name__)
+
+REPORT_EVERY_S = 0.5
+REPORTED_MAX = 256  # streams
+_LOG_SHARE = 0.25  # of the event log that moves may take, so that operators' orders have room
+
+
+class StreamMonitor:
+    """The streams of one node.
+
+    Args:
+        cache: watches and moves the streams.
+        node: stores and distributes the events.
+        events: creates them, and reports new ones.
+        events_max: size of the event log.
+        on_event: called when a stream gets stuck, moves or recovers.
+    """
+
+    def __init__(
+        self,
+        cache: EdgeCache,
+        node: GossipNode,
+        events: DurableEvents,
+        events_max: int,
+        on_event: Callable[[GossipEvent], None],
+    ) -> None:
+        self._cache, self._streams = cache, cache.streams
+        self._node, self._events = node, events
+        self._announced_max = _LOG_SHARE * events_max
+        self._on_event = on_event
+        self._reported: dict[str, tuple[bool, str]] = {}  # whether it is stuck, and where it has moved
+        self.not_announced = 0  # moves; each node then finds the other origin by itself
+        self._streams.announce = self._announce
+        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, self._on_move)
+
+    @property
+    def moves(self) -> Counter[str]:
+        """The moves that this node has decided, by reason."""
+        return self._streams.decided
+
+    async def run(self) -> None:
+        """Report changes until cancelled."""
+        while True:
+            self.report()
+            await asyncio.sleep(REPORT_EVERY_S)
+
+    def status(self) -> list[dict[str, Any]]:
+        """The streams that are stuck, then those that are not at their usual origin."""
+        stuck, moves, found = self._streams.stuck(), dict(self._streams.moves()), list[dict[str, Any]]()
+        for stream in [*sorted(stuck), *sorted(moves.keys() - stuck.keys())]:
+            service, origins = self._service_of(stream)
+            move = moves.get(stream)
+            move = move if move and move.to in origins[1:] else None
+            if stream in stuck:
+                playlist, (origin, reason, since) = stuck[stream]
+            elif move:
+                playlist, origin, reason, since = move.playlist, move.left, move.reason, move.since
+            else:
+                continue
+            found.append(
+                {"stream": stream, "service": service, "playlist": playlist, "origin": origin}
+                | {"reason": reason.value, "since": round(since, 1), "stuck": stream in stuck}
+                | {"moved_to": move.to if move else "", "aligned": move.aligned if move else True}
+            )
+            if len(found) == REPORTED_MAX:
+                break
+        return found
+
+    def report(self) -> None:
+        """Create an event for each stream whose state has changed."""
+        now, before = time.monotonic(), self._reported
+        status = {one["stream"]: one for one in self.status()}
+        self._reported = {stream: (one["stuck"], one["moved_to"]) for stream, one in status.items()}
+        for stream, one in status.items():
+            if self._reported[stream] != before.get(stream):
+                self._on_event(UrgentEvent("stream", stream, _describe(one, self._streams.wall()), now))
+        for stream in sorted(before.keys() - status.keys()):
+            text = "is back at its usual origin" if before[stream][1] else "is no longer stuck"
+            self._on_event(GossipEvent("stream", stream, f"stream {stream} {text}", now))
+
+    def _service_of(self, stream: str) -> tuple[str, list[str]]:
+        """The name of a stream's service, and its origins, the usual one first."""
+        try:
+            name = self._cache.services.key_of(stream).service.name
+        except BadTargetError:
+            return "", []
+        origin = self._cache.origins.by_service.get(name)
+        return name, origin.pool.ranked(stream) if origin else []
+
+    def _announce(self, stream: str, move: Move) -> None:
+        key = event_key(stream, move, self._node.member.zone)
+        others = sum(one.key.startswith(KEY_PREFIX) and one.key != key for one in self._node.durables())
+        try:
+            if others >= self._announced_max or len(move.body.encode()) > BODY_MAX_BYTES:
+                raise EventRejectedError("there are too many moves, or the names are too long")
+            self._events.create_override(key, move.body, MOVE_TTL_S)
+        except (EventRejectedError, ConfigError) as error:
+            self.not_announced += 1
+            log.debug("other nodes are not told that %s has moved: %s", stream, error)
+
+    def _on_move(self, event: Durable) -> None:
+        if parsed := parse_move(event, self._node.member.zone):
+            for_s = event.expires_ms / 1000 - self._events.wall_s()
+            self._streams.apply(*parsed, for_s, is_own=event.origin == self._events.node_name)
+
+
+def _describe(status: dict[str, Any], now: float) -> str:
+    where = f" at {status['origin']}" if status["origin"] else ""
+    state = ("has " if status["reason"] in ("ended", "restarted") else "is ") + status["reason"]
+    stalled_s = max(0.0, now - status["since"])
+    text = f"stream {status['stream']} {state}{where}, last advanced {stalled_s:.0f} s ago"
+    if status["stuck"]:
+        return f"{text}; viewers get nothing new"
+    return f"{text}; moved to {status['moved_to']}" + ("" if status["aligned"] else ", which is not aligned")

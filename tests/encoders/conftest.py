@@ -1,0 +1,67 @@
+"""Nodes in front of packagers whose encoders fail."""
+
+import asyncio
+import time
+from functools import partial
+
+import pytest
+
+from cache.conftest import clock  # noqa: F401
+from encoders.packager import Packager, Viewer
+from http_client import fetch
+from nginx.site import nodes_for_viewers
+from wait import until
+
+
+@pytest.fixture
+async def packagers():
+    """Three aligned origins, whose streams have 100 segments."""
+    started_at = int(time.time()) - 200
+    made = [Packager(name, started_at) for name in "abc"]
+    for one in made:
+        await one.start()
+    yield made
+    for one in made:
+        await one.stop()
+
+
+def origins_of(*packagers, ranked=True):
+    return ",".join(f"{one.url};priority={1 + ranked * rank}" for rank, one in enumerate(packagers))
+
+
+@pytest.fixture
+def start_zones(running):
+    """Starts nodes, given the zone of each."""
+
+    async def start(zones, origins, **settings):
+        nodes = [
+            await running.start(f"{zone}-{number}", node__zone=zone, cache__origins=origins, **settings)
+            for number, zone in enumerate(zones)
+        ]
+        await until(lambda: all(nodes_for_viewers(one) == len(nodes) for one in nodes))
+        await asyncio.sleep(nodes[0].gossip.view().max_age_s)
+        return nodes
+
+    return start
+
+
+@pytest.fixture
+async def watch(http):
+    """Starts a viewer at a node or a URL, who watches until the test ends."""
+    tasks = []
+
+    def start(where, stream, rendition="low", **options):
+        url = where if isinstance(where, str) else where.member.public
+        viewer = Viewer(partial(_get, http, url), stream, rendition, **options)
+        tasks.append(asyncio.create_task(viewer.run()))
+        return viewer
+
+    yield start
+    for task in tasks:
+        task.cancel()
+    for result in await asyncio.gather(*tasks, return_exceptions=True):
+        assert not isinstance(result, Exception), repr(result)
+
+
+async def _get(http, url, target):
+    return await fetch(http, url + target)

@@ -1,0 +1,368 @@
+"""A stream leaves an origin at which it stands still, and returns. Durations are exact, as time is virtual."""
+
+import asyncio
+import json
+import time
+
+import pytest
+
+from edge.decide.playlist_watch import RETURN_S
+from edge.decide.stream_moves import KEY_PREFIX, MOVE_TTL_S
+from encoders.conftest import origins_of
+from encoders.packager import RENDITIONS, SEGMENT_S, iso
+from http_client import fetch
+from wait import until
+
+FORMATS = ("hls", "ll", "dash")
+# Players begin three segments or parts behind the end, and the time to their next reload is part of the wait.
+WAIT_MAX_S = {"hls": 2.5 * SEGMENT_S, "dash": 2.5 * SEGMENT_S, "ll": 1.5}
+FAULTS = {
+    "frozen": lambda encoder: encoder.freeze(),
+    "gone": lambda encoder: setattr(encoder, "status", 404),
+    "failing": lambda encoder: setattr(encoder, "status", 503),
+    "ended": lambda encoder: encoder.end(),
+    "restarted": lambda encoder: encoder.restart(),
+}
+
+
+def moves_of(node):
+    return {one["stream"]: one["moved_to"] for one in node.streams.status()}
+
+
+def announced(node):
+    return [one for one in node.gossip.durables() if one.key.startswith(KEY_PREFIX)]
+
+
+@pytest.mark.parametrize("reason", FAULTS)
+@pytest.mark.parametrize("stream", FORMATS)
+async def test_viewers_go_on_from_the_backup(start_zones, packagers, watch, http, stream, reason):
+    primary, backup, _ = packagers
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer, neighbour = watch(node, stream), watch(node, f"{stream}-2")
+    await asyncio.sleep(7.3)
+    assert backup.requests() == 0
+    FAULTS[reason](primary.encoders[stream])
+    failed_at = time.time()
+    await asyncio.sleep(10)
+    viewer.assert_undisturbed(WAIT_MAX_S[stream])
+    neighbour.assert_undisturbed(WAIT_MAX_S[stream])
+    assert (viewer.sources[-1], set(neighbour.sources)) == ("b", {"a"})
+    [status] = json.loads((await fetch(http, f"{node.member.admin}/v1/origins")).body)["streams"]
+    assert -2 * SEGMENT_S < status.pop("since") - failed_at < SEGMENT_S
+    assert status.pop("playlist").startswith(f"/{stream}/")
+    assert status == {
+        "stream": f"/{stream}/main.{'mpd' if stream == 'dash' else 'm3u8'}",
+        "service": "",
+        "origin": primary.url,
+        "reason": reason,
+        "stuck": False,
+        "moved_to": backup.url,
+        "aligned": True,
+    }
+
+
+@pytest.mark.parametrize(
+    ("stream", "shield", "per_zone"), [("hls", "", 3), ("ll", "west", 2), ("dash", "west", 2)]
+)
+async def test_all_nodes_move_the_whole_stream_and_return_later(
+    start_zones, packagers, watch, stream, shield, per_zone
+):
+    """Only one rendition freezes, which one viewer watches."""
+    primary, backup, _ = packagers
+    zones = ["west"] * per_zone + ["south"] * per_zone
+    nodes = await start_zones(zones, origins_of(primary, backup), cache__shield_zone=shield)
+    viewers = [watch(nodes[-1], stream, "low"), *(watch(one, stream, "high") for one in nodes[::2])]
+    await asyncio.sleep(5)
+    before = primary.requests()
+    await asyncio.sleep(10)
+    usual = primary.requests() - before
+
+    primary.encoders[stream].freeze("low")
+    before = primary.requests() + backup.requests()
+    await asyncio.sleep(6)
+    assert {tuple(moves_of(one).values()) for one in nodes} == {(backup.url,)}
+    await asyncio.sleep(4)
+    assert primary.requests() + backup.requests() - before <= 2 * usual
+    await asyncio.sleep(RETURN_S + 5)
+    assert {source for one in viewers for source in one.sources[-15:]} == {"b"}
+
+    primary.encoders[stream].recover()
+    await asyncio.sleep(RETURN_S - 6)
+    assert {one.sources[-1] for one in viewers} == {"b"}
+    await until(lambda: not any(map(moves_of, nodes)), within_s=20)
+    await asyncio.sleep(3 * SEGMENT_S)
+    assert {one.sources[-1] for one in viewers} == {"a"}
+    assert sum(one.streams.moves["returned"] for one in nodes) == 1
+    for viewer in viewers:
+        viewer.assert_undisturbed(
+            WAIT_MAX_S[stream] + (stream != "ll")
+        )  # each node on the way adds to the age
+
+
+@pytest.mark.parametrize(
+    ("stream", "reason", "offset"),
+    [
+        *[("hls", "frozen", -10), ("hls", "frozen", -3), ("hls", "failing", 10), ("hls", "ended", -10)],
+        *[("dash", "frozen", 10), ("dash", "failing", -10), ("ll", "gone", -10)],
+    ],
+)
+async def test_a_backup_with_its_own_numbers_serves_new_viewers(
+    start_zones, packagers, watch, stream, reason, offset
+):
+    """It uses the same names, so no segment of the primary may be left. The stream stays there."""
+    primary, backup, _ = packagers
+    backup.encoders[stream].started_at -= offset * SEGMENT_S
+    backup.encoders[stream].lag_s = 0.7
+    nodes = await start_zones(["west"] * 2, origins_of(primary, backup))
+    for node in nodes:
+        watch(node, stream)
+    await asyncio.sleep(24.6)
+    FAULTS[reason](primary.encoders[stream])
+    await asyncio.sleep(3 * SEGMENT_S)
+    viewers = [watch(node, stream, rendition) for node, rendition in zip(nodes, RENDITIONS, strict=True)]
+    await asyncio.sleep(1)
+    if abs(offset) > 5:  # else nothing tells later that the numbers differ
+        primary.encoders[stream].recover()
+    await asyncio.sleep(RETURN_S + 12)
+    for viewer in viewers:
+        viewer.assert_undisturbed(WAIT_MAX_S[stream])
+        assert set(viewer.sources) == {"b"}
+    assert [one["aligned"] for one in nodes[0].streams.status()] == [False]
+
+
+@pytest.mark.parametrize(("kind", "reload_at_s"), [("hls", 0.5), ("dash", 0.75)])
+async def test_all_zones_serve_such_a_backup_within_three_target_durations(
+    start_zones, packagers, watch, kind, reload_at_s
+):
+    """The primary dies just after a segment. Each stream's backup ends its segments at another moment."""
+    primary, backup, _ = packagers
+    streams = [f"{kind}-{number}" for number in range(10)]
+    for number, stream in enumerate(streams):
+        backup.encoders[stream].started_at -= (10 + number / len(streams)) * SEGMENT_S
+    nodes = await start_zones(["west", "south"], origins_of(primary, backup))
+
+    def next_segment_in_s():
+        return -primary.encoders[streams[0]].position() % 1 * SEGMENT_S
+
+    await asyncio.sleep(next_segment_in_s() + reload_at_s)
+    viewers = []
+    for node in nodes:
+        viewers += [watch(node, stream, every_s=0.4) for stream in streams]
+        await asyncio.sleep(0.3)
+    await asyncio.sleep(next_segment_in_s() + 2 * SEGMENT_S + 0.02)
+    for stream in streams:
+        primary.encoders[stream].freeze()
+
+    async def waited_s(viewer):
+        began = time.time()
+        await until(lambda: viewer.sources[-1] == "b", every_s=0.05)
+        return time.time() - began
+
+    waits_s = await asyncio.gather(*map(waited_s, viewers))
+    assert max(waits_s) <= 3 * SEGMENT_S
+    by_stream = zip(waits_s[: len(streams)], waits_s[len(streams) :], strict=True)
+    assert max(abs(west - south) for west, south in by_stream) < 0.5  # one zone follows the other's move
+
+
+@pytest.mark.parametrize("status", [404, 503])
+@pytest.mark.parametrize("offset", [-40, 40])
+async def test_one_failed_request_does_not_change_the_numbers(start_zones, packagers, watch, offset, status):
+    primary, backup, _ = packagers
+    backup.encoders["hls"].started_at -= offset
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer = watch(node, "hls")
+    await asyncio.sleep(5)
+    seen = len(viewer.sources)
+    await until(lambda: len(viewer.sources) > seen)
+    primary.encoders["hls"].status = status
+    await until(backup.requests)
+    primary.encoders["hls"].recover()
+    await asyncio.sleep(10)
+    assert (set(viewer.sources), viewer.went_back, node.streams.moves) == ({"a"}, 0, {})
+
+
+@pytest.mark.parametrize(("stream", "offset"), [("hls", 0), ("hls", 40), ("dash", -40)])
+@pytest.mark.parametrize("reason", ["frozen", "gone", "failing", "ended"])
+async def test_a_stream_that_stops_everywhere_stays(start_zones, packagers, watch, stream, reason, offset):
+    primary, backup, _ = packagers
+    backup.encoders[stream].started_at -= offset
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer, neighbour = watch(node, stream), watch(node, "other")
+    await asyncio.sleep(20)
+    usual = primary.requests(stream)
+    for one in (primary, backup):
+        FAULTS[reason](one.encoders[stream])
+    await asyncio.sleep(20)
+    assert primary.requests(stream) + backup.requests(stream) - usual <= (2 + (reason == "failing")) * usual
+    assert viewer.has_ended == (reason == "ended")
+    stuck = [(one["reason"], one["origin"], one["stuck"]) for one in node.streams.status()]
+    assert stuck == ([] if reason == "ended" else [(reason, primary.url, True)])
+    for one in (primary, backup):
+        one.encoders[stream].recover()
+    await asyncio.sleep(8)
+    assert (node.streams.status(), node.streams.moves, set(viewer.sources)) == ([], {}, {"a"})
+    neighbour.assert_undisturbed(WAIT_MAX_S["hls"])
+
+
+async def test_no_stream_moves_because_the_pause_of_its_origin_lasts_longer(start_zones, packagers, watch):
+    """The node loses its link to both origins."""
+    primary, backup, _ = packagers
+    backup.encoders["hls"].prefix = "other-"
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer = watch(node, "hls")
+    for outage_s in (7, 12, 19):
+        await asyncio.sleep(10)
+        await asyncio.gather(primary.stop(), backup.stop())
+        await asyncio.sleep(outage_s)
+        await asyncio.gather(primary.start(), backup.start())
+    await asyncio.sleep(10)
+    assert (set(viewer.sources), node.streams.moves) == ({"a"}, {})
+    assert time.time() - viewer.advanced_at < 2 * SEGMENT_S
+
+
+@pytest.mark.parametrize(
+    ("fault", "prefix", "source"), [("silent", "other-", "a"), ("503", "", "b"), ("503", "other-", "b")]
+)
+async def test_a_zones_link_to_the_primary_moves_no_other_zone(
+    start_zones, packagers, watch, fault, prefix, source
+):
+    """If the link is silent, the zone fills through the other one."""
+    primary, backup, _ = packagers
+    backup.encoders["hls"].prefix = prefix
+    nodes = await start_zones(["west", "west", "south"], origins_of(primary, backup))
+    viewers = [watch(node, "hls") for node in nodes]
+    await asyncio.sleep(5)
+    primary.links["west"] = fault
+    await asyncio.sleep(12)
+    moved_to = [backup.url] if source == "b" else []
+    assert [list(moves_of(one).values()) for one in nodes] == [moved_to, moved_to, []]
+    assert [one.sources[-1] for one in viewers] == [source, source, "a"]
+    viewers[-1].assert_undisturbed(WAIT_MAX_S["hls"])
+    assert set(viewers[-1].sources) == {"a"}
+
+
+async def test_the_backup_ends_a_stream_whose_primary_has_died_just_before(start_zones, packagers, watch):
+    primary, backup, _ = packagers
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer = watch(node, "hls")
+    await asyncio.sleep(5)
+    primary.encoders["hls"].freeze()
+    backup.encoders["hls"].end()
+    await until(lambda: viewer.has_ended, within_s=4 * SEGMENT_S)
+
+
+async def test_renditions_that_freeze_at_different_origins_do_not_flap(start_zones, packagers, watch):
+    primary, backup, _ = packagers
+    nodes = await start_zones(["west", "south"], origins_of(primary, backup))
+    viewers = [watch(node, "hls", rendition) for node in nodes for rendition in RENDITIONS]
+    await asyncio.sleep(5)
+    primary.encoders["hls"].freeze("low")
+    backup.encoders["hls"].freeze("high")
+    await asyncio.sleep(20)
+    moves = sum(one.streams.moves.total() for one in nodes)
+    await asyncio.sleep(MOVE_TTL_S / 2)
+    assert sum(one.streams.moves.total() for one in nodes) == moves <= 4
+    assert [one.sources[-1] for one in viewers] == ["b", "a", "b", "a"]
+    for viewer in viewers:
+        viewer.assert_undisturbed(3 * SEGMENT_S)
+
+
+async def test_a_move_outlives_the_node_that_made_it(start_zones, packagers, watch, running):
+    """The primary works again, but with other numbers."""
+    primary, backup, _ = packagers
+    nodes = await start_zones(["west"] * 2, origins_of(primary, backup))
+    viewers = [watch(one, "hls") for one in nodes]
+    await asyncio.sleep(5)
+    primary.encoders["hls"].restart()
+    [move] = await until(lambda: announced(nodes[0]), within_s=10)
+    [(survivor, viewer)] = [
+        pair for pair in zip(nodes, viewers, strict=True) if pair[0].member.name != move.origin
+    ]
+    viewers[1 - viewers.index(viewer)].has_ended = True
+    await asyncio.sleep(2)
+    await running.stop(move.origin)
+    await asyncio.sleep(2.5 * MOVE_TTL_S)
+    viewer.assert_undisturbed(3 * SEGMENT_S)
+    assert (set(viewer.sources[-100:]), list(moves_of(survivor).values())) == ({"b"}, [backup.url])
+
+
+async def test_draining_the_backup_brings_back_a_stream_that_is_not_aligned(
+    start_zones, packagers, watch, http
+):
+    primary, backup, _ = packagers
+    backup.encoders["hls"].prefix = "other-"
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer = watch(node, "hls")
+    await asyncio.sleep(5)
+    primary.encoders["hls"].freeze()
+    await until(lambda: viewer.sources[-1] == "b", within_s=4 * SEGMENT_S)
+    primary.encoders["hls"].recover()
+    await fetch(http, f"{node.member.admin}/v1/origins", "POST", json={"drain": backup.url})
+    await until(lambda: viewer.sources[-1] == "a", within_s=3 * SEGMENT_S)
+    assert (node.streams.status(), viewer.errors) == ([], [])
+
+
+async def test_a_stream_does_not_return_to_a_primary_that_lags(start_zones, packagers, watch):
+    primary, backup, _ = packagers
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer = watch(node, "hls")
+    await asyncio.sleep(5)
+    primary.encoders["hls"].lag_s = 7
+    await asyncio.sleep(1.5 * MOVE_TTL_S)
+    viewer.assert_undisturbed(WAIT_MAX_S["hls"])
+    assert node.streams.moves == {"frozen": 1}
+
+
+async def test_equal_origins_share_the_streams_but_none_is_split(start_zones, packagers, watch):
+    """Their encoders have different names for their segments."""
+    streams = [f"hls-{number}" for number in range(16)]
+    for stream in streams:
+        packagers[1].encoders[stream].prefix = "other-"
+    nodes = await start_zones(["west"] * 3, origins_of(*packagers[:2], ranked=False))
+    viewers = {
+        stream: [watch(node, stream, rendition) for node, rendition in zip(nodes, RENDITIONS, strict=False)]
+        for stream in streams
+    }
+    await asyncio.sleep(6)
+    sources = {"".join({name for one in pair for name in one.sources}) for pair in viewers.values()}
+    assert sources == {"a", "b"}
+    assert not [one.errors for pair in viewers.values() for one in pair if one.errors]
+
+
+async def test_players_that_only_load_patches_keep_their_stream_watched(start_zones, packagers, http):
+    primary, backup, _ = packagers
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    await fetch(http, f"{node.member.public}/dash/main.mpd")
+    primary.encoders["dash"].freeze()
+    for _ in range(5):
+        await asyncio.sleep(SEGMENT_S)
+        patch = await fetch(http, f"{node.member.public}/dash/main.mpp?publishTime={iso(time.time())}")
+        assert patch.headers["Cache-Control"] == "max-age=1"
+    assert moves_of(node) == {"/dash/main.mpd": backup.url}
+    assert backup.counts["/dash/main.mpp"]
+
+
+async def test_segments_of_an_mpd_without_a_timeline_come_from_the_backup(start_zones, packagers, http):
+    primary, backup, _ = packagers
+    nodes = await start_zones(["west"] * 2, origins_of(primary, backup))
+    primary.serve("/dash/main.mpd", b'<MPD type="dynamic" maxSegmentDuration="PT2S"><Period/></MPD>')
+    await fetch(http, f"{nodes[0].member.public}/dash/main.mpd")
+    primary.encoders["dash"].freeze()
+    for _ in range(10):
+        await asyncio.sleep(SEGMENT_S)
+        newest = f"/dash/low/{int(backup.encoders['dash'].position()) - 1}.m4s"
+        segment = await fetch(http, nodes[0].member.public + newest)
+        assert (segment.body, segment.headers["Cache-Control"]) == (b"b", "max-age=600")
+        assert (primary.counts[newest], backup.counts[newest]) == (1, 1)
+
+
+async def test_many_moves_leave_room_for_the_orders_of_operators(start_zones, packagers, watch):
+    primary, backup, _ = packagers
+    [node] = await start_zones(["west"], origins_of(primary, backup), gossip__events_max="16")
+    viewers = [watch(node, f"hls-{number}") for number in range(10)]
+    await asyncio.sleep(4)
+    for encoder in primary.encoders.values():
+        encoder.freeze()
+    await asyncio.sleep(10)
+    assert (len(announced(node)), node.streams.not_announced, len(moves_of(node))) == (4, 6, 10)
+    assert {one.sources[-1] for one in viewers} == {"b"}
