@@ -67,6 +67,10 @@ class LiveOrigin:
         self.app.router.add_get("/{stream}/{track}/init.mp4", self._init)
         self.app.router.add_get("/{stream}/{track}/{number}.m4s", self._segment)
 
+    def stream_time(self, _stream):
+        """The Unix time up to which a stream has been encoded."""
+        return time.time()
+
     async def _page(self, _):
         return web.Response(
             text="<!doctype html><video muted autoplay hidden></video>", content_type="text/html"
@@ -83,12 +87,11 @@ class LiveOrigin:
         return _playlist_response(playlist.multivariant(replace(LIBRARY, tracks=LIBRARY.tracks[:-1])))
 
     async def _playlist(self, request):
-        return _playlist_response(
-            playlist.media(LIBRARY, LIBRARY.track(request.match_info["track"]), time.time())
-        )
+        now_s = self.stream_time(request.match_info["stream"])
+        return _playlist_response(playlist.media(LIBRARY, LIBRARY.track(request.match_info["track"]), now_s))
 
-    async def _mpd(self, _):
-        end = playlist.newest_segment(LIBRARY, time.time()) + 1
+    async def _mpd(self, request):
+        end = playlist.newest_segment(LIBRARY, self.stream_time(request.match_info["stream"])) + 1
         sets = "".join(_adaptation_set(kind, end - playlist.WINDOW) for kind in ("video", "audio"))
         times = {"epoch": _iso(media.MEDIA_EPOCH_S), "published": _iso(end * SEGMENT_S)}
         text = _MPD.format(sets=sets, clock=f"{self.url}/clock", **times)

@@ -51,10 +51,11 @@ class Request:
 
 
 class Viewer:
-    """A player with connections of its own. `stream` is the folder of its playlist."""
+    """A player with connections of its own. `stream` is the folder of its playlist, `scheme` that of the nodes."""
 
-    def __init__(self, player, stream, page):
+    def __init__(self, player, stream, page, scheme):
         self.player, self.stream, self.page = player, stream, page
+        self._scheme = scheme
         self._requests = {}
 
     def __str__(self):
@@ -67,7 +68,7 @@ class Viewer:
 
     @property
     def requests(self):
-        return [one for one in self._requests.values() if one.url.startswith("https:")]
+        return [one for one in self._requests.values() if one.url.startswith(f"{self._scheme}:")]
 
     async def play(self, url, *, with_options=False):
         code = published_options(self.player) if with_options else ""
@@ -114,6 +115,13 @@ async def run_browser(centre, names):
     program.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
     program.chmod(0o755)
     rules = ",".join(f"MAP {name} {address}" for name, address in names.items())
+    async with open_browser(program, rules, centre.origin.url, "https") as open_viewer:
+        yield open_viewer
+
+
+@asynccontextmanager
+async def open_browser(program, rules, page_url, scheme):
+    """As `run_browser`, with Chromium's rules for host names, and the URL of a page that has a video element."""
     flags = ["--disable-gpu", "--autoplay-policy=no-user-gesture-required", "--ignore-certificate-errors"]
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(
@@ -123,10 +131,10 @@ async def run_browser(centre, names):
         async def open_viewer(player, stream):
             page = await browser.new_page(viewport={"width": 160, "height": 90})
             page.set_default_timeout(1000 * PATIENCE_S)
-            await page.goto(centre.origin.url)
+            await page.goto(page_url)
             for script in (LIBRARIES[player](), PAGE):
                 await page.add_script_tag(path=script)
-            viewer = Viewer(player, stream, page)
+            viewer = Viewer(player, stream, page, scheme)
             await viewer.record_requests()
             return viewer
 
