@@ -89,7 +89,7 @@ def comparison_command(
     """Compare edge with nginx caches behind HAProxy, with the same viewers and faults. Needs root.
 
     SCENARIO is flash-crowd, node-lost, zone-overload, origin-cut, thin-link, thin-uplink, low-latency,
-    balancer-lost or zone-lost; without one, all are run.
+    balancer-lost, zone-lost or frozen-origin; without one, all are run.
     """
     parameters, own_cores = Parameters(**options), len(os.sched_getaffinity(0))
     runs = [

@@ -15,6 +15,7 @@ from pathlib import Path
 import orjson
 
 from edge.config import Source, load
+from edge.demo.origin.server import FAULT_MAX_S
 from edge.model import ConfigError
 from edge.nginx.config import render
 from loadtest.comparison.balancer import balancer_config, floating_config
@@ -35,6 +36,7 @@ from loadtest.comparison.topology import (
     Zone,
     read_ladder,
     round_trips,
+    url_of,
     zone_kbps,
 )
 from loadtest.nodes import network
@@ -58,7 +60,7 @@ def deploy(system: System, trouble: Trouble, out: Path) -> Iterator["Deployment"
     balancers = [host for zone in ZONES for host in trouble.balancers(zone)]
     with (
         tempfile.TemporaryDirectory(prefix="comparison-") as folder,
-        run_network((ORIGIN, *balancers, *CACHES, *VIEWERS), (PUBLIC_PORT, ADMIN_PORT)) as hosts,
+        run_network((*trouble.origins, *balancers, *CACHES, *VIEWERS), (PUBLIC_PORT, ADMIN_PORT)) as hosts,
         ExitStack() as stack,
     ):
         yield Deployment(system, trouble, hosts, Path(folder), out.resolve(), stack=stack)
@@ -77,17 +79,18 @@ class Deployment:
         self._ladder = read_ladder()
         self._token = write_cluster_files(folder)
         self._balancers = [host for zone in ZONES for host in trouble.balancers(zone)]
-        for near, far, rtt_ms in round_trips():
+        for near, far, rtt_ms in round_trips(trouble.origins):
             hosts.delay(near, far, rtt_ms / 2)
             hosts.delay(far, near, rtt_ms / 2)
-        for host in (ORIGIN, *self._balancers, *CACHES):
+        for host in (*trouble.origins, *self._balancers, *CACHES):
             subprocess.run(
                 [*hosts.command_prefix(host), "sh", "-ec", _TUNE_TCP], timeout=_REQUEST_S, check=True
             )
         if trouble.is_low_latency:
             self.start(ORIGIN, "origin", sys.executable, "-m", "loadtest.comparison.low_latency_origin")
         else:
-            self._start_edge(ORIGIN, "origin", f"--bind={ORIGIN.address}:{PUBLIC_PORT}")
+            for host in trouble.origins:
+                self._start_edge(host, "origin", f"--bind={host.address}:{PUBLIC_PORT}")
         for zone in ZONES:
             hosts.limit(zone.servers, VIEWERS, zone_kbps(self._ladder))
             for host in zone.caches:
@@ -125,7 +128,7 @@ class Deployment:
 
     def wait_until_ready(self) -> None:
         """Wait until the origin answers, nodes know each other, and load balancers use all caches and zones."""
-        self.wait_until(lambda: self._get(ORIGIN, PUBLIC_PORT, "/_origin/requests") != b"", "the origin")
+        self.wait_until(lambda: all(self._origin_counts()), "the origin")
         if self._system.edge_settings is not None:
             self.wait_until(lambda: all(map(self._knows_all_nodes, CACHES)), "the nodes to join")
         self.wait_until(lambda: all(map(self._uses_all_servers, self._balancers)), "the health checks")
@@ -149,12 +152,14 @@ class Deployment:
             if host in trouble.killed:
                 program.kill()
         self._programs = [one for one in self._programs if one[0] not in trouble.killed]
+        if trouble.is_encoder_frozen:
+            self._freeze_encoder()
         if trouble.origin_link is not None:
             self.network.limit(*trouble.link_ends, trouble.origin_link * self._ladder.sum_kbps)
 
     def origin_requests(self) -> int:
-        """The requests for the stream that have reached the origin."""
-        return int(orjson.loads(self._get(ORIGIN, PUBLIC_PORT, "/_origin/requests"))["total"])
+        """The requests for the stream that have reached the origins."""
+        return sum(int(orjson.loads(one)["total"]) for one in self._origin_counts())
 
     def save_statistics(self) -> None:
         """Write the statistics of load balancers and the metrics of nodes beside the logs."""
@@ -162,6 +167,17 @@ class Deployment:
             (self.out / f"{host.name}.csv").write_bytes(self._get(host, ADMIN_PORT, "/stats;csv"))
         for host in CACHES if self._system.edge_settings is not None else ():
             (self.out / f"{host.name}.metrics").write_bytes(self._get(host, ADMIN_PORT, "/metrics"))
+
+    def _origin_counts(self) -> list[bytes]:
+        return [self._get(host, PUBLIC_PORT, "/_origin/requests") for host in self.trouble.origins]
+
+    def _freeze_encoder(self) -> None:
+        """The origin accepts faults only from loopback, so the request is sent on its own host."""
+        fault = orjson.dumps({"mode": "frozen", "for_s": FAULT_MAX_S}).decode()
+        curl = ["curl", "--silent", "--fail", "--noproxy", "*", "--interface", "127.0.0.1"]
+        curl += ["--header", "Content-Type: application/json", "--data", fault]
+        command = [*self.network.command_prefix(ORIGIN), *curl, f"{url_of(ORIGIN)}/_origin/fault"]
+        subprocess.run(command, capture_output=True, timeout=_REQUEST_S, check=True)
 
     def _start_balancers(self, zone: Zone) -> None:
         hosts, is_plain = self.trouble.balancers(zone), self._system.edge_settings is None
@@ -186,9 +202,10 @@ class Deployment:
         folder = self._folder / host.name
         folder.mkdir()
         if self._system.edge_settings is None:
-            config = plain_cache_config(host, zone, folder)
+            config = plain_cache_config(host, zone, folder, self.trouble.origins)
         else:
-            settings = {**node_settings(host, zone, self._ladder, self._folder), **self._system.edge_settings}
+            settings = node_settings(host, zone, self._ladder, self._folder, self.trouble.origins)
+            settings |= self._system.edge_settings
             config = render(load(Source.flags(settings)))
             self._start_edge(host, "run", *_flags(settings))
         file = self._write(f"{host.name}.nginx.conf", config)

@@ -1,4 +1,4 @@
-"""The settings of the nodes, as the documentation tells an operator to write them; no scenario changes them."""
+"""The settings of the nodes, as the documentation tells an operator to write them; only the origins vary."""
 
 import base64
 import math
@@ -8,7 +8,6 @@ from pathlib import Path
 from loadtest.comparison.topology import (
     ADMIN_PORT,
     AGENT_PORT,
-    ORIGIN,
     PUBLIC_PORT,
     VIEWERS,
     ZONE_CAPACITY,
@@ -19,7 +18,7 @@ from loadtest.comparison.topology import (
     zone_kbps,
     zone_url,
 )
-from loadtest.nodes.network import Host
+from loadtest.nodes.network import Host, Hosts
 
 _GOSSIP_PORT = 7700
 
@@ -38,8 +37,9 @@ def write_cluster_files(folder: Path) -> str:
     return token
 
 
-def node_settings(host: Host, zone: Zone, ladder: Ladder, folder: Path) -> dict[str, str]:
-    """The settings of one node; `folder` has the files of the cluster."""
+def node_settings(host: Host, zone: Zone, ladder: Ladder, folder: Path, origins: Hosts) -> dict[str, str]:
+    """The settings of one node; `folder` has the files of the cluster, and the first of `origins` is the primary."""
+    ranked = ",".join(f"{url_of(one)};priority={rank}" for rank, one in enumerate(origins, 1))
     return {
         "node.name": host.name,
         "node.zone": host.zone,
@@ -60,7 +60,7 @@ def node_settings(host: Host, zone: Zone, ladder: Ladder, folder: Path) -> dict[
             one.address for each in ZONES for one in (each.balancer, *each.balancer_pair)
         ),
         "routing.places_file": str(folder / "places"),
-        "cache.origin": url_of(ORIGIN),
+        **({"cache.origins": ranked} if origins[1:] else {"cache.origin": url_of(origins[0])}),
         "cache.backend": "nginx",
         "nginx.folder": str(folder / host.name),
         "nginx.user": "root",

@@ -6,21 +6,23 @@ from pathlib import Path
 from jinja2 import Template
 
 from edge.demo.origin import media, playlist
-from loadtest.comparison.topology import ORIGIN, PUBLIC_PORT, STREAM_PATH, Zone, other_zones, zone_url
-from loadtest.nodes.network import Host
+from loadtest.comparison.topology import PUBLIC_PORT, STREAM_PATH, Zone, other_zones, zone_url
+from loadtest.nodes.network import Host, Hosts
 
 _PEER_PORT = 7784
 _CONFIG = Path(__file__).with_name("plain_cache.conf.j2")
 
 
-def plain_cache_config(host: Host, zone: Zone, folder: Path) -> str:
-    """A cache that fills from the origin, and from the caches of the other zones while that fails."""
+def plain_cache_config(host: Host, zone: Zone, folder: Path, origins: Hosts) -> str:
+    """A cache that fills from the first origin. While that fails, it uses the backup origin, or else other zones."""
+    primary, *backup_origins = origins
     backups = [one for other in other_zones(zone) for one in other.caches]
     template: Template = Template(_CONFIG.read_text("utf-8"), trim_blocks=True, lstrip_blocks=True)
     return template.render(
         folder=folder,
         address=host.address,
-        origin=f"{ORIGIN.address}:{PUBLIC_PORT}",
+        origin=f"{primary.address}:{PUBLIC_PORT}",
+        backup_origins=backup_origins,
         backups=backups,
         public_port=PUBLIC_PORT,
         peer_port=_PEER_PORT,

@@ -15,7 +15,7 @@ from loadtest.comparison.figures import Result, add_playback
 from loadtest.comparison.processors import busiest_share, read_ticks
 from loadtest.comparison.scenarios import Parameters, Scenario
 from loadtest.comparison.systems import System
-from loadtest.comparison.topology import CACHES, ORIGIN, TROUBLED, ZONES, Zone, other_zones, zone_url
+from loadtest.comparison.topology import CACHES, TROUBLED, ZONES, Zone, other_zones, zone_url
 from loadtest.comparison.viewers import Audience, Files, files_of, write_whole
 
 _LEAD_S = 0.5  # for the viewers to learn when the run begins
@@ -80,7 +80,7 @@ class _StartedRun:
         )
 
     def begin(self, begin_s: float) -> None:
-        self.deployment.network.count_bytes(((ORIGIN,), CACHES))
+        self.deployment.network.count_bytes((self.deployment.trouble.origins, CACHES))
         for one in self._files.values():
             write_whole(one.start, str(begin_s).encode())
 

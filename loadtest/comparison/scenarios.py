@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from loadtest.comparison.topology import ADDRESSES, ORIGIN, TROUBLED, ZONE_CAPACITY, Zone
+from loadtest.comparison.topology import ADDRESSES, BACKUP_ORIGIN, ORIGIN, TROUBLED, ZONE_CAPACITY, Zone
 from loadtest.nodes.network import Hosts
 
 _USUAL = 0.5  # of a zone's bandwidth
@@ -37,10 +37,16 @@ class Trouble:
     demand_troubled: float = _USUAL  # afterwards, in the troubled zone
     demand_elsewhere: float = _USUAL
     is_low_latency: bool = False  # the stream, during the whole run
+    is_encoder_frozen: bool = False  # of the primary origin, whose web server still answers
     killed: Hosts = ()  # they lose power, so they do not even refuse connections
     cut: tuple[Hosts, Hosts] | None = None
     origin_link: float | None = None  # to the troubled zone, as a share of the sum of all renditions
     link_ends: tuple[Hosts, Hosts] = ((ORIGIN,), TROUBLED.caches)  # from which hosts it leads to which
+
+    @property
+    def origins(self) -> Hosts:
+        """The primary origin first. There is a backup only if the primary's encoder freezes."""
+        return (ORIGIN, BACKUP_ORIGIN) if self.is_encoder_frozen else (ORIGIN,)
 
     def balancers(self, zone: Zone) -> Hosts:
         """The hosts with a zone's HAProxy. A second one would be idle unless the first fails alone."""
@@ -91,6 +97,10 @@ def _origin_cut(_: Parameters) -> Trouble:
     return Trouble(cut=(TROUBLED.caches, (ORIGIN,)))
 
 
+def _frozen_origin(_: Parameters) -> Trouble:
+    return Trouble(is_encoder_frozen=True)
+
+
 def _thin_link(parameters: Parameters) -> Trouble:
     return Trouble(origin_link=parameters.origin_link)
 
@@ -114,5 +124,6 @@ SCENARIOS = {
         Scenario("low-latency", NO_WORSE, _low_latency, "low latency, no fault"),
         Scenario("balancer-lost", NO_WORSE, _balancer_lost, "a load balancer loses power"),
         Scenario("zone-lost", NO_WORSE, _zone_lost, "the zone loses power"),
+        Scenario("frozen-origin", TENTH, _frozen_origin, "the primary encoder freezes"),
     )
 }

@@ -48,6 +48,7 @@ def _zone(name: str, region: str, subnet: int) -> Zone:
 ZONES = (_zone("mumbai", "west", 1), _zone("pune", "west", 2), _zone("delhi", "north", 3))
 TROUBLED = ZONES[0]  # the zone that faults hit
 ORIGIN = Host("origin", "", "", "", "10.77.250.1")
+BACKUP_ORIGIN = Host("backup-origin", "", "", "", "10.77.250.2")  # only where the encoder freezes
 CACHES = tuple(host for zone in ZONES for host in zone.caches)
 BALANCERS = tuple(zone.balancer for zone in ZONES)
 VIEWERS = tuple(zone.viewers for zone in ZONES)
@@ -60,11 +61,11 @@ def other_zones(zone: Zone) -> list[Zone]:
     return sorted(others, key=lambda one: one.balancer.region != zone.balancer.region)
 
 
-def round_trips() -> Iterator[tuple[Hosts, Hosts, int]]:
+def round_trips(origins: Hosts = (ORIGIN,)) -> Iterator[tuple[Hosts, Hosts, int]]:
     """Each two groups of hosts that are apart, and the milliseconds of a round trip between them."""
     for index, zone in enumerate(ZONES):
         later = tuple(host for other in ZONES[index + 1 :] for host in other.servers)
-        yield zone.servers, (ORIGIN, *later), ZONE_RTT_MS
+        yield zone.servers, (*origins, *later), ZONE_RTT_MS
         for other in ZONES:
             yield (zone.viewers,), other.servers, VIEWER_RTT_MS + (0 if other == zone else ZONE_RTT_MS)
 

@@ -18,7 +18,16 @@ from loadtest.comparison.command import comparison_command
 from loadtest.comparison.deployment import PROGRAMS, deploy
 from loadtest.comparison.scenarios import SCENARIOS, Parameters
 from loadtest.comparison.systems import BASELINE
-from loadtest.comparison.topology import CACHES, ORIGIN, TROUBLED, ZONES, read_ladder, url_of, zone_url
+from loadtest.comparison.topology import (
+    BACKUP_ORIGIN,
+    CACHES,
+    ORIGIN,
+    TROUBLED,
+    ZONES,
+    read_ladder,
+    url_of,
+    zone_url,
+)
 from needs import needs
 from programs import has_ended, output_of
 from wait import PATIENCE_S, until
@@ -106,6 +115,17 @@ def test_baseline_serves_all_requests_without_a_node_and_then_uses_other_zones(s
     baseline.network.disconnect((TROUBLED.balancer,), TROUBLED.caches)
     baseline.wait_until(lambda: baseline.is_down(TROUBLED.balancer, TROUBLED.caches[1]), "the health checks")
     assert curl(baseline, TROUBLED.viewers, TROUBLED.balancer, segment(0))[0] == [200]
+
+
+def test_baseline_gets_from_the_backup_what_the_frozen_origin_lacks(start_baseline):
+    baseline, cache = start_baseline("frozen-origin"), TROUBLED.caches[0]
+    later = segment(-3)
+    baseline.wait_until(lambda: curl(baseline, cache, BACKUP_ORIGIN, later)[0] == [200], "a later segment")
+    before = baseline.origin_requests()
+    assert curl(baseline, cache, ORIGIN, "/live/v360/playlist.m3u8", later)[0] == [200, 404]
+    assert curl(baseline, cache, BACKUP_ORIGIN, later)[0] == [200]
+    assert baseline.origin_requests() == before + 3
+    assert curl(baseline, TROUBLED.viewers, TROUBLED.balancer, later)[0] == [200]
 
 
 def test_second_balancer_takes_the_address_of_the_zone(start_baseline):
