@@ -152,11 +152,15 @@ class Viewer:
     sources: list = field(default_factory=list)  # origin of each segment or part
     errors: list = field(default_factory=list)  # of segments and parts
     playlist_errors: list = field(default_factory=list)
+    _has_left: bool = False
     _may_block: bool = False  # not after an error
 
     @property
     def waited_s(self):
         return max(self.longest_wait_s, time.time() - self.advanced_at)
+
+    def leave(self):
+        self._has_left = True
 
     def begin_anew(self):
         """Forget what has gone wrong."""
@@ -169,7 +173,7 @@ class Viewer:
     async def run(self):
         if not self.stream.startswith("dash"):
             await self.get(f"/{self.stream}/main.m3u8")
-        while not self.has_ended:
+        while not (self.has_ended or self._has_left):
             is_blocking = await self.reload()
             await asyncio.sleep(0.01 if is_blocking else self.every_s)
 

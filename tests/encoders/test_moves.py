@@ -278,7 +278,7 @@ async def test_a_move_outlives_the_node_that_made_it(start_zones, packagers, wat
     [(survivor, viewer)] = [
         pair for pair in zip(nodes, viewers, strict=True) if pair[0].member.name != move.origin
     ]
-    viewers[1 - viewers.index(viewer)].has_ended = True
+    viewers[1 - viewers.index(viewer)].leave()
     await asyncio.sleep(2)
     await running.stop(move.origin)
     await asyncio.sleep(2.5 * MOVE_TTL_S)

@@ -20,6 +20,7 @@ from edge.cache.upstream.peer import Peers, is_stale_copy
 from edge.cache.upstream.playlists import PlaylistFetcher, Streams
 from edge.cache.upstream.remedies import Remedies
 from edge.config.services import ServiceTable
+from edge.decide.outages import WINDOW_S
 from edge.decide.placement import FillSource, Order
 from edge.decide.source_health import ORIGIN, SourceHealth
 from edge.http.body import ArrivingBody
@@ -137,7 +138,7 @@ class Sources:
         try:
             yield attempts
         except UpstreamError as error:
-            self._record(fetch, error)
+            self._record_failure(fetch, error)
             raise
         finally:
             for attempt in attempts:
@@ -192,22 +193,34 @@ class Sources:
         self, fetch: Fetch, origin: Origin, turn: ExitStack, node: str, response: UpstreamResponse
     ) -> UpstreamResponse:
         """Learn from how the response of a source arrives. It keeps the `turn` on the link until then."""
-        if isinstance(response.body, ArrivingBody):
-            response.body.reading.add_done_callback(partial(self._on_body_end, fetch, turn.pop_all()))
+        if isinstance(body := response.body, ArrivingBody):
+            body.reading.add_done_callback(partial(self._on_body_end, fetch, response, turn.pop_all()))
         else:
-            self._record(fetch, None, is_stale=node != ORIGIN and is_stale_copy(response))
+            self._record_response(fetch, response)
         self._remedies.links.watch(fetch, response, partial(self._other_way, fetch, origin, node))
         return response
 
-    def _on_body_end(self, fetch: Fetch, turn: ExitStack, reading: asyncio.Future[None]) -> None:
+    def _on_body_end(
+        self, fetch: Fetch, response: UpstreamResponse, turn: ExitStack, reading: asyncio.Future[None]
+    ) -> None:
         turn.close()
-        if not reading.cancelled():
-            self._record(fetch, reading.exception())
+        if reading.cancelled():
+            return
+        if error := reading.exception():
+            self._record_failure(fetch, error)
+        else:
+            self._record_response(fetch, response)
 
-    def _record(self, fetch: Fetch, error: BaseException | None, *, is_stale: bool = False) -> None:
-        """Count a fetch for or against the origin, unless it says nothing about it."""
-        failed = is_stale or (isinstance(error, UpstreamError) and error.failure.is_servers_fault)
-        if failed or not (error or fetch.only_from):
+    def _record_failure(self, fetch: Fetch, error: BaseException) -> None:
+        """Count a failure against the origin, unless it says nothing about it."""
+        if isinstance(error, UpstreamError) and error.failure.is_servers_fault:
+            self._remedies.outages.on_fill(fetch.key.service.name, fetch.key.path, failed=True)
+
+    def _record_response(self, fetch: Fetch, response: UpstreamResponse) -> None:
+        """Count a response for or against the origin. Other nodes have old live media even while it is down."""
+        failed = response.age_s is not None and is_stale_copy(response)
+        is_old_live_media = fetch.source.origin and (response.age_s or 0.0) > WINDOW_S
+        if failed or not (fetch.only_from or is_old_live_media):
             self._remedies.outages.on_fill(fetch.key.service.name, fetch.key.path, failed=failed)
 
     def _other_way(self, fetch: Fetch, origin: Origin, node: str) -> OtherWay | None:
