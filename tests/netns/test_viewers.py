@@ -19,6 +19,7 @@ VIEWERS = 9  # in each city
 BUFFERED_S = 4.0  # content that viewers have at the beginning
 MEASURE_S = 4.0
 PAUSE_MAX_S = 12.0  # of one viewer: a wait for the origin, and some seconds until the node is tried again
+PLAYLIST = "/live/v240/playlist.m3u8"
 
 INSIDE = (*MUMBAI, VIEWER_HOSTS[0])
 OUTSIDE = (*OUTSIDE_MUMBAI, *VIEWER_HOSTS[1:], ORIGIN)
@@ -117,10 +118,19 @@ async def events_tell_the_partition(cluster, host):
     return [kind for kind, _ in groupby(reported)] == ["partition", "island", "healed"]
 
 
+async def reload_playlist(cluster, host, until_):
+    """Request a live playlist at a node again and again; fails if it is not served."""
+    while time.time() < until_:
+        await cluster.age_s(host, PLAYLIST)
+        await asyncio.sleep(0.5)
+
+
 async def test_viewers_play_cached_content_while_the_origin_is_down(cluster, viewers):
+    await asyncio.gather(*(cluster.age_s(host, PLAYLIST) for host in HOSTS))
     cluster.kill(ORIGIN)
     stopped_at = time.time()
-    await asyncio.sleep(FAULT_S)
+    # A node learns of an outage from its own fills, and these few viewers may leave it without any.
+    await asyncio.gather(*(reload_playlist(cluster, host, stopped_at + FAULT_S) for host in HOSTS))
     restarted_at = time.time()
     await cluster.start_origin()
     log.info("viewers have new segments after %.1f s", await wait_for_new_segments(viewers))

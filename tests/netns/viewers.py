@@ -142,7 +142,7 @@ def avoidable_failures(requests, since, nodes):
     """Failed requests since then for a route, for an object that the node had served before, or for a missing object.
 
     An object that only other nodes have may be missing during a partition, and so may one that no viewer had requested
-    well before.
+    well before. A node does not keep a segment that its playlist had not listed.
 
     Args:
         requests: all requests of the viewers, from the beginning.
@@ -150,15 +150,18 @@ def avoidable_failures(requests, since, nodes):
         nodes: names of the nodes on the viewers' side.
     """
     failures, served_by, requested_at = [], {}, {}  # the latter two by path
+    kept = set()
     for request in requests:
         requested_at.setdefault(request.path, request.at)
     for request in sorted(requests, key=lambda request: request.at + request.took_s):
         servers = served_by.setdefault(request.path, set())
         if request.succeeded:
             servers.add(request.node)
+            if not request.is_early:
+                kept.add((request.node, request.path))
         elif request.at >= since:
             is_missing = not servers & nodes and requested_at[request.path] < since - _CACHED_WITHIN_S
-            if not request.is_media or request.node in servers or is_missing:
+            if not request.is_media or (request.node, request.path) in kept or is_missing:
                 failures.append(request)
     return failures
 

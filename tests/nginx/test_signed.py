@@ -11,7 +11,7 @@ from edge.nginx.authorize import answer as answer_question
 from edge.public.signing.container import claim_for_prefix, claim_for_uri
 from http_client import Viewer
 from needs import needs
-from nginx.site import Site
+from nginx.site import Site, only_file
 from public.signing.signer import HOST, Signer
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -145,8 +145,9 @@ async def test_viewers_cannot_send_internal_requests_or_headers(viewer, signer):
     assert refusal(await viewer.get(SEGMENT, User_Agent="edge-")) == "missing"
 
 
-async def test_node_prefetches_without_a_token(viewer, signer, node, origin):
+async def test_node_prefetches_without_a_token(viewer, signer, node, site):
     await node.backend.warm(SAME_FOLDER)
+    await only_file(site.folder)
     assert (await viewer.get(signed(SAME_FOLDER, signer.token()))).cache.startswith("hit")
 
 

@@ -53,7 +53,8 @@ def encoder(files):
     files.mkdir()
     encoder = Encoder(files / "live")
     yield encoder
-    encoder.process.kill()
+    if encoder.process:
+        encoder.process.kill()
 
 
 @pytest.fixture(params=SETUPS)

@@ -202,13 +202,30 @@ async def run_data_centre(folder, machines, floating=()):
         centre.certify(machines)
         for machine in machines:  # otherwise `send_only` would see a whole segment as one packet
             await centre.run(machine, "ip", "link", "set", "eth0", "gso_max_segs", "4")
-        runner = web.AppRunner(centre.origin.app, access_log=None, shutdown_timeout=0.1)
-        await runner.setup()
-        try:
-            await web.SockSite(runner, _listen(network, ORIGIN, ORIGIN_PORT)).start()
+        async with _serving(centre.origin.app, _listen(network, ORIGIN, ORIGIN_PORT)):
             yield centre
-        finally:
-            await runner.cleanup()
+
+
+@asynccontextmanager
+async def _serving(app, listener):
+    """Run a web server. A connection with unsent bytes for a machine without power closes only if it is aborted."""
+    transports = set()
+
+    async def remember_transport(request, _response):
+        transports.add(request.transport)
+
+    app.on_response_prepare.append(remember_transport)
+    runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.1)
+    await runner.setup()
+    try:
+        await web.SockSite(runner, listener).start()
+        yield
+    finally:
+        await runner.cleanup()
+        for transport in transports:
+            if transport and transport.get_write_buffer_size():
+                transport.abort()
+        await asyncio.sleep(0)
 
 
 def _listen(network, machine, port):
