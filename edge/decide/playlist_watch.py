@@ -52,7 +52,7 @@ class PlaylistWatch:
     def on_answer(self, origin: str, timeline: Timeline, now: float, unmodified_s: float = 0.0) -> None:
         """An origin has the playlist. `unmodified_s` is its age by its header."""
         seen = self._sighting(origin, now)
-        seen.on_answer(timeline, self.served, unmodified_s)
+        seen.on_answer(timeline, self.served, unmodified_s, is_current=origin == self.current)
         if seen.problem or (seen.is_standing and origin != self.current):
             self._bad_at[origin] = now
 
@@ -80,13 +80,13 @@ class PlaylistWatch:
         return number is not None and end is not None and int(end) <= number <= end + 1
 
     def would_confuse(self, origin: str) -> bool:
-        """Whether an origin has other numbers than viewers, and the stream has not moved there."""
+        """Whether an origin lacks the live playlist or has other numbers, and the stream has not moved there."""
         seen = self._sightings.get(origin)
-        if origin == self.current or not (
-            seen and seen.timeline and (self.served.timeline or _UNKNOWN).is_live
-        ):
+        if origin == self.current or not (seen and (self.served.timeline or _UNKNOWN).is_live):
             return False
-        return not self.served.can_continue(seen.timeline, seen.seen_at)
+        if seen.problem is Reason.GONE:
+            return True
+        return seen.timeline is not None and not self.served.can_continue(seen.timeline, seen.seen_at)
 
     def check_in_s(self, now: float) -> float:
         """Seconds until the other origins are to be checked, if the current one shows nothing new meanwhile."""
@@ -119,7 +119,7 @@ class PlaylistWatch:
         else:
             return []
         self._checked_at = now if needed else self._checked_at
-        return [one for one in needed if now - self._seen_at(one) > _JUST_SEEN_S]
+        return [one for one in needed if not self._is_just_seen(one, now)]
 
     def is_undecided(self, origins: Sequence[str], now: float) -> bool:
         """Whether the current origin is in trouble, and further checks will soon tell if the stream can move."""
@@ -158,20 +158,27 @@ class PlaylistWatch:
         self, seen: Sighting, reason: Reason, origins: Sequence[str], now: float, wall: float
     ) -> Move | None:
         """Leave the current origin, if it is dead and another one advances."""
+        live = [pair for pair in self._others(origins, now) if pair[1].is_live]
+        best = [pair for pair in live if self._is_aligned(pair[1], seen)] or live
         # After an outage of both, the other may only have been asked first.
-        latest = seen.seen_at + _JUST_SEEN_S
-        proven = [
-            pair for pair in self._others(origins, now) if pair[1].is_live and pair[1].proven_at <= latest
-        ]
+        proven = [pair for pair in best if pair[1].proven_at <= seen.seen_at + _JUST_SEEN_S]
         if not proven or not self._is_dead(seen):
             return None
-        name, other = min(proven, key=lambda pair: (bool(pair[1].problem), not pair[1].level_checks))
-        left, aligned = self.current, self.served.timeline is not None and other.problem is None
+        name, other = min(proven, key=lambda pair: not pair[1].level_checks)
+        left, aligned = self.current, self._is_aligned(other, seen)
         if reason is not Reason.FAILING and may_have_own_numbers(other.timeline or _UNKNOWN, self._timeline):
             aligned = False  # the encoder itself has failed, so what advances is no late copy of its stream
         self._bad_at[left] = now
         self._adopt(name, origins)
         return Move(name, left, reason, self.path, round(wall - now + seen.good_at, 1), aligned)
+
+    def _is_aligned(self, other: Sighting, current: Sighting) -> bool:
+        """Whether an origin continues what viewers have. Before a fill has ended, the current origin stands for that."""
+        if self.served.timeline:
+            return other.problem is None
+        if not (other.timeline and current.timeline):
+            return False
+        return continues(other.timeline, current.timeline, other.seen_at - current.advanced_at)
 
     @property
     def _timeline(self) -> Timeline:
@@ -180,6 +187,12 @@ class PlaylistWatch:
 
     def _seen_at(self, origin: str) -> float:
         return self._sightings[origin].seen_at if origin in self._sightings else -math.inf
+
+    def _is_just_seen(self, origin: str, now: float) -> bool:
+        """Whether a check would tell nothing new. The current origin may have become late since its answer."""
+        if origin == self.current and not self._sightings[origin].trouble:
+            return False
+        return now - self._seen_at(origin) <= _JUST_SEEN_S
 
     def _is_recent(self, seen: Sighting, now: float) -> bool:
         return now - seen.seen_at <= max(_FORGET_S, 3 * self._timeline.target_s)

@@ -89,8 +89,9 @@ class Sighting:
         """What is wrong with it, if anything."""
         return self.problem or (Reason.FROZEN if self.is_standing else None)
 
-    def on_answer(self, timeline: Timeline, served: Served, unmodified_s: float) -> None:
+    def on_answer(self, timeline: Timeline, served: Served, unmodified_s: float, *, is_current: bool) -> None:
         """It had a version at `seen_at`. `unmodified_s` is what its header says; it counts for the first one only."""
+        advanced_at = self.advanced_at
         was_live = any(one and one.is_live for one in (self.timeline, served.timeline))
         is_progress = self._advance(timeline, unmodified_s)
         if self.is_standing:
@@ -99,9 +100,11 @@ class Sighting:
             self.problem = Reason.ENDED
         else:
             self.problem = None if served.can_continue(timeline, self.seen_at) else Reason.RESTARTED
-        if is_progress and not self.problem:
-            self.good_at = self.advanced_at
         is_behind = served.timeline is not None and served.timeline.is_after(timeline)
+        if is_current and is_behind and not self.problem:
+            self.advanced_at = advanced_at  # viewers have more from another origin, so they gain nothing
+        elif is_progress and not self.problem:
+            self.good_at = self.advanced_at
         self.level_checks = 0 if is_behind else self.level_checks + 1
 
     def accept(self) -> None:

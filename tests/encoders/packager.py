@@ -76,10 +76,17 @@ class Packager(PretendOrigin):
         self.name = name
         self.encoders = defaultdict(lambda: Encoder(started_at))
         self.links = {}  # "silent" or "503", by the zone with which the name of a node begins
-        self.otherwise = self._respond
+        self.round_trip_s = 0.0
+        self.otherwise = self._respond_with_delay
 
     def requests(self, stream=""):
         return sum(count for path, count in self.counts.items() if path.startswith(f"/{stream}"))
+
+    async def _respond_with_delay(self, request):
+        await asyncio.sleep(self.round_trip_s / 2)
+        response = await self._respond(request)
+        await asyncio.sleep(self.round_trip_s / 2)
+        return response
 
     async def _respond(self, request):
         link = self.links.get(request.headers["Via"].split()[-1].partition("-")[0])

@@ -366,3 +366,19 @@ async def test_many_moves_leave_room_for_the_orders_of_operators(start_zones, pa
     await asyncio.sleep(10)
     assert (len(announced(node)), node.streams.not_announced, len(moves_of(node))) == (4, 6, 10)
     assert {one.sources[-1] for one in viewers} == {"b"}
+
+
+@pytest.mark.parametrize("count", [2, 3])
+async def test_viewers_do_not_get_the_404_of_a_backup_without_the_stream(
+    start_zones, packagers, watch, count
+):
+    """The primary fails for a moment. They get the playlist of a third origin, or else the stale one."""
+    [node] = await start_zones(["west"], origins_of(*packagers[:count]))
+    packagers[1].encoders["hls"].status = 404
+    viewer = watch(node, "hls")
+    await asyncio.sleep(5)
+    packagers[0].encoders["hls"].status = 503
+    await asyncio.sleep(SEGMENT_S)
+    packagers[0].encoders["hls"].recover()
+    await asyncio.sleep(2 * SEGMENT_S)
+    viewer.assert_undisturbed(3 * SEGMENT_S)

@@ -49,9 +49,7 @@ class Failure(StrEnum):
     NO_RANGES = "no_ranges"
     TRUNCATED = "truncated"  # a playlist that is cut off or empty, or an empty live segment
     NOT_MEDIA = "not_media"  # an error page with status 200
-    NOT_ALIGNED = (
-        "not_aligned"  # the origin of a stream fails, and it is too early to move to one with other numbers
-    )
+    NOT_ALIGNED = "not_aligned"  # the origin of a stream fails, and the next lacks it or has other numbers
     # Of other nodes
     STRANGER = "stranger"  # it does not accept this node as a member
     OLD_VERSION = "old_version"  # it ignores queries

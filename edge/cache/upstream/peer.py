@@ -166,9 +166,8 @@ class Peers:
             failure = Failure.PURGED
         else:
             stream, origin, _ = source_in(headers)
-            is_listed = (
-                LISTED_HEADER in headers if origin else fetch.is_listed
-            )  # earlier versions say neither
+            # Earlier versions send neither field.
+            is_listed = LISTED_HEADER in headers if origin else fetch.is_listed
             response = replace(response, headers=_with_lifetime(headers), age_s=age_s)
             response = replace(response, origin=origin, stream=stream, is_listed=is_listed)
             return read_content(fetch, response, self._clock())

@@ -70,7 +70,8 @@ class PlaylistFetcher:
         if response is None:
             return await run.ask(run.choose())
         self._streams.decide(run.watch, run.origins)
-        if response.origin == run.watch.current and run.watch.is_overdue(run.clock()):
+        may_find_better = response.origin == run.watch.current or run.watch.would_confuse(response.origin)
+        if may_find_better and run.watch.is_overdue(run.clock()):
             await self._check_soon(run)
         else:
             self._start_check(run)

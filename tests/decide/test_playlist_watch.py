@@ -1,0 +1,63 @@
+"""Decisions that depend on the exact order of the origins' answers. tests/encoders has whole nodes."""
+
+import pytest
+
+from edge.decide.playlist_watch import PlaylistWatch
+from edge.decide.timelines import Timeline
+
+ORIGINS = ("a", "b", "c")
+
+
+def answer(watch, now, **ends):
+    for origin, end in ends.items():
+        watch.on_answer(origin, Timeline(end, is_live=True), now)
+
+
+def serve(watch, now, origin, end):
+    watch.on_served(origin, Timeline(end, is_live=True), now, from_peer=False)
+
+
+def decide(watch, now):
+    move = watch.decide(ORIGINS, None, now, now, is_own=False)
+    return move and (move.to, move.aligned)
+
+
+@pytest.fixture
+def watch():
+    """At second 0, the current origin has 100 segments of 2 s."""
+    watch = PlaylistWatch("/live/index.m3u8")
+    watch.choose(ORIGINS, None, 0.0)
+    answer(watch, 0.0, a=100)
+    return watch
+
+
+def test_an_origin_that_has_answered_just_before_it_was_late_is_asked_again(watch):
+    answer(watch, 2.25, a=100)
+    assert watch.begin_check(ORIGINS, None, 2.31) == ["a", "b", "c"]
+
+
+def test_viewers_do_not_wait_for_an_origin_that_goes_on_behind_them(watch):
+    serve(watch, 0.0, "a", 100)
+    answer(watch, 2.5, a=100, b=101)
+    answer(watch, 4.5, b=102)
+    serve(watch, 4.5, "b", 102)
+    answer(watch, 5.5, a=101)
+    assert watch.choose(ORIGINS, None, 5.5) == "b"
+    assert decide(watch, 5.5) == ("b", True)
+
+
+@pytest.mark.parametrize(("end", "move"), [(102, ("c", True)), (101, ("b", False))])
+def test_other_numbers_are_accepted_only_if_no_aligned_origin_advances(watch, end, move):
+    serve(watch, 0.0, "a", 100)
+    answer(watch, 2.5, a=100, b=7, c=101)
+    answer(watch, 3.5, a=100, b=8, c=101)
+    assert decide(watch, 3.5) is None
+    answer(watch, 5.0, a=100, b=8, c=end)
+    assert decide(watch, 5.0) == move
+
+
+@pytest.mark.parametrize(("end", "aligned"), [(101, True), (500, False)])
+def test_a_node_that_has_served_nothing_compares_the_origins(watch, end, aligned):
+    answer(watch, 2.5, a=100, b=end)
+    answer(watch, 4.5, a=100, b=end + 1)
+    assert decide(watch, 4.5) == ("b", aligned)
