@@ -84,7 +84,7 @@ class PlaylistWatch:
         seen = self._sightings.get(origin)
         if origin == self.current or not (seen and (self.served.timeline or _UNKNOWN).is_live):
             return False
-        if seen.problem is Reason.GONE:
+        if seen.has_nothing:
             return True
         return seen.timeline is not None and not self.served.can_continue(seen.timeline, seen.seen_at)
 
@@ -143,7 +143,8 @@ class PlaylistWatch:
             return Move(self.current, usual, reason, self.path, since, reason is not Reason.RESTARTED)
         if not (move and is_own and move.playlist == self.path):
             return None
-        if now - self._bad_at.get(usual, -math.inf) >= RETURN_S and home.level_checks >= _LEVEL_CHECKS:
+        sound_s = home.seen_at - self._bad_at.get(usual, -math.inf)
+        if sound_s >= RETURN_S and home.level_checks >= _LEVEL_CHECKS:
             return replace(move, to="", left=move.to, aligned=True)
         return None if move.aligned else replace(move, aligned=True)
 
@@ -157,14 +158,15 @@ class PlaylistWatch:
     def _leave(
         self, seen: Sighting, reason: Reason, origins: Sequence[str], now: float, wall: float
     ) -> Move | None:
-        """Leave the current origin, if it is dead and another one advances."""
+        """Leave the current origin, if it is dead and one of those that disturb viewers least advances."""
         live = [pair for pair in self._others(origins, now) if pair[1].is_live]
-        best = [pair for pair in live if self._is_aligned(pair[1], seen)] or live
+        fitting = [pair for pair in live if self._is_aligned(pair[1], seen)]
+        best = [pair for pair in fitting if pair[1].level_checks] or fitting or live
         # After an outage of both, the other may only have been asked first.
         proven = [pair for pair in best if pair[1].proven_at <= seen.seen_at + _JUST_SEEN_S]
         if not proven or not self._is_dead(seen):
             return None
-        name, other = min(proven, key=lambda pair: not pair[1].level_checks)
+        name, other = proven[0]
         left, aligned = self.current, self._is_aligned(other, seen)
         if reason is not Reason.FAILING and may_have_own_numbers(other.timeline or _UNKNOWN, self._timeline):
             aligned = False  # the encoder itself has failed, so what advances is no late copy of its stream
@@ -173,7 +175,7 @@ class PlaylistWatch:
         return Move(name, left, reason, self.path, round(wall - now + seen.good_at, 1), aligned)
 
     def _is_aligned(self, other: Sighting, current: Sighting) -> bool:
-        """Whether an origin continues what viewers have. Before a fill has ended, the current origin stands for that."""
+        """Whether an origin continues what viewers have. If they have nothing yet, the current origin counts."""
         if self.served.timeline:
             return other.problem is None
         if not (other.timeline and current.timeline):
@@ -231,7 +233,6 @@ class PlaylistWatch:
         seen = self._sightings.get(self.current)
         if seen is None or not seen.trouble or not self._is_recent(seen, now):
             return ""
-        has_nothing = seen.problem in (Reason.GONE, Reason.FAILING)
         ranked: list[tuple[int, str]] = []
         for name, other in self._others(origins, now):
             if other.timeline is None:
@@ -242,7 +243,7 @@ class PlaylistWatch:
                 ranked.append((0 if other.level_checks else 1, name))
             elif has_ended and self._is_dead(seen) and continues(other.timeline, self._timeline, CHECK_MAX_S):
                 ranked.append((2, name))
-            elif other.problem is None and has_nothing:
+            elif other.problem is None and seen.has_nothing:
                 ranked.append((3, name))
         return min(ranked, key=lambda pair: pair[0], default=(0, ""))[1]
 

@@ -85,6 +85,11 @@ class Sighting:
         return self.is_live and self.proven_at == math.inf
 
     @property
+    def has_nothing(self) -> bool:
+        """Whether its latest answer had no playlist."""
+        return self.problem in (Reason.GONE, Reason.FAILING)
+
+    @property
     def trouble(self) -> Reason | None:
         """What is wrong with it, if anything."""
         return self.problem or (Reason.FROZEN if self.is_standing else None)

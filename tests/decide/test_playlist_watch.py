@@ -56,6 +56,15 @@ def test_other_numbers_are_accepted_only_if_no_aligned_origin_advances(watch, en
     assert decide(watch, 5.0) == move
 
 
+def test_a_stream_does_not_move_to_an_origin_that_lags_if_another_one_is_level(watch):
+    serve(watch, 0.0, "a", 100)
+    answer(watch, 2.5, a=100, b=98, c=101)
+    answer(watch, 3.5, a=100, b=99, c=101)
+    assert decide(watch, 3.5) is None
+    answer(watch, 4.5, a=100, b=99, c=102)
+    assert decide(watch, 4.5) == ("c", True)
+
+
 @pytest.mark.parametrize(("end", "aligned"), [(101, True), (500, False)])
 def test_a_node_that_has_served_nothing_compares_the_origins(watch, end, aligned):
     answer(watch, 2.5, a=100, b=end)

@@ -382,3 +382,15 @@ async def test_viewers_do_not_get_the_404_of_a_backup_without_the_stream(
     packagers[0].encoders["hls"].recover()
     await asyncio.sleep(2 * SEGMENT_S)
     viewer.assert_undisturbed(3 * SEGMENT_S)
+
+
+async def test_a_blocking_reload_leaves_a_second_frozen_origin_too(start_zones, packagers, watch):
+    [node] = await start_zones(["west"], origins_of(*packagers))
+    viewer = watch(node, "ll")
+    await asyncio.sleep(5.2)
+    for one in packagers[:2]:
+        one.encoders["ll"].freeze()
+    packagers[0].encoders["ll"].status = 404
+    await asyncio.sleep(10)
+    viewer.assert_undisturbed(2 * WAIT_MAX_S["ll"])
+    assert viewer.sources[-1] == "c"

@@ -66,9 +66,7 @@ class PlaylistFetcher:
         if len(run.origins) < 2:
             run.watch.current = run.origins[0]
             return await run.ask(run.origins[0])
-        response = await self._ask_while_chosen(run, run.choose())
-        if response is None:
-            return await run.ask(run.choose())
+        response = await self._ask_chosen(run)
         self._streams.decide(run.watch, run.origins)
         may_find_better = response.origin == run.watch.current or run.watch.would_confuse(response.origin)
         if may_find_better and run.watch.is_overdue(run.clock()):
@@ -77,12 +75,18 @@ class PlaylistFetcher:
             self._start_check(run)
         if (better := run.choose()) != response.origin and better not in run.failed:
             with suppress(UpstreamError):
-                response, worse = await run.ask(better), response
+                response, worse = await self._ask_chosen(run), response
                 worse.discard()
         if run.watch.would_confuse(response.origin):
             response.discard()
             raise UpstreamError(Failure.NOT_ALIGNED)
         return response
+
+    async def _ask_chosen(self, run: "_Run") -> UpstreamResponse:
+        """The response of the chosen origin. The choice may change until the deadline of the fill."""
+        while True:
+            if response := await self._ask_while_chosen(run, run.choose()):
+                return response
 
     async def _ask_while_chosen(self, run: "_Run", name: str) -> UpstreamResponse | None:
         """The response; None if the origin holds a blocking reload, and another one is chosen meanwhile."""
