@@ -96,7 +96,7 @@ class Sighting:
 
     def on_answer(self, timeline: Timeline, served: Served, unmodified_s: float, *, is_current: bool) -> None:
         """It had a version at `seen_at`. `unmodified_s` is what its header says; it counts for the first one only."""
-        advanced_at = self.advanced_at
+        advanced_at, failure = self.advanced_at, self.problem if self.has_nothing else None
         was_live = any(one and one.is_live for one in (self.timeline, served.timeline))
         is_progress = self._advance(timeline, unmodified_s)
         if self.is_standing:
@@ -107,7 +107,10 @@ class Sighting:
             self.problem = None if served.can_continue(timeline, self.seen_at) else Reason.RESTARTED
         is_behind = served.timeline is not None and served.timeline.is_after(timeline)
         if is_current and is_behind and not self.problem:
-            self.advanced_at = advanced_at  # viewers have more from another origin, so they gain nothing
+            self.advanced_at, self.problem = (
+                advanced_at,
+                failure,
+            )  # viewers have more, so it has not recovered
         elif is_progress and not self.problem:
             self.good_at = self.advanced_at
         self.level_checks = 0 if is_behind else self.level_checks + 1

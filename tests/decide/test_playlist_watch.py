@@ -3,6 +3,7 @@
 import pytest
 
 from edge.decide.playlist_watch import PlaylistWatch
+from edge.decide.stream_moves import Reason
 from edge.decide.timelines import Timeline
 
 ORIGINS = ("a", "b", "c")
@@ -44,6 +45,14 @@ def test_viewers_do_not_wait_for_an_origin_that_goes_on_behind_them(watch):
     answer(watch, 5.5, a=101)
     assert watch.choose(ORIGINS, None, 5.5) == "b"
     assert decide(watch, 5.5) == ("b", True)
+
+
+@pytest.mark.parametrize(("end", "chosen"), [(97, "b"), (100, "a")])
+def test_an_origin_has_recovered_once_it_has_what_viewers_have(watch, end, chosen):
+    serve(watch, 0.0, "a", 100)
+    watch.on_problem("a", Reason.FAILING, 0.5)
+    answer(watch, 1.0, a=end, b=100)
+    assert watch.choose(ORIGINS, None, 1.0) == chosen
 
 
 @pytest.mark.parametrize(("end", "move"), [(102, ("c", True)), (101, ("b", False))])

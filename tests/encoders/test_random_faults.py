@@ -12,7 +12,8 @@ from edge.decide.playlist_watch import CHECK_MAX_S
 from encoders.conftest import origins_of
 from encoders.packager import RENDITIONS, SEGMENT_S
 
-RUNS = int(os.environ.get("ORIGIN_FAULT_RUNS", "6"))
+RUNS = int(os.environ.get("ORIGIN_FAULT_RUNS", "3"))  # one for each format; `make swarm` makes more
+FIRST_SEED = RUNS * int(os.environ.get("TEST_SEED", "0"))
 STEPS = 10
 FAULTS = ("freeze", "freeze one", "lose", "fail", "lag", "restart")
 LAG_MAX_S = 7
@@ -46,7 +47,7 @@ def assert_undisturbed(viewers, wait_max_s, history):
         assert viewer.waited_s <= wait_max_s, history
 
 
-@pytest.fixture(params=range(RUNS))
+@pytest.fixture(params=range(FIRST_SEED, FIRST_SEED + RUNS))
 async def scene(request, start_zones, packagers, watch):
     """Random numbers, origins, a stream, and its viewers at two nodes."""
     rng = random.Random(seed := request.param)
