@@ -26,8 +26,9 @@ def pytest_addoption(parser):
 
 
 def pytest_ignore_collect(collection_path, config):
-    """`make test` need not import browsers and Helm."""
-    return (config.option.suite == "test" and collection_path in _MARKERS) or None
+    """`make test` and `make sim` need not import browsers and Helm."""
+    suite = config.option.suite
+    return (suite in ("test", "sim") and _MARKERS.get(collection_path, suite) != suite) or None
 
 
 def pytest_itemcollected(item):

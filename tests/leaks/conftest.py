@@ -45,12 +45,11 @@ def layout(request):
 
 
 @pytest.fixture(params=BACKENDS)
-async def deploy(request, layout, rng, origin, running, http, tmp_path, monkeypatch):
+async def deploy(request, layout, rng, origin, running, http, tmp_path):
     """Starts a deployment, with `rules` in each service and more `tables` in their file.
 
     `paid` replaces `signing = true`; viewers then name their addresses as a proxy does.
     """
-    monkeypatch.setenv("LOOK_EVERY_S", "0.1")  # of nginx.sh
     async with AsyncExitStack() as stack:
 
         async def deploy(rules="", tables="", paid=""):

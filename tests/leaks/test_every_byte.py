@@ -96,9 +96,8 @@ def settings_for(folder, signer, signing, rule):
     ),
 )
 async def test_a_player_that_follows_its_uris_gets_every_byte(
-    backend, signing, steering, rule, proxy, address, origin, running, http, tmp_path, monkeypatch
+    backend, signing, steering, rule, proxy, address, origin, running, http, tmp_path
 ):
-    monkeypatch.setenv("LOOK_EVERY_S", "0.1")  # of nginx.sh
     catalogue, signer = Catalogue(origin, "/out" if rule == "hosts" else ""), Signer(tmp_path)
     settings = settings_for(tmp_path, signer, signing, rule) | {
         "cache__origin": origin.url,
