@@ -33,5 +33,5 @@ async def test_old_nodes_keep_and_acknowledge_a_move(released, packagers, watch)
         await until(has_reached_both)
         await until(lambda: viewer.sources[-1] == "b")
         viewer.assert_undisturbed()
-        viewer.has_ended = True
+        viewer.leave()
         await asyncio.sleep(2 * viewer.every_s)
