@@ -55,7 +55,8 @@ class Running:
     async def stop(self, name):
         """Stop a node gracefully, as SIGTERM does."""
         self._stops[name].set()
-        await asyncio.wait_for(self.tasks[name], PATIENCE_S)
+        # Only `crash` cancels a node: a second cancellation would interrupt it while it closes its sockets.
+        await asyncio.wait_for(asyncio.shield(self.tasks[name]), PATIENCE_S)
 
     async def crash(self, name):
         """Stop a node without leaving the cluster."""
