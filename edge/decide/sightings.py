@@ -106,11 +106,8 @@ class Sighting:
         else:
             self.problem = None if served.can_continue(timeline, self.seen_at) else Reason.RESTARTED
         is_behind = served.timeline is not None and served.timeline.is_after(timeline)
-        if is_current and is_behind and not self.problem:
-            self.advanced_at, self.problem = (
-                advanced_at,
-                failure,
-            )  # viewers have more, so it has not recovered
+        if is_current and is_behind and not self.problem:  # viewers have more, so it has not recovered
+            self.advanced_at, self.problem = advanced_at, failure
         elif is_progress and not self.problem:
             self.good_at = self.advanced_at
         self.level_checks = 0 if is_behind else self.level_checks + 1

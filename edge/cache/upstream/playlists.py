@@ -111,7 +111,8 @@ class PlaylistFetcher:
                 await asyncio.sleep(wait_s + 0.001)
             self._start_check(run)
             if checked := self._checked.get(run.watch):
-                await asyncio.wait_for(checked.wait(), _WAIT_MAX_S)
+                async with asyncio.timeout(_WAIT_MAX_S):
+                    await checked.wait()
 
     def _start_check(self, run: "_Run") -> None:
         watch = run.watch
