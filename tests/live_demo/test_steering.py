@@ -24,7 +24,8 @@ PLAYER = """<!doctype html><video muted></video><script>LIBRARY</script><script>
 const video = document.querySelector("video");
 const seen = { hosts: [], priorities: [], stalls: 0, errors: [] };
 function play(url) {
-  const hls = new Hls({ liveSyncDurationCount: 3 });
+  const hls = new Hls({ liveSyncDurationCount: 3, startLevel: 0 });
+  hls.on(Hls.Events.MANIFEST_PARSED, () => (hls.autoLevelCapping = 0)); // decoding takes much of a small machine
   hls.on(Hls.Events.STEERING_MANIFEST_LOADED, (_, data) =>
     seen.priorities.push(data.steeringManifest["PATHWAY-PRIORITY"]));
   hls.on(Hls.Events.FRAG_LOADED, (_, data) => seen.hosts.push(new URL(data.frag.url).host));
@@ -101,9 +102,11 @@ async def overloaded(node):
 
     async with http_clients() as clients:
         task = asyncio.create_task(send_requests(clients))
-        yield
-        assert not task.done(), task
-        task.cancel()
+        try:
+            yield
+            assert not task.done(), task
+        finally:
+            task.cancel()
 
 
 def host_of(node):

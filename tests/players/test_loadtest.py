@@ -99,11 +99,10 @@ async def rehearse(installed, folder, url, *options):
     )
     assert not done.stderr
     report = json.loads((folder / "build/drive/final/report.json").read_text())
-    assert (report["errors"], report["failed_starts"]["count"], max(report["series"]["viewers"])) == (
-        {},
-        0,
-        6,
-    )
+    assert (report["errors"], report["failed_starts"]["count"], report["counts"]["sessions"]) == ({}, 0, 6)
+    playing, starting = report["series"]["viewers"], report["series"]["starting"]
+    assert max(playing) > 0
+    assert max(map(sum, zip(playing, starting, strict=True))) == 6  # the last one comes near the end
     assert report["bitrate_kbps"] > 0
     assert 0 < report["hit_ratio"] < 1
     return done.stdout, report

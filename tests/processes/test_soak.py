@@ -31,8 +31,10 @@ def test_short_soak_records_samples_of_all_processes(tmp_path):
     assert report["viewers"]["segments"] > 20
     with (tmp_path / "samples.csv").open(newline="") as file:
         rows = list(csv.DictReader(file))
-    assert {row["node"] for row in rows} == {"mumbai", "delhi", "bangalore", "origin"}
-    assert min(int(row["own_bytes"]) for row in rows) > 10_000_000
+    names = {"mumbai", "delhi", "bangalore", "origin"}
+    assert {row["node"] for row in rows} == names
+    # A sample may show a process that has only just started.
+    assert {row["node"] for row in rows if int(row["own_bytes"]) > 10_000_000} == names
     assert max(int(row["life"]) for row in rows if row["node"] == "bangalore") >= 1  # restarted
     for metric in ("edge_cache_stored_bytes", "edge_gossip_durable_events"):
         assert max(float(row[metric] or 0) for row in rows) > 0

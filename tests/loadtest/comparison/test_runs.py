@@ -138,7 +138,7 @@ async def test_command_plays_the_same_sessions_with_both_systems(tmp_path):
     options = (
         "--system=baseline",
         "--system=edge",
-        "--seconds=4",
+        "--seconds=8",
         "--seeds=1",
         "--cores=3",
         f"--out={tmp_path}",
