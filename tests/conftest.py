@@ -42,6 +42,12 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 gc.set_threshold(20_000)  # otherwise the garbage collector scans all modules and tests again and again
 
 
+def pytest_collection_finish():
+    """A scan of all modules and tests would pause the nodes in this process, and their timeouts could expire."""
+    gc.collect()
+    gc.freeze()
+
+
 @pytest.fixture(autouse=True)
 def _seeded(monkeypatch):
     """Generators without a seed, such as those of nodes in this process, give the same numbers in each run."""
