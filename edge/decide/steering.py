@@ -14,7 +14,7 @@ import functools
 import itertools
 import math
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -192,7 +192,7 @@ class SteeringTable:
         near = self._nodes_in_zone(shard, skipped_before, skipped)
         distances = self._distances(shard.zone, dict(previous.distances) if previous else {})
         elsewhere = self._nodes_elsewhere(shard, distances, skipped_before, skipped_elsewhere)
-        far = list(itertools.islice(elsewhere, count))
+        far = list(itertools.islice(_new_pathways(elsewhere, near), count))
         first = near[: count - 1] if far else near  # one pathway is always in another zone
         order = [*first, *far, *near[len(first) :]]
         if len(order) < count:
@@ -200,8 +200,7 @@ class SteeringTable:
         order = order or self._draining_nodes(shard)
         if not order:
             return None
-        # Several zones may have one address.
-        pathways = tuple(dict.fromkeys(Pathway(node.name, node.member.viewer_url) for node in order[:count]))
+        pathways = tuple(Pathway(node.name, node.member.viewer_url) for node in _new_pathways(order[:count]))
         skipped.full += skipped_elsewhere.full
         answer = SteeringAnswer(
             pathways, self.ttl_s(shard), "", skipped.names(), tuple(sorted(distances.items()))
@@ -349,6 +348,15 @@ def _is_pathway_id(name: str) -> bool:
 
 def _capacity_of(node: NodeView) -> int:
     return max(1, node.load.value.capacity) if node.load else 1
+
+
+def _new_pathways(nodes: Iterable[NodeView], listed: Iterable[NodeView] = ()) -> Iterator[NodeView]:
+    """The nodes, without those whose pathway is listed already: several zones may have one address."""
+    names = {node.name for node in listed}
+    for node in nodes:
+        if node.name not in names:
+            names.add(node.name)
+            yield node
 
 
 def _distance(rtt_ms: float, before: int | None) -> int:

@@ -95,6 +95,11 @@ def test_zones_with_one_address_are_one_pathway():
     assert orders(node("pune-0"), other)[0].nodes == ("pune.example",)
 
 
+def test_zones_with_one_address_leave_room_for_another_address():
+    shared = [views.node(name, zone=name, tags={ZONE_URL_TAG: "https://pune.example"}) for name in "abcd"]
+    assert orders(node("pune-0"), *shared, node("south-0"))[0].nodes == ("pune.example", "south.example")
+
+
 @pytest.mark.parametrize(
     ("own", "other", "weight"),
     [
