@@ -36,7 +36,7 @@ CHART_SETTINGS = {
     "node": {"name", "cluster"},
     "gossip": {"bind", "advertise", "seeds", "keys_file"},
     "identity": {"file"},
-    "public": {"bind", "advertise", "peer_advertise"},
+    "public": {"bind", "advertise", "peer_advertise", "zone_advertise"},
     "admin": {"bind", "advertise", "token_file", "tokens_file", "tls_client_ca_file"},
     "cache": {"backend", "origin", "origins", "services_file", "disk_path", "disk_max_bytes"},
     "nginx": {"folder", "bind", "status_bind", "max_bytes"},
@@ -205,6 +205,13 @@ def list_schema(fields: list[FieldType], most: int) -> dict[str, Any]:
     return {"type": "array", "maxItems": most, "items": items}
 
 
+def map_schema(fields: list[FieldType], most: int) -> dict[str, Any]:
+    """The schema of such tables as a map by their field `name`. `null` removes one."""
+    schemas = {one.name: field_schema(one) for one in fields}
+    name, table = schemas.pop("name"), strict_object(schemas) | {"type": ["object", "null"]}
+    return {"type": "object", "maxProperties": most, "propertyNames": name, "additionalProperties": table}
+
+
 def field_schema(field: FieldType) -> dict[str, Any]:
     """The schema of one setting."""
     found = msgspec.json.schema(field.type)
@@ -232,6 +239,7 @@ def generated() -> dict[Path, str]:
     values["properties"] |= {
         "config": config_schema(),
         "services": list_schema(service_fields(), SERVICES_MAX),
+        "servicesByName": map_schema(service_fields(), SERVICES_MAX),
         "cdns": list_schema(cdn_fields(), CDNS_MAX),
     }
     made = render(values_of(MANIFESTS / "plain-values.yaml"), Where(namespace="edge"))

@@ -25,6 +25,10 @@ annotations:
       image: localhost/edge:0.4.0
     - name: nginx
       image: docker.io/nginxinc/nginx-unprivileged:1.30-alpine
+    - name: haproxy
+      image: docker.io/library/haproxy:3.0-alpine
   artifacthub.io/changes: |
+    - kind: added
+      description: A zone address for the release, and proxies that hide a lost machine from the viewers of an Ingress or a Gateway.
     - kind: changed
       description: The demo's viewers also play if the pods' public addresses cannot be reached from inside the cluster.

@@ -3,7 +3,7 @@
 
 # -- Values that a parent chart shares with all of its subcharts.
 global:
-  # -- Registry for all images. Overrides `image.registry` and `nginx.image.registry`.
+  # -- Registry for all images. Overrides the `registry` of each.
   imageRegistry: ""
   # -- Names of pull secrets, added to `imagePullSecrets`.
   imagePullSecrets: []
@@ -54,6 +54,8 @@ origin:
 # -- Services with hosts, paths, origins and rules of their own, each with the fields of `[[services]]`. Changes apply
 # within two minutes and restart nothing.
 services: []
+# -- More services, as a map from the name to the other fields. Helm merges maps of several values files, but replaces lists.
+servicesByName: {}
 # -- Other CDNs, to which pods redirect viewers, for example when they are full; with the fields of `[[cdns]]`.
 # Changes apply as for `services`.
 cdns: []
@@ -134,7 +136,10 @@ admin:
 public:
   # -- TCP port of the container.
   port: 7780
-  # -- How viewers reach the pod they are redirected to. `podIP`: by the pod's address, inside the cluster only. `template`:
+  # -- The zone address: the URL of the Ingress, Gateway or load balancer that leads to all pods of this release. Viewers
+  # stay there, and no segment is redirected. Default: viewers are redirected to single pods.
+  zoneUrl: ""
+  # -- How viewers reach a single pod, without `zoneUrl`. `podIP`: by the pod's address, inside the cluster only. `template`:
   # by a name for each pod, with a Service for each. `hostPort`: by a port on the pod's node.
   advertise: podIP
   # -- URL for `advertise: template`. Must contain {pod} or {ordinal}; can also contain {namespace}, {node} and {hostIP}.
@@ -258,7 +263,7 @@ rbac:
   create: true
 
 service:
-  # -- Type of the client Service, which receives the first request of each viewer.
+  # -- Type of the client Service, which leads to all ready pods.
   type: ClusterIP
   # -- Port.
   port: 80
@@ -308,6 +313,44 @@ httpRoute:
   hostnames: []
   # -- Also create an HTTPRoute for each pod, with the host name in `public.template`.
   pods: false
+
+# HAProxy on the machines of the controller. It sends no requests to pods that it cannot reach, and repeats those that fail.
+proxy:
+  # -- Run the proxies, if there is an Ingress or an HTTPRoute. These lead to them once `public.zoneUrl` is set.
+  enabled: false
+  image:
+    # -- Registry.
+    registry: docker.io
+    # -- Name of the image: HAProxy 2.6 or newer, with SIGUSR1 as its stop signal.
+    repository: library/haproxy
+    # -- Tag.
+    tag: 3.0-alpine
+    # -- Digest, `sha256:…`. Overrides the tag.
+    digest: ""
+    # -- Always, IfNotPresent or Never.
+    pullPolicy: IfNotPresent
+  # -- Machines that get a proxy. It must select all on which the controller can run. Default: all.
+  nodeSelector: {}
+  # -- Tolerations; use those of the controller.
+  tolerations: []
+  # -- TCP port at which pods tell the proxies their weight, and that they drain.
+  agentPort: 7783
+  # -- Connections that one proxy accepts, if its limit of open files is twice as high. Each request in progress needs one,
+  # and up to 48Ki of memory.
+  maxConnections: 20000
+  # -- Annotations of the proxies' Service, for example those that make your controller connect to its address.
+  serviceAnnotations: {}
+  # -- Annotations of the proxies' pods.
+  podAnnotations: {}
+  # -- Resources. All media of a machine's controller passes through its proxy.
+  resources:
+    requests:
+      cpu: 100m
+      memory: 128Mi
+      ephemeral-storage: 16Mi
+    limits:
+      memory: 1Gi
+      ephemeral-storage: 64Mi
 
 autoscaling:
   # -- Create an autoscaler, which then controls the number of pods.
@@ -494,6 +537,9 @@ hostAliases: []
 extraEnv: []
 # -- Environment variables from ConfigMaps and Secrets.
 extraEnvFrom: []
+# -- Volumes with files that settings name, as a map from a name to a source such as `{secret: {secretName: keys}}`. The edge
+# container has each at /etc/edge/mounts/<name>, read-only.
+mounts: {}
 # -- Additional volumes.
 extraVolumes: []
 # -- Additional volume mounts of the edge container.

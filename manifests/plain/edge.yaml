@@ -347,7 +347,7 @@ spec:
       protocol: TCP
       appProtocol: http
 ---
-# For the first request of a viewer, which is then redirected to one pod. Ready pods only.
+# For viewers: all their requests with a zone address, else their playlists. Ready pods only.
 apiVersion: v1
 kind: Service
 metadata:
@@ -712,7 +712,6 @@ spec:
             - name: http-public
               containerPort: 7780
               protocol: TCP
-          # No readiness probe: the node checks nginx every second and is ready only while nginx answers.
           livenessProbe:
             tcpSocket:
               port: http-public

@@ -1,27 +1,19 @@
 """A private bucket of a real SeaweedFS as the origin."""
 
-import json
 import random
-from contextlib import closing, suppress
-from functools import partial
-from http.client import HTTPConnection
-from pathlib import Path
 from urllib.parse import quote
 
 import pytest
 
 from conformance.conftest import BACKENDS, started
-from edge.demo.reserved_ports import reserve_ports
 from http_client import Viewer, fetch
 from needs import needs
 from nginx.site import Site
-from programs import Process
-from surface.processes import until as until_true
-from wait import PATIENCE_S, until
+from seaweedfs import KEY_ID, SECRET, run_s3
+from wait import until
 
 pytestmark = [pytest.mark.integration, needs("weed"), pytest.mark.xdist_group("seaweedfs")]
 
-KEY_ID, SECRET = "AKIDOFTHETEST", "a/secret+of=the-test"  # may do everything, in all buckets
 ODD_NAMES = ("a b", "a+b", "a%20b", "a%2Fb", "%2e%2e", "मैच", "a=b&c;d,e:f@g$h", "(a)*'!~[b]", "a?b#c")
 FILM = random.Random(1).randbytes(9 << 20)
 OBJECTS = {
@@ -31,45 +23,14 @@ OBJECTS = {
     "other/secret.txt": b"outside the bucket",
     **{f"media/out/{name}.ts": name.encode() for name in ODD_NAMES},
 }
-# Objects are stored with their metadata, because the first volume would take 15 s.
-FLAGS = """-dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -master.peers=none
-    -filer.maxMB=16 -filer.saveToFilerLimit=16000000 -filer.localSocket=filer.sock
-    -s3 -s3.config=s3.json -s3.port.iceberg=0 -s3.localSocket=s3.sock"""
 SERVICES = '[[services]]\nname = "live"\norigins = ["{}"]\norigin_path = "/out"\ns3_keys_file = "{}"\n'
-
-
-def status_of(port, path, method="GET", content=None):
-    """The status of an unsigned request; 0 without a connection."""
-    with suppress(OSError), closing(HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)) as connection:
-        connection.request(method, quote(path), content, {"Content-Type": "video/mp4"})
-        return connection.getresponse().status
-    return 0
 
 
 @pytest.fixture(scope="module")
 def s3(tmp_path_factory):
     """The URL of a server with `OBJECTS`."""
-    folder = tmp_path_factory.mktemp("s3")
-    identity = {
-        "name": "edge",
-        "credentials": [{"accessKey": KEY_ID, "secretKey": SECRET}],
-        "actions": ["Admin"],
-    }
-    (folder / "s3.json").write_text(json.dumps({"identities": [identity]}))
-    names = [f"{part}.port{kind}" for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")]
-    ports = dict(zip(names, reserve_ports(len(names)), strict=True))
-    flags = [*FLAGS.split(), *(f"-{name}={port}" for name, port in ports.items())]
-    server = Process("weed", folder, "weed", "server", *flags, cwd=folder)
-    try:
-        until_true(lambda: status_of(ports["s3.port"], "/") == 403, "SeaweedFS does not start")
-        for name, content in OBJECTS.items():  # its file server takes uploads without a signature
-            upload = partial(status_of, ports["filer.port"], f"/buckets/{name}", "PUT", content)
-            until_true(lambda upload=upload: upload() == 201, f"{name} cannot be uploaded")
-        yield f"http://127.0.0.1:{ports['s3.port']}"
-    finally:
-        server.kill()
-        for name, port in ports.items():  # no flag moves these
-            Path(f"/tmp/seaweedfs-{name.partition('.')[0]}-grpc-{port}.sock").unlink(missing_ok=True)
+    with run_s3(tmp_path_factory.mktemp("s3"), OBJECTS) as url:
+        yield url
 
 
 @pytest.mark.parametrize("backend", BACKENDS)

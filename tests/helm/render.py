@@ -25,7 +25,13 @@ CUSTOM = (  # custom resources that the chart can create
     "gateway.networking.k8s.io/v1/HTTPRoute",
     "keda.sh/v1alpha1/ScaledObject",
 )
-POD_KINDS = ("StatefulSet", "Deployment", "Job", "Pod")
+PAGES = ("README.md", "REFERENCE.md")
+# The documented examples, without those that are alternatives to one of these.
+TOGETHER = [
+    f"{name}.yaml"
+    for name in "signed monitoring gateway paid services bucket geoip keda west satellite persistence".split()  # noqa: SIM905
+]
+POD_KINDS = ("StatefulSet", "DaemonSet", "Deployment", "Job", "Pod")
 # Fields that the kubelet puts into the environment of the pod edge-1.
 POD = {
     "metadata.name": "edge-1",
@@ -64,15 +70,15 @@ def code_blocks(text, language):
     return re.findall(rf"^```{language}\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
 
 
-def documented_files(page):
-    """The values files on a page of the chart, by the name in their first line."""
-    blocks = code_blocks((CHART / page).read_text("utf-8"), "yaml")
+def documented_files():
+    """The values files on the pages of the chart, by the name in their first line."""
+    blocks = code_blocks("".join((CHART / page).read_text("utf-8") for page in PAGES), "yaml")
     return {re.match(r"# (\S+\.yaml)\n", one)[1]: one for one in blocks}
 
 
 def documented_values(*names):
     """The values of some files in the README and the reference, as Helm merges them."""
-    files = documented_files("README.md") | documented_files("REFERENCE.md")
+    files = documented_files()
     return functools.reduce(merged, (yaml.safe_load(files[name]) for name in names))
 
 

@@ -6,18 +6,19 @@ from edge.public.proxies import Proxies
 from helm.render import documented_values, merged, render
 
 RECOMMENDED = documented_values("production.yaml")
-GATEWAY = documented_values("production.yaml", "gateway.yaml")
+POD_NAMES = documented_values("production.yaml", "pods.yaml")
+GATEWAY = documented_values("production.yaml", "pods.yaml", "gateway.yaml")
 DIRECT = documented_values("production.yaml", "direct.yaml")
 
 
 def changed(**values):
-    return merged(RECOMMENDED, values)
+    return merged(POD_NAMES, values)
 
 
 @pytest.mark.parametrize(
     ("values", "port"),
     [
-        (RECOMMENDED, 80),
+        (POD_NAMES, 80),
         (GATEWAY, 80),
         (changed(public={"template": "https://{pod}.example.com:8443"}), 80),
         (changed(public={"tls": {"secretName": "web"}}), 443),
@@ -31,7 +32,7 @@ def test_services_of_pods_have_port_443_only_with_tls(values, port):
 
 def test_there_are_routes_for_kubectl_scale_but_no_spare_load_balancers():
     fixed = {"replicas": 3, "autoscaling": {"enabled": False, "maxReplicas": 8}}
-    made = render(merged(RECOMMENDED, fixed))
+    made = render(merged(POD_NAMES, fixed))
     assert (len(made.all("Service", "pod")), len(made.one("Ingress")["spec"]["rules"])) == (8, 9)
     assert len(render(merged(DIRECT, fixed)).all("Service", "pod")) == 3
 
@@ -40,6 +41,7 @@ def test_there_are_routes_for_kubectl_scale_but_no_spare_load_balancers():
     ("values", "is_trusted", "is_warned"),
     [
         (RECOMMENDED, True, False),
+        (POD_NAMES, True, False),
         (GATEWAY, True, False),
         ({"ingress": {"enabled": True}}, True, False),
         ({}, False, False),
@@ -64,6 +66,7 @@ def test_private_networks_are_trusted_only_if_no_viewer_can_come_from_there(valu
     [
         ({}, 0),
         (RECOMMENDED, 5),
+        (POD_NAMES, 5),
         (DIRECT, 30),
         (changed(config={"node": {"ready_delay_s": 0}}), 0),
         (changed(image={"tag": "0.2.0"}), 0),  # it would refuse the variable
@@ -76,7 +79,7 @@ def test_new_pods_wait_for_what_is_in_front_of_them(values, delay_s):
 def test_variables_of_the_user_override_the_defaults():
     """Those from `extraEnvFrom` lose against variables of the chart, and Helm 4 refuses a second one in `extraEnv`."""
     made, own = (
-        render(RECOMMENDED),
+        render(POD_NAMES),
         {"EDGE_ROUTING_TRUSTED_PROXIES": "10.9.0.0/16", "EDGE_NODE_READY_DELAY_S": "9"},
     )
     assert not own.keys() & made.env.keys()
@@ -99,9 +102,11 @@ def test_the_startup_probe_must_outlast_the_delay():
 @pytest.mark.parametrize(
     ("values", "urls"),
     [
-        (RECOMMENDED, "https://live.example.com"),
+        (POD_NAMES, "https://live.example.com"),
         (GATEWAY, "https://live.example.com"),
         (DIRECT, ""),
+        (documented_values("production.yaml", "gateway.yaml"), "https://live.example.com"),
+        (documented_values("production.yaml", "pune.yaml"), "https://pune.edge.example.com"),
         (changed(public={"template": "https://{pod}.example.com:30443/"}), "https://live.example.com:30443"),
         ({"ingress": {"enabled": True}}, "http://edge.example.com"),
         (changed(ingress={"hosts": [{"host": "*.a"}, {"host": "b", "paths": [{"path": "/img"}]}]}), ""),

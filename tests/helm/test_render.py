@@ -1,6 +1,7 @@
 """All example values, odd names and common options render valid objects."""
 
 import copy
+import tomllib
 
 import helm_python
 import pytest
@@ -12,11 +13,13 @@ from helm.render import (
     MANIFESTS,
     NEWEST,
     OLDEST,
+    TOGETHER,
     VERSION,
     Where,
     documented_files,
     documented_values,
     example,
+    mounts,
     render,
     values_of,
 )
@@ -40,11 +43,21 @@ def test_example_values_pass_the_linter_and_render_valid_objects(path, kube):
     assert not [one["error"] for one in report["messages"] if one["severity"] > 1] + report["errors"]
 
 
-@pytest.mark.parametrize("name", documented_files("README.md") | documented_files("REFERENCE.md"))
+@pytest.mark.parametrize("name", documented_files())
 def test_the_documented_examples_are_valid(name):
     made = render(documented_values("production.yaml", name))
     assert errors(made) == []
     assert made.config().node.capacity == 5000
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_combined_examples_keep_their_volumes_and_protection(order):
+    made = render(documented_values("production.yaml", *TOGETHER[::order], "west.yaml"))
+    assert errors(made) == []
+    assert {f"mount-{name}" for name in ("signing", "origin", "s3", "geoip")} <= mounts(made.edge).keys()
+    file = made.env["EDGE_CACHE_SERVICES_FILE"].rpartition("/")[2]
+    (service,) = tomllib.loads(made.one("ConfigMap", "node")["data"][file])["services"]
+    assert (service["signing"], service["origins"]) == (True, ["https://packager.example.com"])
 
 
 def test_releases_of_one_cluster_have_their_own_names_and_addresses():
@@ -52,7 +65,7 @@ def test_releases_of_one_cluster_have_their_own_names_and_addresses():
     config = west.config()
     assert (config.node.name, config.gossip.advertise) == ("west-edge-1", "edge-1.west.example.com:7700")
     hosts = [rule["host"] for rule in west.one("Ingress")["spec"]["rules"]]
-    assert config.public.advertise.removeprefix("https://") in hosts
+    assert config.public.zone_advertise.removeprefix("https://") in hosts
 
 
 def test_the_recommended_way_has_no_load_balancer_and_disk_for_its_cache():

@@ -168,7 +168,7 @@ def test_the_chart_sets_all_settings_that_config_does_not_accept():
     values = [
         f"demo.origin.enabled=true,cache.disk=true,public.advertise=template,public.{tls.format('public')}",
         "origin.servers[0].url=http://a,admin.existingSecret=a,admin.tokensKey=b,admin.tls.clientCaKey=d,"
-        f"admin.{tls.format('admin')}",
+        f"admin.{tls.format('admin')},public.zoneUrl=http://a",
     ]
     env = {name for one in values for name in render(one).env}
     owned = runpy.run_path(str(ROOT / ".ci/chart.py"))["CHART_SETTINGS"]

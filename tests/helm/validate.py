@@ -19,7 +19,7 @@ FIELD_PATH = (
     r"metadata\.(name|namespace|uid|(labels|annotations)\['[^']+'\])|spec\.(nodeName|serviceAccountName)"
     r"|status\.(hostIPs?|podIPs?)"
 )
-SELECTING = ("Service", "NetworkPolicy", "PodDisruptionBudget", "StatefulSet", "Deployment")
+SELECTING = ("Service", "NetworkPolicy", "PodDisruptionBudget", "StatefulSet", "DaemonSet", "Deployment")
 VOLUMES = {"configMap", "downwardAPI", "emptyDir", "persistentVolumeClaim", "projected", "secret"}
 
 

@@ -8,11 +8,13 @@ E2E_NFT=1             `nft` here filters what pods send each other. Without it t
 E2E_RELEASED          folder of the earlier versions, whose images the cluster has (.ci/released_image). Without it the
                       tests of updates from them are deselected
 E2E_TRAEFIK_IMAGE     Traefik image. Without it the tests with viewers outside are deselected. They need root,
-                      ffmpeg, and a route to the addresses of Services
+                      `make tools`, the Gateway API in the cluster, and a cluster on this host
+E2E_HAPROXY_IMAGE     HAProxy image, if the cluster cannot pull that of the chart
 E2E_NGINX_IMAGE       nginx image, REGISTRY/NAME:TAG, if the cluster cannot pull that of the chart
 E2E_PROMETHEUS_IMAGE  Prometheus image, if the cluster cannot pull that of the chart
 E2E_GRAFANA_IMAGE     Grafana image or a mock, likewise
 E2E_API_PAUSE_S       how long the API server is paused, seconds (120)
+FAILOVER_RUNS         how often each fault behind Traefik is repeated (1)
 E2E_KEEP=1            keep everything on the cluster after the tests
 """
 
@@ -30,15 +32,17 @@ from kube.faults import Faults
 from kube.live import Live
 from kube.releases import Namespaces, Release
 
-# Autoscaling comes first: its viewers need most of a small machine, and later the shared release runs beside them.
-# Tests that disturb the whole cluster come last.
+# The first ones have viewers that need most of a small machine; from "install" on, the shared release runs too.
+# Other tests that disturb the whole cluster come last.
 ORDER = (
     *(
         "autoscaling",
+        "lost_machines",
+        "examples",
+        "reference",
         "install",
         "chart",
         "quickstart",
-        "examples",
         "lifecycle",
         "advertise",
         "isolation",

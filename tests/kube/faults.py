@@ -1,6 +1,6 @@
 """Faults of machines, the network and the control plane, made by the program that E2E_FAULTS names.
 
-It is called as `PROGRAM stop|start NODE`, `cut ZONE`, `loss ZONE PERCENT`, `heal` (ends cuts and losses) and
+It is called as `PROGRAM stop|start|silence NODE`, `cut ZONE`, `loss ZONE PERCENT`, `heal` (ends the last three) and
 `pause|resume COMPONENT`. NODE is the number at the end of the machine's name.
 """
 
@@ -37,6 +37,10 @@ class Faults:
         finally:
             ready = ["wait", "--for=condition=Ready", f"node/{node}", f"--timeout={RECOVERY_S:.0f}s"]
             kubectl(*ready, timeout_s=RECOVERY_S)
+
+    def silent(self, node):
+        """A machine and its pods answer no packet, as after a loss of power."""
+        return self._fault(("silence", node.rpartition("-")[2]), ("heal",))
 
     def cut(self, zone):
         """Pods of a zone cannot exchange anything with pods of other zones."""

@@ -1,30 +1,32 @@
-"""Runs the commands of the chart's README as they are written."""
+"""Runs the commands of the chart's README and reference as they are written."""
 
 import os
+import re
 import shlex
 import sys
 from pathlib import Path
 
 import yaml
 
-from helm.render import CHART, ROOT, code_blocks, documented_files, merged
+from helm.render import CHART, PAGES, ROOT, code_blocks, documented_files, merged
 from kube.commands import kubectl, run
 from kube.releases import images
 
 SECTIONS = {
     text.partition("\n")[0]: code_blocks(text, "sh")
-    for text in (CHART / "README.md").read_text("utf-8").split("\n## ")
+    for page in PAGES
+    for text in re.split(r"\n###? ", (CHART / page).read_text("utf-8"))
 }
 COMMANDS_S = 600
 
 
 class Reader:
-    """A user with the files of the README in a folder. `helm install` also gets `values`, to scale down."""
+    """A user with the documented files in a folder. `helm install` also gets `values`, to scale down."""
 
     def __init__(self, namespace, folder, values):
         self._folder = folder
         (folder / "helm").symlink_to(ROOT / "helm")
-        for name, text in documented_files("README.md").items():
+        for name, text in documented_files().items():
             (folder / name).write_text(text)
         (folder / "small.yaml").write_text(yaml.safe_dump(merged(images(), values)))
         config = folder / "kubeconfig"
@@ -42,6 +44,7 @@ class Reader:
         """
         return run("bash", "-euo", "pipefail", "-c", f"{start}\n{script}", timeout_s=COMMANDS_S)
 
-    def follow(self, heading, block=0):
-        """Run a block of commands of a section."""
-        return self.run(SECTIONS[heading][block])
+    def follow(self, heading, block=0, values=""):
+        """Run a block of commands of a section; `values` is one more file for its upgrades."""
+        script = SECTIONS[heading][block]
+        return self.run(script.replace("helm upgrade", f"helm upgrade -f {values}") if values else script)

@@ -66,7 +66,11 @@ def images():
         return {"image": {"registry": registry, "repository": repository, "tag": tag}} if tag else {}
 
     monitoring = {"prometheus": image("E2E_PROMETHEUS_IMAGE"), "grafana": image("E2E_GRAFANA_IMAGE")}
-    return {"nginx": image("E2E_NGINX_IMAGE"), "demo": {"monitoring": monitoring}}
+    return {
+        "nginx": image("E2E_NGINX_IMAGE"),
+        "proxy": image("E2E_HAPROXY_IMAGE"),
+        "demo": {"monitoring": monitoring},
+    }
 
 
 @dataclass

@@ -5,7 +5,6 @@ The pods of two releases have node ports for each other. Direct datagrams betwee
 
 import os
 import secrets
-import socket
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -17,6 +16,7 @@ import pytest
 from helm.render import merged
 from kube.commands import apply, get, run, until
 from kube.inside.fetch import fetch
+from kube.outside import local_address
 from kube.releases import SMALL, Release
 from kube.test_install import run_helm_test
 
@@ -93,19 +93,12 @@ def partition(release):
     return release.edge("edge-0", "view")["partition"]
 
 
-def local_address(machine):
-    """The address of this process that the machine reaches."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
-        sock.connect((machine, 9))
-        return sock.getsockname()[0]
-
-
 @contextmanager
 def process_outside(machine, folder):
     """A node that is no pod."""
     (folder / "keys").write_text(RING)
     (folder / "keys").chmod(0o600)
-    host = local_address(machine)
+    host = local_address()
     options = {
         "node-name": "outside",
         "node-cluster": CLUSTER,

@@ -1,4 +1,4 @@
-"""The reference's example of a paid match: countries, a certificate for its host, revocations, and the access log."""
+"""The reference's paid match with TLS in the pods: countries, its own certificate, revocations, and the access log."""
 
 import json
 
@@ -41,12 +41,23 @@ def test_the_example_of_a_paid_match(new_namespace, tmp_path):
         kubectl(*create, "generic", name, *(f"--from-file={one}" for one in files))
     places = "--from-literal=places.csv=network,country\n1.0.0.0/8,IN\n2.0.0.0/8,US\n"
     kubectl(*create, "generic", "edge-signing", f"--from-file=keys.json={signer.file}", places)
-    routing = {"places_file": "/etc/edge/signing/places.csv", "trusted_proxies": ["127.0.0.1"]}
+    routing = {
+        "places_file": "/etc/edge/mounts/signing/places.csv",
+        "geoip_files": [],
+        "trusted_proxies": ["127.0.0.1"],
+    }
     changes = {
         "replicas": 2,
         "demo": {"origin": {"enabled": True}},
         "public": {"tls": {"secretName": "web", "peerName": "edge.example.com", "caKey": "ca.crt"}},
         "config": {"routing": routing},
+        "mounts": {"geoip": None, "tls": {"secret": {"secretName": "live-tls"}}},
+        "servicesByName": {
+            "live": {
+                "tls_cert_file": "/etc/edge/mounts/tls/tls.crt",
+                "tls_key_file": "/etc/edge/mounts/tls/tls.key",
+            }
+        },
     }
     release.install(merged(merged(documented_values("paid.yaml"), SMALL), changes))
     pods = [pod.name for pod in release.pods()]

@@ -1,68 +1,70 @@
-"""Traefik as the ingress controller, and programs outside the cluster that reach it by public names."""
+"""Traefik as the controller of Ingresses and of a Gateway."""
 
-import subprocess
 from collections import Counter
-from contextlib import contextmanager
 
 from kube.commands import apply, get, kubectl
 from kube.releases import READY_S
 
 NAMES = ["live.example.com", *(f"edge-{number}.edge.example.com" for number in range(24))]
+ROUTES = {"ingress": 8443, "gateway": 9443}  # the port of each
+_GATEWAY_API = "gateway.networking.k8s.io"
 _READS = {
-    "": ["services", "secrets", "nodes"],
+    "": ["services", "secrets", "nodes", "namespaces", "configmaps"],
     "discovery.k8s.io": ["endpointslices"],
     "networking.k8s.io": ["ingresses", "ingressclasses"],
 }
 
 
 class Traefik:
-    """Serves the Ingresses of its own namespace with HTTPS.
+    """Serves the Ingresses of its own namespace with HTTPS at one address, and the Gateway `public` at another.
 
     It accepts X-Forwarded-For, as behind a load balancer, so that the viewers of one machine can have many addresses.
+    It runs on the first machine, because in a cluster on one host only that machine has a kube-proxy.
     """
 
-    def __init__(self, namespace, image, folder):
-        self._namespace, self._hosts = namespace, folder / "hosts"
-        apply(*_permissions(namespace), *_workload(namespace, image))
-        kubectl(
-            "wait",
-            "--for=condition=Ready",
-            "pod/traefik",
-            "-n",
-            namespace,
-            "--timeout=120s",
-            timeout_s=READY_S,
-        )
-        self.address = get("services", "-n", namespace, "-l", "app=traefik")[0]["spec"]["clusterIP"]
-        self._hosts.write_text(f"127.0.0.1 localhost\n{self.address} {' '.join(NAMES)}\n")
+    def __init__(self, namespace, image):
+        self._namespace = namespace
+        self.machine = min(one["metadata"]["name"] for one in get("nodes"))
+        apply(*_permissions(namespace), *_gateway(namespace), *_workload(namespace, image, self.machine))
+        ready = ["wait", "--for=condition=Ready", "pod/traefik", "--timeout=120s"]
+        kubectl(*ready, "-n", namespace, timeout_s=READY_S)
+        services = get("services", "-n", namespace, "-l", "app=traefik")
+        self.addresses = {one["metadata"]["name"]: one["spec"]["clusterIP"] for one in services}
 
     def delete(self):
         """Delete what is not in the namespace."""
-        kubectl("delete", "clusterrole,clusterrolebinding,ingressclass", "-l", f"traefik={self._namespace}")
+        kinds = "clusterrole,clusterrolebinding,ingressclass,gatewayclass"
+        kubectl("delete", kinds, "-l", f"traefik={self._namespace}")
 
-    @contextmanager
-    def outside(self, log, *command):
-        """Runs a program on this machine, for which the public names lead to Traefik."""
-        script = 'mount --bind "$0" /etc/hosts && exec "$@"'
-        words = ["unshare", "--mount", "sh", "-c", script, self._hosts, *command]
-        with log.open("w") as output:
-            process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-        try:
-            yield process
-        finally:
-            process.kill()
-            process.wait()
-
-    def statuses(self):
+    def statuses(self, route="ingress"):
         """How many responses had each status, by Traefik's own count."""
         text = kubectl(
             "get", "--raw", f"/api/v1/namespaces/{self._namespace}/pods/traefik:8080/proxy/metrics"
         )
         found = Counter()
         for line in text.splitlines():
-            if line.startswith("traefik_entrypoint_requests_total") and 'entrypoint="websecure"' in line:
+            if line.startswith("traefik_entrypoint_requests_total") and f'entrypoint="{route}"' in line:
                 found[int(line.split('"')[1])] += int(float(line.rpartition(" ")[2]))
         return found
+
+
+def _gateway(namespace):
+    tls = {"certificateRefs": [{"name": "edge-tls"}]}
+    listener = {"name": "https", "protocol": "HTTPS", "port": ROUTES["gateway"], "tls": tls}
+    return [
+        {
+            "apiVersion": f"{_GATEWAY_API}/v1",
+            "kind": "GatewayClass",
+            "metadata": {"name": namespace, "labels": {"traefik": namespace}},
+            "spec": {"controllerName": "traefik.io/gateway-controller"},
+        },
+        {
+            "apiVersion": f"{_GATEWAY_API}/v1",
+            "kind": "Gateway",
+            "metadata": {"name": "public", "namespace": namespace},
+            "spec": {"gatewayClassName": namespace, "listeners": [listener]},
+        },
+    ]
 
 
 def _permissions(namespace):
@@ -70,6 +72,7 @@ def _permissions(namespace):
     rbac = {"apiVersion": "rbac.authorization.k8s.io/v1", "metadata": metadata}
     verbs = ["get", "list", "watch"]
     rules = [{"apiGroups": [group], "resources": kinds, "verbs": verbs} for group, kinds in _READS.items()]
+    rules.append({"apiGroups": [_GATEWAY_API], "resources": ["*"], "verbs": [*verbs, "update"]})
     return [
         {
             "apiVersion": "v1",
@@ -96,7 +99,7 @@ def _permissions(namespace):
     ]
 
 
-def _workload(namespace, image):
+def _workload(namespace, image, machine):
     metadata = {"name": "traefik", "namespace": namespace, "labels": {"app": "traefik"}}
     container = {
         "name": "traefik",
@@ -104,10 +107,11 @@ def _workload(namespace, image):
         "imagePullPolicy": "IfNotPresent",
         "args": [
             "--global.checkNewVersion=false",
-            "--entryPoints.websecure.address=:8443",
-            "--entryPoints.websecure.http.tls=true",
-            "--entryPoints.websecure.asDefault=true",
-            "--entryPoints.websecure.forwardedHeaders.insecure=true",
+            *(f"--entryPoints.{route}.address=:{port}" for route, port in ROUTES.items()),
+            *(f"--entryPoints.{route}.forwardedHeaders.insecure=true" for route in ROUTES),
+            "--entryPoints.ingress.http.tls=true",
+            "--entryPoints.ingress.asDefault=true",
+            f"--providers.kubernetesGateway.namespaces={namespace}",
             f"--providers.kubernetesIngress.namespaces={namespace}",
             "--metrics.prometheus=true",
             "--accessLog.filters.statusCodes=400-599",
@@ -119,8 +123,10 @@ def _workload(namespace, image):
     }
     user = {"runAsNonRoot": True, "runAsUser": 65532, "seccompProfile": {"type": "RuntimeDefault"}}
     pod = {"serviceAccountName": "traefik", "securityContext": user, "containers": [container]}
-    service = {"selector": metadata["labels"], "ports": [{"port": 443, "targetPort": 8443}]}
-    return [
-        {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod},
-        {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": service},
-    ]
+    objects = [{"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod | {"nodeName": machine}}]
+    for route, port in ROUTES.items():
+        spec = {"selector": metadata["labels"], "ports": [{"port": 443, "targetPort": port}]}
+        objects.append(
+            {"apiVersion": "v1", "kind": "Service", "metadata": metadata | {"name": route}, "spec": spec}
+        )
+    return objects

@@ -60,6 +60,8 @@ the number of digits in place of the logarithm. */}}
 {{- include "edge.checkAddresses" . -}}
 {{- include "edge.checkAutoscaling" . -}}
 {{- include "edge.checkServing" . -}}
+{{- include "edge.checkServices" . -}}
+{{- include "edge.checkPersistence" . -}}
 {{- if and $v.monitoring.serviceMonitor.enabled $v.monitoring.podMonitor.enabled -}}
   {{- fail "monitoring.serviceMonitor and monitoring.podMonitor are both enabled, so each pod would be scraped twice: enable only one" -}}
 {{- end -}}
@@ -73,6 +75,11 @@ the number of digits in place of the logarithm. */}}
 {{- if $v.httpRoute.enabled -}}
   {{- include "edge.requireKind" (dict "root" . "api" "gateway.networking.k8s.io/v1" "kind" "HTTPRoute" "from" "the Gateway API" "value" "httpRoute.enabled") -}}
 {{- end -}}
+{{- if and (or $v.public.zoneUrl (include "edge.hasProxy" .)) (not (include "edge.imageIsSince04" .)) -}}
+  {{- fail (printf "public.zoneUrl and proxy.enabled need edge 0.4 or newer, but image.tag is %s: update the image first" $v.image.tag) -}}
+{{- end -}}
+{{- if include "edge.hasProxy" . -}}{{- include "edge.checkProxy" . -}}{{- end -}}
+{{- if $v.public.zoneUrl -}}{{- include "edge.checkZoneUrl" . -}}{{- end -}}
 {{- end -}}
 
 {{/* The time that a pod needs to shut down (edge/app.py): it drains, leaves the cluster, and finishes running requests. */}}
@@ -147,19 +154,37 @@ the number of digits in place of the logarithm. */}}
 {{- end -}}
 {{- end -}}
 
+{{- define "edge.checkZoneUrl" -}}
+{{- $v := .Values -}}
+{{- $url := urlParse $v.public.zoneUrl -}}
+{{- if and $v.public.tls.secretName (eq $url.scheme "http") -}}
+  {{- fail (printf "public.tls.secretName is set, but public.zoneUrl is %s: use https://" $v.public.zoneUrl) -}}
+{{- end -}}
+{{- /* An HTTPRoute without names has those of its Gateway. */ -}}
+{{- $hosts := ternary ($v.httpRoute.hostnames | default (list "*")) list $v.httpRoute.enabled -}}
+{{- range ternary $v.ingress.hosts list $v.ingress.enabled -}}{{- $hosts = append $hosts .host -}}{{- end -}}
+{{- $pattern := join "|" $hosts | replace "." "[.]" | replace "*" ".+" | printf "(?i)^(%s)$" -}}
+{{- if and $hosts (eq $v.service.type "ClusterIP") (not (regexMatch $pattern $url.hostname)) -}}
+  {{- fail (printf "public.zoneUrl is %s, but only %s leads to the pods: change it, or add %s to ingress.hosts or httpRoute.hostnames" $v.public.zoneUrl (join " or " $hosts) $url.hostname) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Kubernetes would refuse the StatefulSet, after Helm has changed other objects. */}}
+{{- define "edge.checkPersistence" -}}
+{{- $name := include "edge.fullname" . -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+  {{- $sizes := list -}}
+  {{- range .spec.volumeClaimTemplates -}}{{- $sizes = append $sizes (include "edge.bytes" .spec.resources.requests.storage) -}}{{- end -}}
+  {{- if ne (join "" $sizes) (ternary (include "edge.bytes" $.Values.cache.volume.size) "" $.Values.cache.persistence.enabled) -}}
+    {{- fail (printf "cache.persistence or cache.volume.size changes the volume claims of the StatefulSet %s, which Kubernetes does not allow: follow REFERENCE.md, \"Turn on persistence\"" $name) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "edge.checkServing" -}}
 {{- $v := .Values -}}
 {{- if and $v.origin.url $v.origin.servers -}}
   {{- fail "origin.url and origin.servers are both set: move the URL into origin.servers" -}}
-{{- end -}}
-{{- range $table := list "services" "cdns" -}}
-  {{- $names := list -}}
-  {{- range get $v $table -}}
-    {{- if has .name $names -}}
-      {{- fail (printf "%s has two entries named %s: give each its own name" $table .name) -}}
-    {{- end -}}
-    {{- $names = append $names .name -}}
-  {{- end -}}
 {{- end -}}
 {{- if and $v.public.tls.secretName $v.demo.viewers.count -}}
   {{- fail "demo.viewers.count is not 0, but the demo viewers do not support TLS: set it to 0, or leave public.tls.secretName empty" -}}
@@ -189,6 +214,10 @@ the number of digits in place of the logarithm. */}}
       {{- fail "autoscaling.type is keda, but there is nothing to scale by: set autoscaling.keda.prometheusUrl, or triggers of your own" -}}
     {{- end -}}
     {{- include "edge.requireKind" (dict "root" . "api" "keda.sh/v1alpha1" "kind" "ScaledObject" "from" "KEDA" "value" "autoscaling.enabled") -}}
+    {{- $hpa := lookup "autoscaling/v2" "HorizontalPodAutoscaler" .Release.Namespace (include "edge.fullname" .) -}}
+    {{- if and $hpa (ne (dig "metadata" "annotations" "validations.keda.sh/hpa-ownership" "" $hpa) "false") -}}
+      {{- fail (printf "KEDA would refuse to replace the autoscaler of an earlier chart: first run kubectl -n %s annotate hpa %s validations.keda.sh/hpa-ownership=false" .Release.Namespace $hpa.metadata.name) -}}
+    {{- end -}}
   {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -27,21 +27,6 @@ not into variables, which would override those of the user. */}}
 {{ end }}
 {{- end -}}
 
-{{/* The TOML file with `services` and `cdns`. It is a separate file so that its changes restart no pod. */}}
-{{- define "edge.services" -}}
-{{- if not (or .Values.services .Values.cdns) }}
-# There are neither services nor other CDNs.
-{{- end }}
-{{- range $table := list "services" "cdns" }}
-{{- range get $.Values $table }}
-[[{{ $table }}]]
-{{- range $name, $value := . }}
-{{ $name }} = {{ toJson $value }}
-{{- end }}
-{{ end }}
-{{- end }}
-{{- end -}}
-
 {{/* An address as it is written in a URL: IPv6 in brackets. */}}
 {{- define "edge.inUrl" -}}
 {{- if eq .root.Values.ipFamily "IPv6" -}}[{{ .address }}]{{- else -}}{{ .address }}{{- end -}}
@@ -57,10 +42,15 @@ not into variables, which would override those of the user. */}}
 {{- if not (regexMatch "^v?0[.][12][.][0-9]" (toString .Values.image.tag)) -}}yes{{- end -}}
 {{- end -}}
 
-{{/* The default of `node.ready_delay_s`, for the Service, load balancer or Ingress in front of a pod; else empty. */}}
+{{/* Likewise for 0.4, which has zone addresses and /v1/ready. */}}
+{{- define "edge.imageIsSince04" -}}
+{{- if not (regexMatch "^v?0[.][123][.][0-9]" (toString .Values.image.tag)) -}}yes{{- end -}}
+{{- end -}}
+
+{{/* The default of `node.ready_delay_s`, for the proxy, load balancer or Ingress in front of a pod; else empty. */}}
 {{- define "edge.defaultReadyDelay" -}}
 {{- $isUnset := kindIs "invalid" ((.Values.config).node).ready_delay_s -}}
-{{- if and $isUnset (eq .Values.public.advertise "template") (include "edge.imageIsSince03" .) -}}5{{- end -}}
+{{- if and $isUnset (or (eq .Values.public.advertise "template") (include "edge.hasProxy" .)) (include "edge.imageIsSince03" .) -}}5{{- end -}}
 {{- end -}}
 
 {{/* URL scheme of the admin port. */}}
@@ -163,6 +153,14 @@ not into variables, which would override those of the user. */}}
 - name: EDGE_PUBLIC_PEER_ADVERTISE
   value: {{ printf "%s://%s:%d" (include "edge.scheme" .) $podIP (int .Values.public.port) | quote }}
 {{- end }}
+{{- with .Values.public.zoneUrl }}
+- name: EDGE_PUBLIC_ZONE_ADVERTISE
+  value: {{ trimSuffix "/" . | quote }}
+{{- end }}
+{{- if include "edge.hasProxy" . }}
+- name: EDGE_PUBLIC_AGENT_BIND
+  value: {{ printf "%s:%d" (include "edge.anyAddress" .) (int .Values.proxy.agentPort) | quote }}
+{{- end }}
 - name: EDGE_ADMIN_BIND
   value: {{ printf "%s:%d" (include "edge.anyAddress" .) (int .Values.admin.port) | quote }}
 - name: EDGE_ADMIN_ADVERTISE
@@ -188,7 +186,7 @@ not into variables, which would override those of the user. */}}
 {{- end }}
 # Always set, so that the first service restarts no pod either.
 - name: EDGE_CACHE_SERVICES_FILE
-  value: /etc/edge/config/services.toml
+  value: /etc/edge/config/{{ include "edge.servicesFile" . }}
 {{- $volume := include "edge.bytes" .Values.cache.volume.size }}
 {{- if .Values.cache.disk }}
 - name: EDGE_CACHE_DISK_PATH
@@ -295,7 +293,7 @@ http://{{ include "edge.fullname" . }}-origin:{{ .Values.demo.origin.port }}
 {{- $urls := list -}}
 {{- range .Values.origin.servers -}}{{- $urls = append $urls .url -}}{{- end -}}
 {{- if not $urls -}}{{- $urls = compact (list (include "edge.originUrl" .)) -}}{{- end -}}
-{{- range .Values.services -}}
+{{- range include "edge.allServices" . | fromJsonArray -}}
   {{- range .origins -}}{{- $urls = append $urls (regexFind "^[^;]+" . | trim) -}}{{- end -}}
 {{- end -}}
 {{ include "edge.portsOf" $urls }}

@@ -10,6 +10,12 @@
 {{ join " and " $names }}
 {{- end -}}
 
+{{/* Annotations of a Service by which Traefik connects to its address, and not to its pods: for an Ingress and a Gateway. */}}
+{{- define "edge.useServiceAddress" -}}
+traefik.ingress.kubernetes.io/service.nativelb: "true"
+traefik.io/service.nativelb: "true"
+{{- end -}}
+
 {{/* `yes` if the values set `routing.trusted_proxies`, even to an empty list. */}}
 {{- define "edge.namesProxies" -}}
 {{- if kindIs "slice" ((.Values.config).routing).trusted_proxies -}}yes{{- end -}}
@@ -38,12 +44,14 @@ Elsewhere a viewer may arrive with the address of a machine of the cluster, and 
 {{- $urls := list -}}
 {{- range $name, $names := $hosts -}}
   {{- $route := get $v $name -}}
-  {{- /* Only the pods' URLs tell which scheme and port a Gateway has. */ -}}
+  {{- /* Only the zone address or the pods' URLs tell which scheme and port a Gateway has. */ -}}
   {{- $form := ternary "https://HOST" "http://HOST" (not (empty $route.tls)) -}}
-  {{- if $route.pods -}}{{- $form = regexReplaceAll "://[^:/]+([^/]*).*" $v.public.template "://HOST${1}" -}}{{- end -}}
-  {{- range ternary $names list (or $route.pods (eq $name "ingress")) -}}
+  {{- $known := $v.public.zoneUrl | default (ternary $v.public.template "" $route.pods) -}}
+  {{- with $known -}}{{- $form = regexReplaceAll "://[^:/]+([^/]*).*" . "://HOST${1}" -}}{{- end -}}
+  {{- range ternary $names list (or (ne $known "") (eq $name "ingress")) -}}
     {{- if not (contains "*" .) -}}{{- $urls = append $urls (replace "HOST" . $form) -}}{{- end -}}
   {{- end -}}
 {{- end -}}
+{{- with $v.public.zoneUrl -}}{{- $urls = append $urls (trimSuffix "/" .) -}}{{- end -}}
 {{ uniq $urls | toJson }}
 {{- end -}}

@@ -15,6 +15,20 @@
   {{- end }}
 {{- end -}}
 
+{{/* The readiness probe of the container with that port. GKE takes the path of its health check from it, and otherwise checks `/`,
+which goes to the origin. Empty without an Ingress, and if the pod could not pass it: with an earlier image, or no capacity. */}}
+{{- define "edge.publicReadiness" -}}
+{{- $hasCapacity := ne (toString ((.Values.config).node).capacity) "0" -}}
+{{- if and .Values.ingress.enabled $hasCapacity (include "edge.imageIsSince04" .) -}}
+readinessProbe:
+  httpGet:
+    path: /v1/ready
+    port: http-public
+    scheme: {{ include "edge.scheme" . | upper }}
+  {{- toYaml .Values.probes.readiness | nindent 2 }}
+{{- end -}}
+{{- end -}}
+
 {{/* `yes` if viewers can use HTTP/3, else empty. */}}
 {{- define "edge.http3" -}}
 {{- if and .Values.nginx.enabled (dig "nginx" "http3" false .Values.config) -}}yes{{- end -}}
@@ -77,7 +91,9 @@
       value: {{ maxf 2 $drain | quote }}
   ports:
     {{- include "edge.publicPort" . | trim | nindent 4 }}
-  # No readiness probe: the node checks nginx every second and is ready only while nginx answers.
+  {{- with include "edge.publicReadiness" . }}
+  {{- . | nindent 2 }}
+  {{- end }}
   livenessProbe:
     tcpSocket:
       port: http-public

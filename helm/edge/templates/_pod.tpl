@@ -108,6 +108,12 @@ topologySpreadConstraints:
               fieldRef:
                 fieldPath: metadata.namespace
 {{- end }}
+{{- range $name, $source := .Values.mounts }}
+{{- with $source }}
+- name: mount-{{ $name }}
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
 {{- with .Values.extraVolumes }}
 {{ toYaml . }}
 {{- end }}
@@ -155,6 +161,28 @@ securityContext:
   {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/* The rule of a NetworkPolicy for the admin port. */}}
+{{- define "edge.adminIngress" -}}
+# Prometheus and `helm test`.
+- ports:
+    - port: {{ int .Values.admin.port }}
+      protocol: TCP
+  from:
+    - podSelector:
+        matchLabels:
+          {{- include "edge.selector" (dict "root" $ "component" "test") | nindent 10 }}
+    {{- with .Values.networkPolicy.scrapeNamespaceLabels }}
+    - namespaceSelector:
+        matchLabels:
+          {{- range $key, $value := . }}
+          {{ $key }}: {{ $value | quote }}
+          {{- end }}
+    {{- end }}
+    {{- with .Values.networkPolicy.adminFrom }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 {{- end -}}
 
 {{- define "edge.dnsPorts" -}}

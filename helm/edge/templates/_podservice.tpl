@@ -14,8 +14,7 @@ drain first. Behind an Ingress or a Gateway, Services cost nothing, so there are
   {{- $_ := set $given "externalDns" false -}}
   {{- $_ = set $given "port" ($given.port | default (ternary 443 80 (ne .Values.public.tls.secretName ""))) -}}
   {{- /* Traefik ignores `publishNotReadyAddresses`, unless it connects to the address of the Service. */ -}}
-  {{- $traefik := dict "traefik.ingress.kubernetes.io/service.nativelb" "true" "traefik.io/service.nativelb" "true" -}}
-  {{- $_ = set $given "annotations" (merge (dict) $given.annotations $traefik) -}}
+  {{- $_ = set $given "annotations" (merge (dict) $given.annotations (include "edge.useServiceAddress" . | fromYaml)) -}}
 {{- end -}}
 {{ toJson $given }}
 {{- end -}}

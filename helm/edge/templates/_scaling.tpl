@@ -15,7 +15,18 @@ has not, Kubernetes resets it to 1. So a release that gets an autoscaler keeps t
   {{- else -}}
     {{- $scaler = lookup "autoscaling/v2" "HorizontalPodAutoscaler" .Release.Namespace $name -}}
   {{- end -}}
-  {{- include "edge.keptReplicas" (dict "pods" $pods "scaler" $scaler "least" $a.minReplicas) -}}
+  {{- if and $scaler (not $pods) -}}
+    {{- /* The StatefulSet was deleted with --cascade=orphan, and the new one adopts its pods. */ -}}
+    {{- $count := int $a.minReplicas -}}
+    {{- range (lookup "v1" "Pod" .Release.Namespace "").items -}}
+      {{- if regexMatch (printf "^%s-[0-9]+$" $name) .metadata.name -}}
+        {{- $count = regexFind "[0-9]+$" .metadata.name | add1 | max $count -}}
+      {{- end -}}
+    {{- end -}}
+    {{- $count -}}
+  {{- else -}}
+    {{- include "edge.keptReplicas" (dict "pods" $pods "scaler" $scaler "least" $a.minReplicas) -}}
+  {{- end -}}
 {{- end -}}
 {{- end -}}
 

@@ -5,8 +5,11 @@ metadata:
 data:
   edge.toml: |
     {{- include "edge.toml" . | trim | nindent 4 | include "edge.trimEmptyLines" }}
-  services.toml: |
+  {{ include "edge.servicesFile" . }}: |
     {{- include "edge.services" . | trim | nindent 4 | include "edge.trimEmptyLines" }}
+  {{- with include "edge.earlierServicesFiles" . | fromJson }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
   {{- if .Values.nginx.enabled }}
   nginx.sh: |
     {{- .Files.Get "files/nginx.sh" | trim | nindent 4 | include "edge.trimEmptyLines" }}

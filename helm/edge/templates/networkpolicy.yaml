@@ -48,24 +48,30 @@ spec:
       from:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-    # Prometheus and `helm test`.
-    - ports:
-        - port: {{ int .Values.admin.port }}
-          protocol: TCP
-      from:
+    {{- if $np.publicFrom }}
+    # Fills from other nodes, and `helm test`.
+    - from:
+        {{- range list "node" "test" }}
         - podSelector:
             matchLabels:
-              {{- include "edge.selector" (dict "root" $ "component" "test") | nindent 14 }}
-        {{- with $np.scrapeNamespaceLabels }}
-        - namespaceSelector:
+              {{- include "edge.selector" (dict "root" $ "component" .) | nindent 14 }}
+        {{- end }}
+      ports:
+        - port: {{ int .Values.public.port }}
+          protocol: TCP
+    {{- end }}
+    {{- if include "edge.hasProxy" . }}
+    - from:
+        - podSelector:
             matchLabels:
-              {{- range $key, $value := . }}
-              {{ $key }}: {{ $value | quote }}
-              {{- end }}
+              {{- include "edge.selector" (dict "root" $ "component" "proxy") | nindent 14 }}
+      ports:
+        {{- range list .Values.public.port .Values.proxy.agentPort }}
+        - port: {{ int . }}
+          protocol: TCP
         {{- end }}
-        {{- with $np.adminFrom }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+    {{- end }}
+    {{- include "edge.adminIngress" . | nindent 4 }}
     {{- with $np.extraIngress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

@@ -1,4 +1,6 @@
 {{- $name := include "edge.fullname" . -}}
+{{- $backend := dict "name" $name "port" .Values.service.port -}}
+{{- if include "edge.usesProxy" . -}}{{- $backend = dict "name" (include "edge.proxyName" .) "port" 80 -}}{{- end -}}
 {{- with .Values.ingress }}
 {{- if .enabled }}
 apiVersion: networking.k8s.io/v1
@@ -23,7 +25,7 @@ spec:
             pathType: {{ .pathType | default "Prefix" }}
             backend:
               service:
-                name: {{ $name | quote }}
+                name: {{ $backend.name | quote }}
                 port:
                   name: http-public
           {{- end }}
@@ -63,8 +65,8 @@ spec:
             type: PathPrefix
             value: /
       backendRefs:
-        - name: {{ $name | quote }}
-          port: {{ int $.Values.service.port }}
+        - name: {{ $backend.name | quote }}
+          port: {{ int $backend.port }}
 {{- $route := . }}
 {{- range ternary (include "edge.podAddresses" $ | fromJsonArray) list .pods }}
 ---

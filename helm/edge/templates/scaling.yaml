@@ -19,7 +19,9 @@ spec:
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
-  {{- $metadata | nindent 2 }}
+  {{- /* In a change to KEDA, Helm creates the ScaledObject before it deletes this. KEDA's webhook would refuse that. */}}
+  {{- $own := dict "validations.keda.sh/hpa-ownership" "false" }}
+  {{- include "edge.metadata" (dict "root" $ "name" $name "component" "node" "own" $own) | nindent 2 }}
 spec:
   scaleTargetRef:
     apiVersion: apps/v1

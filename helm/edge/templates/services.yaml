@@ -25,11 +25,16 @@ spec:
       protocol: TCP
       appProtocol: http
 ---
-# For the first request of a viewer, which is then redirected to one pod. Ready pods only.
+# For viewers: all their requests with a zone address, else their playlists. Ready pods only.
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "edge.metadata" (dict "root" $ "name" $name "component" "public" "own" .Values.service.annotations) | nindent 2 }}
+  {{- $own := .Values.service.annotations }}
+  {{- if and (eq .Values.service.type "LoadBalancer") (eq .Values.service.externalTrafficPolicy "Cluster") (include "edge.imageIsSince04" .) }}
+  {{- /* Because of `appProtocol`, Azure would check `/`, which goes to the origin. */}}
+  {{- $own = merge (dict) $own (dict "service.beta.kubernetes.io/azure-load-balancer-health-probe-request-path" "/v1/ready") }}
+  {{- end }}
+  {{- include "edge.metadata" (dict "root" $ "name" $name "component" "public" "own" $own) | nindent 2 }}
 spec:
   type: {{ .Values.service.type }}
   {{- if ne .Values.service.type "ClusterIP" }}

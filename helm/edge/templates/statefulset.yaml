@@ -81,6 +81,11 @@ spec:
             - name: http-admin
               containerPort: {{ int .Values.admin.port }}
               protocol: TCP
+            {{- if include "edge.hasProxy" . }}
+            - name: tcp-agent
+              containerPort: {{ int .Values.proxy.agentPort }}
+              protocol: TCP
+            {{- end }}
             {{- if not .Values.nginx.enabled }}
             {{- include "edge.publicPort" . | trim | nindent 12 }}
             {{- end }}
@@ -102,6 +107,9 @@ spec:
               scheme: HTTPS
               {{- end }}
             {{- toYaml .Values.probes.startup | nindent 12 }}
+          {{- with and (not .Values.nginx.enabled) (include "edge.publicReadiness" .) }}
+          {{- . | nindent 10 }}
+          {{- else }}
           readinessProbe:
             httpGet:
               path: /readyz
@@ -110,6 +118,7 @@ spec:
               scheme: HTTPS
               {{- end }}
             {{- toYaml .Values.probes.readiness | nindent 12 }}
+          {{- end }}
           livenessProbe:
             httpGet:
               path: /healthz
@@ -157,8 +166,8 @@ spec:
               mountPath: /var/run/secrets/kubernetes.io/serviceaccount
               readOnly: true
             {{- end }}
-            {{- with .Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
+            {{- with include "edge.userMounts" . }}
+            {{- trim . | nindent 12 }}
             {{- end }}
         {{- if .Values.nginx.enabled }}
         {{- include "edge.nginx" . | trim | nindent 8 }}

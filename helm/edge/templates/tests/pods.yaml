@@ -111,7 +111,7 @@ spec:
   egress:
     - ports:
         {{- include "edge.dnsPorts" . | trim | nindent 8 }}
-    {{- if or (eq .Values.public.advertise "template") .Values.ingress.enabled }}
+    {{- if or (eq .Values.public.advertise "template") .Values.ingress.enabled .Values.public.zoneUrl }}
     # Public addresses. A policy sees the port of the controller's pod, which is not known here.
     - ports:
         - protocol: TCP

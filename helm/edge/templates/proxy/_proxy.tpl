@@ -1,0 +1,123 @@
+{{/* HAProxy between an ingress controller and the pods. docs/decisions/0035 has the reasons. */}}
+
+{{/* `yes` if the proxies run. With --reuse-values of an earlier chart, `proxy` is missing. */}}
+{{- define "edge.hasProxy" -}}
+{{- if and (.Values.proxy).enabled (or .Values.ingress.enabled .Values.httpRoute.enabled) -}}yes{{- end -}}
+{{- end -}}
+
+{{/* `yes` if the Ingress or the HTTPRoute leads to the proxies. A running release starts them one upgrade earlier. */}}
+{{- define "edge.usesProxy" -}}
+{{- if and (include "edge.hasProxy" .) .Values.public.zoneUrl -}}yes{{- end -}}
+{{- end -}}
+
+{{- define "edge.proxyName" -}}
+{{ include "edge.fullname" . }}-proxy
+{{- end -}}
+
+{{/* `yes` if Services can prefer the pod on the client's machine, and use others if there is none. */}}
+{{- define "edge.canPreferMachine" -}}
+{{- if semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version -}}yes{{- end -}}
+{{- end -}}
+
+{{- define "edge.haproxyConfig" -}}
+{{- $domain := printf "%s.svc.%s" .Release.Namespace .Values.clusterDomain -}}
+{{- /* In an update, each pod may have an old and a new address. Rounded up, so that scaling seldom restarts the proxies. */ -}}
+{{- $slots := max (include "edge.podsMax" .) .Values.autoscaling.maxReplicas | add 31 -}}
+{{- $slots = mul 64 (div $slots 32) -}}
+global
+    # Two for each connection, and two for each pod's checks. With `maxconn`, HAProxy would not start below a lower limit.
+    fd-hard-limit {{ add .Values.proxy.maxConnections $slots | mul 2 }}
+    # After SIGUSR1, accept connections until kube-proxy has changed to the next proxy.
+    grace 5s
+    hard-stop-after 20s
+
+resolvers cluster
+    parse-resolv-conf
+    accepted_payload_size 8192
+    hold valid 1s
+    hold obsolete 5s
+    # DNS may be on the machine that is lost. The known addresses stay, and the checks decide.
+    {{- range list "nx" "other" "refused" "timeout" }}
+    hold {{ . }} 7d
+    {{- end }}
+
+defaults
+    mode http
+    timeout connect 300ms
+    timeout check 1s
+    timeout http-request 10s
+    # Longer than controllers keep an idle connection.
+    timeout http-keep-alive 620s
+    timeout client 65s
+    # Blocking reloads wait for seconds. The checks end requests that wait at a lost pod.
+    timeout server 65s
+    http-reuse always
+    # The next pod may be on the same machine, so the retries outlast the checks.
+    retries 8
+    retry-on conn-failure empty-response junk-response
+    option redispatch 1
+    # A request that a pod has not acknowledged within `tcp-ut` is sent to another pod.
+    default-server tcp-ut 700ms resolvers cluster resolve-prefer {{ lower .Values.ipFamily }} init-addr none
+
+frontend controllers
+    bind {{ include "edge.publicAddress" . }}:{{ int .Values.public.port }} v4v6
+    option forwardfor
+    option idle-close-on-response
+    # It does not depend on the checks, which may fail at all proxies at once.
+    monitor-uri /v1/proxy-ready
+    monitor fail if { nbsrv(service) eq 0 }
+    http-request set-var-fmt(txn.viewer) %[req.fhdr(X-Forwarded-For)]%[req.fhdr(User-Agent)]
+    # A controller that has used the proxy of another machine returns to its own with each new connection.
+    http-response set-header Connection close if { rand(100) eq 0 }
+    use_backend pods if { nbsrv(pods) gt 0 }
+    default_backend service
+
+backend pods
+    http-request disable-l7-retry unless METH_GET
+    # A viewer stays at one pod, unless that has twice its share of requests, as with many viewers behind one NAT.
+    balance hash var(txn.viewer)
+    hash-type consistent
+    hash-balance-factor 200
+    # A pod that drains passes the check, so that its responses are not cut. Its agent stops new requests.
+    option httpchk GET /v1/ready
+    http-check expect rstring ^(ready|draining)
+    default-server check inter 500ms fastinter 50ms fall 3 rise 2 on-marked-down shutdown-sessions
+    default-server weight 100 agent-check agent-port {{ int .Values.proxy.agentPort }} agent-inter 1s
+    # DNS also lists pods that start. They are disabled until their agent answers.
+    server-template pod- {{ $slots }} {{ include "edge.headless" . }}.{{ $domain }}:{{ int .Values.public.port }} disabled
+
+# If no pod passes its check, the checks or DNS may be wrong. Kubernetes then chooses the pod.
+backend service
+    http-request disable-l7-retry unless METH_GET
+    option http-server-close
+    server service {{ include "edge.fullname" . }}.{{ $domain }}:{{ int .Values.service.port }}
+
+frontend statistics
+    bind {{ include "edge.anyAddress" . }}:{{ int .Values.admin.port }}
+    http-request use-service prometheus-exporter if { path /metrics }
+    stats enable
+    stats uri /stats
+{{- end -}}
+
+{{- define "edge.checkProxy" -}}
+{{- $v := .Values -}}
+{{- if not $v.proxy.agentPort -}}
+  {{- fail "the values lack the defaults of proxy, as after --reuse-values from an earlier chart: use --reset-then-reuse-values" -}}
+{{- end -}}
+{{- if $v.public.tls.secretName -}}
+  {{- fail "public.tls.secretName is set, but the proxies speak plain HTTP to the pods, because TLS ends at the controller: give the certificate to the Ingress (ingress.tls) or the Gateway, or set proxy.enabled to false" -}}
+{{- end -}}
+{{- range list $v.admin.port $v.public.port $v.nginx.fillPort $v.nginx.statusPort -}}
+  {{- if eq (int .) (int $v.proxy.agentPort) -}}
+    {{- fail (printf "proxy.agentPort is %d: give it a number that no other port of the pod uses" (int .)) -}}
+  {{- end -}}
+{{- end -}}
+{{- if and $v.public.zoneUrl (not (lookup "apps/v1" "DaemonSet" .Release.Namespace (include "edge.proxyName" .))) -}}
+  {{- $name := include "edge.fullname" . -}}
+  {{- $ingress := and $v.ingress.enabled (lookup "networking.k8s.io/v1" "Ingress" .Release.Namespace $name) -}}
+  {{- $route := and $v.httpRoute.enabled (lookup "gateway.networking.k8s.io/v1" "HTTPRoute" .Release.Namespace $name) -}}
+  {{- if or $ingress $route -}}
+    {{- fail "this upgrade would send viewers to proxies that do not run yet: upgrade with proxy.enabled and without public.zoneUrl first (REFERENCE.md, \"Move to a zone address\")" -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}

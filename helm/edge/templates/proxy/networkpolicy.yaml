@@ -1,0 +1,30 @@
+{{- if and (include "edge.hasProxy" .) .Values.networkPolicy.enabled }}
+{{- $byUs := dict "root" $ "component" "proxy" "name" (include "edge.proxyName" .) -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "edge.metadata" $byUs | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "edge.selector" $byUs | nindent 6 }}
+  policyTypes: ["Ingress", "Egress"]
+  ingress:
+    # The controller.
+    - ports:
+        - port: {{ int .Values.public.port }}
+          protocol: TCP
+      {{- with .Values.networkPolicy.publicFrom }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- include "edge.adminIngress" . | nindent 4 }}
+  egress:
+    # DNS and the pods. A selector would not match pods with `hostNetwork`.
+    - ports:
+        {{- include "edge.dnsPorts" . | trim | nindent 8 }}
+        {{- range list .Values.public.port .Values.proxy.agentPort }}
+        - port: {{ int . }}
+          protocol: TCP
+        {{- end }}
+{{- end }}

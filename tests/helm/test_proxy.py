@@ -1,0 +1,171 @@
+"""The zone address and the proxies. tests/kube/test_lost_machines.py tries them behind Traefik."""
+
+import asyncio
+import socket
+import struct
+from contextlib import ExitStack, suppress
+
+import pytest
+
+from edge.demo.reserved_ports import reserve_ports
+from edge.public.echo import ECHO_PATH
+from helm.render import OLDEST, Where, documented_values, example, merged, pod_spec, render
+from helm.validate import restricted_violations
+from http_client import fetch
+from needs import needs
+from programs import Process
+from wait import until
+
+RECOMMENDED = documented_values("production.yaml")
+
+
+def changed(**values):
+    return merged(RECOMMENDED, values)
+
+
+def test_the_recommended_way_has_nothing_for_single_pods_and_no_more_rights():
+    made = render(RECOMMENDED)
+    assert made.config().public.zone_advertise == "https://live.example.com"
+    assert {one["metadata"]["name"] for one in made.all("Service")} == {"edge", "edge-headless", "edge-proxy"}
+    assert [rule["host"] for rule in made.one("Ingress")["spec"]["rules"]] == ["live.example.com"]
+    proxy = pod_spec(made.one("DaemonSet"))
+    assert (proxy["automountServiceAccountToken"], restricted_violations(proxy)) == (False, [])
+    assert made.one("Role", "node") == render().one("Role", "node")
+
+
+@pytest.mark.parametrize(
+    ("values", "backend", "daemon_sets"),
+    [
+        ({}, "edge-proxy", 1),
+        ({"public": {"zoneUrl": ""}}, "edge", 1),
+        ({"proxy": {"enabled": False}}, "edge", 0),
+    ],
+)
+def test_routes_lead_to_the_proxies_once_there_is_a_zone_address(values, backend, daemon_sets):
+    made = render(changed(httpRoute=documented_values("gateway.yaml")["httpRoute"], **values))
+    assert (
+        made.one("Ingress")["spec"]["rules"][0]["http"]["paths"][0]["backend"]["service"]["name"] == backend
+    )
+    assert made.one("HTTPRoute")["spec"]["rules"][0]["backendRefs"] == [{"name": backend, "port": 80}]
+    assert len(made.all("DaemonSet")) == daemon_sets
+    assert ("WARNING: if a machine goes silent" in made.notes) == (backend == "edge")
+
+
+@pytest.mark.parametrize(
+    ("kube", "expected"), [(OLDEST, ["Local", None]), ("1.34", ["Cluster", "PreferSameNode"])]
+)
+def test_a_controller_uses_the_proxy_of_its_machine(kube, expected):
+    spec = render(RECOMMENDED, Where(kube=kube)).one("Service", "proxy")["spec"]
+    assert [spec["internalTrafficPolicy"], spec.get("trafficDistribution")] == expected
+
+
+def test_a_zone_has_one_load_balancer_and_no_proxy():
+    made = render(documented_values("production.yaml", "pune.yaml"))
+    assert sorted(one["spec"]["type"] for one in made.all("Service")) == ["ClusterIP", "LoadBalancer"]
+    assert not made.all("DaemonSet")
+
+
+def test_proxies_and_peers_reach_pods_that_admit_only_the_controller():
+    admitted = {
+        (
+            source.get("podSelector", {}).get("matchLabels", {}).get("app.kubernetes.io/component"),
+            port["port"],
+        )
+        for rule in render(example("proxy")).one("NetworkPolicy", "node")["spec"]["ingress"]
+        for source in rule["from"]
+        for port in rule["ports"]
+    }
+    assert {("proxy", 7780), ("proxy", 7783), ("node", 7780), ("test", 7780)} <= admitted
+
+
+@pytest.mark.parametrize("container", ["nginx", "edge"])
+def test_a_cloud_finds_its_check_at_the_container_that_serves(container):
+    made = render(changed(nginx={"enabled": container == "nginx"}, proxy={"enabled": False}))
+    expected = {"path": "/v1/ready", "port": "http-public", "scheme": "HTTP"}
+    assert made.container(container)["readinessProbe"]["httpGet"] == expected
+
+
+@pytest.mark.parametrize("values", ["image.tag=0.3.0", "config.node.capacity=0"])
+def test_pods_get_no_probe_that_they_cannot_pass(values):
+    assert "readinessProbe" not in render(f"ingress.enabled=true,{values}").container("nginx")
+
+
+@pytest.mark.parametrize(
+    ("values", "message"),
+    [
+        ({"public": {"tls": {"secretName": "web"}}}, "TLS ends at the controller"),
+        ({"public": {"zoneUrl": "https://tv.example.com"}}, "add tv.example.com to ingress.hosts"),
+        ({"public": {"zoneUrl": "live.example.com"}}, "at '/public/zoneUrl'"),
+        ({"image": {"tag": "0.3.0"}}, "need edge 0.4 or newer"),
+        ({"proxy": {"agentPort": 7781}}, "proxy.agentPort is 7781"),
+        ({"services": [{"name": "a", "tls_cert_file": "/a"}]}, "TLS does not end in the pods"),
+        ({"servicesByName": {"a": {"allow": ["10.0.0.0/8", "IN"]}}}, "the service a names countries"),
+        ({"servicesByName": {"a": {"s3_keys_file": "/etc/edge/mounts/s3/keys"}}}, "add mounts.s3"),
+        ({"servicesByName": {"a": {}}, "services": [{"name": "a"}]}, "two entries named a"),
+    ],
+)
+def test_combinations_that_cannot_work_are_refused(values, message):
+    with pytest.raises(Exception, match=message):
+        render(changed(**values))
+
+
+def test_a_wildcard_host_covers_the_zone_address():
+    assert render(changed(ingress={"hosts": [{"host": "*.example.com"}]})).all("DaemonSet")
+
+
+class MockClusterDns(asyncio.DatagramProtocol):
+    """Answers with the IPv4 addresses of a name's first label, or that the name does not exist."""
+
+    def __init__(self, addresses):
+        self.addresses, self.questions = addresses, 0
+
+    def connection_made(self, transport):
+        self._transport = transport
+
+    def datagram_received(self, data, sender):
+        self.questions += 1
+        found = self.addresses.get(data[13 : 13 + data[12]].decode(), [])
+        header = data[:2] + struct.pack("!5H", 0x8180 if found else 0x8183, 1, len(found), 0, 0)
+        records = [struct.pack("!3HIH", 0xC00C, 1, 1, 5, 4) + socket.inet_aton(one) for one in found]
+        self._transport.sendto(b"".join([header, data[12 : data.index(0, 12) + 5], *records]), sender)
+
+
+@pytest.mark.integration
+@needs("haproxy")
+async def test_the_proxy_serves_whatever_dns_and_its_checks_say(running, http, tmp_path):
+    port, agent_port, stats_port, dns_port = reserve_ports(4)
+    hosts = {"a": "127.0.0.2", "b": "127.0.0.3", "starting": "127.0.0.4", "service": "127.0.0.5"}
+    for name, host in hosts.items():
+        agent = "" if name == "starting" else f"{host}:{agent_port}"
+        await running.start(name, public__bind=f"{host}:{port}", public__agent_bind=agent)
+    dns = MockClusterDns({"edge": [hosts.pop("service")], "edge-headless": [*hosts.values()]})
+    ports = {"public": {"port": port}, "service": {"port": port}, "admin": {"port": stats_port}}
+    text = render(changed(proxy={"agentPort": agent_port}, **ports)).one("ConfigMap", "proxy")["data"][
+        "haproxy.cfg"
+    ]
+    text = text.replace("parse-resolv-conf", f"nameserver mock 127.0.0.1:{dns_port}")
+    (tmp_path / "haproxy.cfg").write_text(text.replace("bind 0.0.0.0", "bind 127.0.0.1"))
+
+    async def node_of(viewer):
+        async with http.get(
+            f"http://127.0.0.1:{port}{ECHO_PATH}", headers={"User-Agent": viewer}
+        ) as response:
+            return (await response.json())["node"] if response.ok else None
+
+    async def are_used(*names):
+        with suppress(OSError):
+            return {await node_of(f"viewer {number}") for number in range(40)} == {*names}
+
+    with ExitStack() as stack:
+        loop = asyncio.get_running_loop()
+        stack.callback((await loop.create_datagram_endpoint(lambda: dns, ("127.0.0.1", dns_port)))[0].close)
+        stack.callback(Process("haproxy", tmp_path, "haproxy", "-db", "-f", tmp_path / "haproxy.cfg").kill)
+        await until(lambda: are_used("a", "b"), every_s=0.2)
+        assert len({await node_of("one viewer") for _ in range(10)}) == 1
+        dns.addresses, dns.questions = {}, 0
+        await until(lambda: dns.questions > 10)
+        await running.stop("a")
+        await until(lambda: are_used("b"), every_s=0.2)
+        await running.stop("b")
+        await until(lambda: are_used("service"), every_s=0.2)
+        assert (await fetch(http, f"http://127.0.0.1:{port}/v1/proxy-ready")).status == 200

@@ -1,0 +1,30 @@
+"""Plays a URL with hls.js in Chromium until SIGTERM, and prints the state of failover/viewer.js twice a second."""
+
+import asyncio
+import json
+import shutil
+import signal
+import sys
+from pathlib import Path
+
+from needs import CHROMIUM
+from players.failover.viewers import open_browser
+
+
+async def main(url, page):
+    stopped = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
+    page.write_text("<!doctype html><video muted autoplay></video>")
+    async with open_browser(shutil.which(CHROMIUM), "", page.as_uri(), "https") as open_viewer:
+        viewer = await open_viewer("hls.js", "live")
+        await viewer.play(url)
+        await viewer.page.wait_for_function("totals.first_picture_s !== null && state().buffer_s > 3")
+        await viewer.page.evaluate("resetTotals()")
+        while not stopped.is_set():
+            await asyncio.sleep(0.5)
+            nodes = [one.node for one in viewer.requests if one.node][-10:]
+            print(json.dumps(await viewer.state() | {"node": max(nodes, key=nodes.count)}), flush=True)  # noqa: T201
+
+
+if __name__ == "__main__":
+    asyncio.run(main(sys.argv[1], Path("player.html").absolute()))

@@ -1,0 +1,118 @@
+"""Faults behind Traefik stall nobody. Signed viewers and hls.js watch through an Ingress and a Gateway."""
+
+import os
+import time
+from contextlib import ExitStack, contextmanager, nullcontext
+
+import pytest
+
+from helm.render import documented_values, merged
+from kube.commands import get, until
+from kube.production import STREAM, prepared
+from kube.traefik import ROUTES
+
+RUNS = range(int(os.environ.get("FAILOVER_RUNS") or 1))
+PODS, VIEWERS = 6, 24
+SILENT_S, CUT_S, KILLED_S = 60, 70, 12
+AFTER_S = 8  # viewers also watch while the pods return
+
+pytestmark = [pytest.mark.timeout(900), pytest.mark.usefixtures("faults")]
+
+
+@pytest.fixture(scope="module")
+def production(namespaces, traefik_image, tmp_path_factory):
+    more = {"ingress": {"enabled": True}, "autoscaling": {"enabled": False}, "replicas": PODS}
+    values = merged(documented_values("signed.yaml", "gateway.yaml"), more)
+    with prepared(namespaces, traefik_image, tmp_path_factory.mktemp("lost"), values) as production:
+        production.signed_url = production.create_secrets()
+        production.reader.run("helm install edge helm/edge -f production.yaml --wait --timeout 10m")
+        yield production
+
+
+@contextmanager
+def undisturbed(production, note):
+    """Nobody stalls or gives up during the block. Yields the pods that have viewers, those of hls.js first."""
+    production.wait_for_pods(PODS)
+    key = f"--key-file={production.folder / 'signer.json'}"
+    with ExitStack() as stack:
+        players, reports, before = {}, {}, {route: production.traefik.statuses(route) for route in ROUTES}
+        for number, route in enumerate(ROUTES):
+            audience = stack.enter_context(production.audience(route))
+            players[route] = audience.hls_js(production.signed_url)
+            reports[route] = audience.load_test(STREAM, range(number * VIEWERS, (number + 1) * VIEWERS), key)
+        until(lambda: all(state() for state in players.values()), 60, "hls.js plays")
+        production.wait_for_viewers(len(ROUTES) * (VIEWERS + 1))
+        watched = [pod for pod, viewers in production.counted().items() if viewers]
+        began, first = time.time(), {route: state() for route, state in players.items()}
+        yield sorted(watched, key=lambda pod: pod.name not in [one["node"] for one in first.values()])
+        time.sleep(AFTER_S)
+        took_s, last = time.time() - began, {route: state() for route, state in players.items()}
+        results = {
+            route: (reports[route](), last[route], production.traefik.statuses(route) - before[route])
+            for route in ROUTES
+        }
+    for route, (report, state, statuses) in results.items():
+        viewers = f"stalls {report['stalls']['count']}, errors {report['errors']}, Traefik {dict(statuses)}"
+        player = f"stalled {state['stalled_s']:.1f} s, least buffer {state['least_buffer_s']:.1f} s"
+        note(f"{route}: {viewers}; hls.js {player}, errors {state['errors']}")
+    for route, (report, state, statuses) in results.items():
+        assert (report["stalls"]["count"], report["counts"].get("gave_up", 0), statuses[302]) == (0, 0, 0)
+        assert report["counts"]["segments"] > VIEWERS * took_s / 2
+        assert (state["stalled_s"], state["fatal"]) == (0, [])
+        assert state["position_s"] - first[route]["position_s"] > 0.9 * took_s - 2
+
+
+def api_server(faults, state):
+    return faults.paused("kube-apiserver") if state == "paused" else nullcontext()
+
+
+def elsewhere(production, pods):
+    """The first pod on another machine than Traefik."""
+    return next(pod for pod in pods if pod.node != production.traefik.machine)
+
+
+def kill_soon(release, pod, container, pids):
+    """Delayed, so that the API server can be paused first."""
+    script = f"(sleep 2; kill -KILL {pids}) >/dev/null 2>&1 &"
+    release.execute(pod, "/bin/sh", "-c", script, container=container)
+
+
+@pytest.mark.parametrize("run", RUNS)
+@pytest.mark.parametrize("api", [pytest.param("running", marks=pytest.mark.smoke), "paused"])
+def test_a_machine_is_silent(production, faults, note, api, run):
+    with undisturbed(production, note) as pods:
+        machine = elsewhere(production, pods).node
+        with api_server(faults, api), faults.silent(machine):
+            time.sleep(SILENT_S)
+
+
+@pytest.mark.parametrize("run", RUNS)
+@pytest.mark.parametrize("api", ["running", "paused"])
+def test_a_zone_is_cut_off(production, faults, note, api, run):
+    """In turns another zone, and that of Traefik, which then serves its viewers alone."""
+    with undisturbed(production, note) as pods:
+        own = next(pod for pod in pods if pod.node == production.traefik.machine)
+        zone = production.release.zone(own if (run + (api == "paused")) % 2 else elsewhere(production, pods))
+        with api_server(faults, api), faults.cut(zone):
+            time.sleep(CUT_S)
+
+
+@pytest.mark.parametrize("run", RUNS)
+@pytest.mark.parametrize("api", ["running", "paused"])
+def test_nginx_is_killed(production, faults, note, api, run):
+    release = production.release
+    with undisturbed(production, note) as (pod, *_):
+        kill_soon(release, pod.name, "nginx", "$(cat /var/cache/edge/nginx/nginx.pid)")
+        with api_server(faults, api):
+            time.sleep(KILLED_S)
+    until(lambda: release.pod(pod.name).restarts > pod.restarts, 120, "nginx has restarted")
+
+
+def test_the_proxy_of_the_controller_is_killed(production, note):
+    release, here = production.release, f"--field-selector=spec.nodeName={production.traefik.machine}"
+    (proxy,) = get("pods", "-n", release.namespace, "-l", "app.kubernetes.io/component=proxy", here)
+    name = proxy["metadata"]["name"]
+    with undisturbed(production, note):
+        kill_soon(release, name, "haproxy", "$(cat /proc/1/task/1/children)")
+        time.sleep(KILLED_S)
+    assert release.restarts(name) == {"haproxy": 1}

@@ -1,0 +1,225 @@
+"""The examples of README and reference play on top of production.yaml, and the reference's steps lose no request.
+
+The cluster has no load balancers, so viewers use the addresses of the Services.
+KEDA, the metrics adapter and Multus do not run.
+"""
+
+import functools
+import json
+import urllib.parse
+
+import pytest
+import yaml
+
+from geoip import country, write_database
+from helm.render import TOGETHER, code_blocks, documented_files, documented_values, merged
+from kube.commands import CommandError, apply, get, kubectl, run, until
+from kube.outside import local_address, running
+from kube.production import PODS, STREAM, UPGRADE, prepared
+from kube.releases import Release, images
+from kube.traefik import NAMES
+from seaweedfs import KEY_ID, SECRET, run_s3
+
+EXAMPLES = documented_files().keys() - {"production.yaml"}
+INDIA, ABROAD = "198.51.100.1", "203.0.113.1"
+RECORD = "ffmpeg -v error -f lavfi -i testsrc=size=160x90:duration=6 -g 25 -pix_fmt yuv420p -f hls"
+
+pytestmark = [pytest.mark.timeout(1500), pytest.mark.usefixtures("custom_resources")]
+
+
+def volume(production, claim):
+    """A folder of this machine, as the volume for a claim."""
+    namespace, folder = production.release.namespace, production.folder / claim
+    folder.mkdir()
+    folder.chmod(0o777)
+    owner = json.loads(kubectl("get", "namespace", namespace, "-o", "json"))["metadata"]["uid"]
+    owners = [{"apiVersion": "v1", "kind": "Namespace", "name": namespace, "uid": owner}]
+    spec = {
+        "capacity": {"storage": "1Gi"},
+        "accessModes": ["ReadWriteOnce", "ReadOnlyMany"],
+        "hostPath": {"path": str(folder)},
+        "claimRef": {"namespace": namespace, "name": claim},
+    }
+    metadata = {"name": f"{namespace}-{claim}", "ownerReferences": owners}
+    apply({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec})
+    return folder
+
+
+def create_files(production):
+    """The Secrets and volumes that the examples name."""
+    namespace = production.release.namespace
+    for name, text in (
+        ("origin-headers", "headers=X-Origin-Key: secret"),
+        ("s3-keys", f"keys=AWS_ACCESS_KEY_ID={KEY_ID}\nAWS_SECRET_ACCESS_KEY={SECRET}"),
+    ):
+        kubectl("create", "secret", "generic", name, "-n", namespace, f"--from-literal={text}")
+    countries = {f"{INDIA}/32": country("IN"), f"{ABROAD}/32": country("US")}
+    write_database(volume(production, "geoip") / "GeoLite2-Country.mmdb", countries)
+    spec = {"accessModes": ["ReadOnlyMany"], "resources": {"requests": {"storage": "1Gi"}}}
+    metadata = {"name": "geoip", "namespace": namespace}
+    apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec})
+    volume(production, "cache-edge-0")
+    authority = json.dumps({"stringData": {"ca.crt": production.authority.ca_file.read_text()}})
+    kubectl("patch", "secret", "edge-tls", "-n", namespace, "-p", authority)
+
+
+def local_values(production, names, *replacements):
+    """production.yaml and some examples, with this cluster's origins, and one pod that starts and ends quickly."""
+    text, origin = (
+        json.dumps(documented_values("production.yaml", *names)),
+        production.values["origin"]["url"],
+    )
+    for old, new in (
+        ("https://origin.example.com", origin),
+        ("https://packager.example.com", origin),
+        ("https://s3.ap-south-1.amazonaws.com", production.bucket_url),
+        ("{pod}.west.example.com", "{hostIP}"),
+        ("net1", "eth0"),
+        ("LoadBalancer", "ClusterIP"),
+        *replacements,
+    ):
+        text = text.replace(old, new)
+    small = {name: one for name, one in production.values.items() if name not in ("origin", "hostAliases")}
+    quick = {
+        "autoscaling": {"minReplicas": 1, "maxReplicas": 1},
+        "config": {"node": {"drain_s": 0, "ready_delay_s": 0}},
+        "minReadySeconds": 0,
+        "gossip": {"podService": {"type": "NodePort"}},
+        "public": {"tls": {"caKey": "ca.crt"}},
+        "proxy": {"nodeSelector": {"kubernetes.io/hostname": production.traefik.machine}},
+        "cache": {"persistence": {"whenDeleted": "Retain"}},
+    }
+    return functools.reduce(merged, (json.loads(text), small, quick))
+
+
+def load_balancers(namespace):
+    """The address of each name that external-dns would create."""
+    field = "external-dns.alpha.kubernetes.io/hostname"
+    return {
+        name: one["spec"]["clusterIP"]
+        for one in get("services", "-n", namespace)
+        for name in filter(None, one["metadata"].get("annotations", {}).get(field, "").split(","))
+    }
+
+
+def curl(production, hosts, url, address=INDIA):
+    """The status of a request, and the host to which it redirects."""
+    options = ["-so/dev/null", "-m5", "--noproxy", "*", "--cacert", production.authority.ca_file]
+    options += [f"-HX-Forwarded-For: {address}", "-w%{http_code} %{redirect_url}"]
+    with running("curl", production.folder, "curl", *options, url, hosts=hosts) as process:
+        process.popen.wait(10)
+    status, _, location = process.output.partition(" ")
+    return int(status), urllib.parse.urlsplit(location).hostname
+
+
+class TestExamples:
+    @pytest.fixture(scope="class")
+    @staticmethod
+    def production(namespaces, traefik_image, tmp_path_factory):
+        folder, media = tmp_path_factory.mktemp("examples"), tmp_path_factory.mktemp("media")
+        run(*RECORD.split(), str(media / "main.m3u8"))
+        objects = {f"match-video/live/{file.name}": file.read_bytes() for file in media.iterdir()}
+        with prepared(namespaces, traefik_image, folder) as production:
+            production.signed_url = production.create_secrets()
+            create_files(production)
+            with run_s3(media, objects, local_address()) as production.bucket_url:
+                yield production
+
+    @pytest.mark.parametrize("names", [*([name] for name in sorted(EXAMPLES)), TOGETHER], ids="+".join)
+    def test_they_install_and_play(self, production, names, request):
+        release, values = production.release, local_values(production, names)
+        request.addfinalizer(release.uninstall)
+        release.install(values)
+        route = "gateway" if "gateway.yaml" in names else "ingress"
+        hosts = dict.fromkeys(NAMES, production.traefik.addresses[route]) | load_balancers(release.namespace)
+        url = production.signed_url if {"signed.yaml", "paid.yaml"} & {*names} else STREAM
+        until(lambda: curl(production, hosts, url) == (200, None), 30, "the playlist is served")
+        with production.audience(hosts=hosts) as audience:
+            played_s = audience.ffmpeg(url, "-headers", f"X-Forwarded-For: {INDIA}\r\n")
+            until(lambda: played_s() > 2, 30, "ffmpeg plays")
+        assert curl(production, hosts, STREAM)[0] == (200 if url == STREAM else 403)
+        assert curl(production, hosts, url, ABROAD)[0] == (403 if "paid.yaml" in names else 200)
+
+    def test_releases_of_two_zones_form_one_cluster_and_lose_no_request(self, production, note):
+        namespace = production.release.namespace
+        pune, mumbai = Release(namespace, "edge-pune"), Release(namespace, "edge-mumbai")
+        more = {"autoscaling": {"enabled": False}, "replicas": 2} | {
+            "config": documented_values("pune.yaml")["config"]
+        }
+        pune.install(merged(local_values(production, ["pune.yaml"]), more))
+        mumbai.install(
+            local_values(production, ["pune.yaml"], ("pune", "mumbai"), ("edge-mumbai", "edge-pune"))
+        )
+        until(lambda: len(mumbai.alive("edge-mumbai-0")) == 3, 30, "one cluster")
+        hosts = load_balancers(namespace)
+        url = STREAM.replace("live.example", "mumbai.edge.example")
+        assert curl(production, hosts, url) == (200, None)
+        assert curl(production, hosts, f"{url}?zone=pune") == (302, "pune.edge.example.com")
+        with production.audience(hosts=hosts) as audience:
+            stop = audience.load_test(f"{url}?zone=pune", range(40), "--cmcd=headers")
+            pune.helm("test")
+            pune.upgrade({"podAnnotations": {"version": "next"}})
+            report = stop()
+        note(
+            f"{report['counts']['segments']} segments, stalls {report['stalls']['count']}, from {report['nodes']}"
+        )
+        assert (report["errors"], report["stalls"]["count"]) == ({}, 0)
+        assert report["counts"]["segments"] > 40 * 20
+
+
+def test_viewers_play_while_0_3_0_moves_to_a_zone_address(
+    namespaces, traefik_image, released_charts, tmp_path, note
+):
+    chart = released_charts["0.3.0"]
+    recommended = yaml.safe_load(code_blocks((chart / "README.md").read_text(), "yaml")[0])
+    with prepared(namespaces, traefik_image, tmp_path) as production:
+        reader, release = production.reader, production.release
+        production.create_secrets()
+        release.install(merged(recommended, production.values), chart)
+        production.wait_for_pods(PODS)
+        for file, reason in (("production", "proxies that do not run yet"), ("keda", "annotate hpa edge")):
+            with pytest.raises(CommandError, match=reason):
+                reader.run(f"{UPGRADE} -f {file}.yaml -f small.yaml")
+        (tmp_path / "images.yaml").write_text(yaml.safe_dump(images()))
+        with production.watched(note, may_redirect=True):
+            for block in (0, 1):
+                reader.follow("Move to a zone address", block, values="images.yaml")
+            production.wait_for_pods(PODS)
+        assert not get("services", "-n", release.namespace, "-l", "app.kubernetes.io/component=pod")
+        reader.run("helm test edge")
+
+
+def test_viewers_play_while_a_release_gets_a_service_persistence_and_keda(
+    namespaces, traefik_image, tmp_path, note
+):
+    values = {"config": {"node": {"drain_s": 5}}, "autoscaling": {"minReplicas": 2}}
+    with prepared(namespaces, traefik_image, tmp_path, values) as production:
+        reader, release = production.reader, production.release
+        production.create_secrets()
+        create_files(production)
+        for number in range(1, PODS):
+            volume(production, f"cache-edge-{number}")
+        reader.run(
+            f"helm install edge helm/edge -f production.yaml\nkubectl scale statefulset edge --replicas={PODS}"
+        )
+        production.wait_for_pods(PODS)
+        with pytest.raises(CommandError, match="Turn on persistence"):
+            reader.run(f"{UPGRADE} -f persistence.yaml")
+
+        def services_of_old_pods():
+            return reader.run(r"kubectl get configmap edge -o jsonpath='{.data.services\.toml}'")
+
+        before = services_of_old_pods()
+        service = "-f services.yaml --set 'servicesByName.live.hosts={other.example.com}'"
+        with production.watched(note):
+            for _ in range(2):  # the second upgrade finds the new name in the StatefulSet
+                reader.run(f"{UPGRADE} --wait=false {service} --set updateStrategy.type=OnDelete")
+                assert services_of_old_pods() == before != ""
+            reader.follow("Turn on persistence")
+            uids = {pod.uid for pod in release.all_ready()}
+            reader.run(f"{UPGRADE} -f keda.yaml")
+        assert len(uids) == PODS
+        assert {pod.uid for pod in release.all_ready()} == uids
+        assert all([*(tmp_path / f"cache-edge-{number}").rglob("state.db")] for number in range(PODS))
+        assert not services_of_old_pods()
+        assert reader.run("kubectl get hpa,scaledobject -o name").split() == ["scaledobject.keda.sh/edge"]
