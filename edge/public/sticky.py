@@ -3,6 +3,7 @@
 The playlist that begins a session names a node in its URIs (`edge.http.marks`). The viewer stays there, however loads
 change, as long as that node is healthy. Otherwise, and without such a mark, it uses the first node of its shard. So the
 choice does not depend on the object or on which node is asked, and a cache in front can store it.
+If the node has got a zone address since, its viewers use that.
 """
 
 from edge.decide.degradation import is_last_resort
@@ -33,7 +34,7 @@ class StickyNodes:
         node = table.view.node(name) if name else None
         if node and _is_healthy(node):
             self._healthy[name] = node
-            return RouteAnswer(name, node.member.public.rstrip("/"), "the viewer stays there"), False
+            return RouteAnswer(name, node.member.viewer_url, "the viewer stays there"), False
         zone = node.member.zone if node else self._locator.place(request).zone
         shards = self._shards.policy.shards
         number = hashed_shard(request.viewer, shards) if request.shard is None else request.shard % shards
@@ -54,7 +55,7 @@ class StickyNodes:
             for node in self._shards.table.view.nodes
             if node.name in known
             and _is_healthy(node)
-            and node.member.public == known[node.name].member.public
+            and node.member.viewer_url == known[node.name].member.viewer_url
         }
         return len(self._healthy) < len(known)
 

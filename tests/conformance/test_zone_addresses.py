@@ -125,6 +125,12 @@ async def test_only_the_first_request_of_a_session_is_redirected(start, get):
     assert [one.redirects for one in await play(get, f"{pune.url}/v1/route{LOW}")] == [0, 0]
 
 
+async def test_a_session_from_before_the_zone_address_needs_no_url_of_a_node(start, get):
+    pune = await start("pune", 2)
+    segment = await get(f"{pune.nodes[0].url}/v1/route/edge-node=pune-1{SEGMENT}")
+    assert (segment.status, segment.url) == (200, pune.url + SEGMENT)
+
+
 async def test_zones_with_and_without_an_address_send_viewers_to_each_other(start, get):
     pune, delhi = await start("pune"), await start("delhi", has_address=False)
     to_pune = await play(get, f"{delhi.url}/v1/route{MAIN}?zone=pune", "a")
