@@ -335,18 +335,18 @@ proxy:
   tolerations: []
   # -- TCP port at which pods tell the proxies their weight, and that they drain.
   agentPort: 7783
-  # -- Connections that one proxy accepts, if its limit of open files is twice as high. Each request in progress needs one,
+  # -- Connections that one container accepts, if its limit of open files is twice as high. Each request in progress needs one,
   # and up to 48Ki of memory.
   maxConnections: 20000
   # -- Annotations of the proxies' Service, for example those that make your controller connect to its address.
   serviceAnnotations: {}
   # -- Annotations of the proxies' pods.
   podAnnotations: {}
-  # -- Resources. All media of a machine's controller passes through its proxy.
+  # -- Resources of each of a proxy's two containers. All media of a machine's controller passes through its proxy.
   resources:
     requests:
       cpu: 100m
-      memory: 128Mi
+      memory: 64Mi
       ephemeral-storage: 16Mi
     limits:
       memory: 1Gi

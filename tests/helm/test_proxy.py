@@ -139,12 +139,13 @@ async def test_the_proxy_serves_whatever_dns_and_its_checks_say(running, http, t
         agent = "" if name == "starting" else f"{host}:{agent_port}"
         await running.start(name, public__bind=f"{host}:{port}", public__agent_bind=agent)
     dns = MockClusterDns({"edge": [hosts.pop("service")], "edge-headless": [*hosts.values()]})
-    ports = {"public": {"port": port}, "service": {"port": port}, "admin": {"port": stats_port}}
+    ports = {"public": {"port": port}, "service": {"port": port}}
     text = render(changed(proxy={"agentPort": agent_port}, **ports)).one("ConfigMap", "proxy")["data"][
         "haproxy.cfg"
     ]
     text = text.replace("parse-resolv-conf", f"nameserver mock 127.0.0.1:{dns_port}")
-    (tmp_path / "haproxy.cfg").write_text(text.replace("bind 0.0.0.0", "bind 127.0.0.1"))
+    text = text.replace("0.0.0.0:8080", f"127.0.0.1:{port}").replace("libc,", "")
+    (tmp_path / "haproxy.cfg").write_text(text.replace("0.0.0.0:${STATS_PORT}", f"127.0.0.1:{stats_port}"))
 
     async def node_of(viewer):
         async with http.get(
@@ -168,4 +169,4 @@ async def test_the_proxy_serves_whatever_dns_and_its_checks_say(running, http, t
         await until(lambda: are_used("b"), every_s=0.2)
         await running.stop("b")
         await until(lambda: are_used("service"), every_s=0.2)
-        assert (await fetch(http, f"http://127.0.0.1:{port}/v1/proxy-ready")).status == 200
+        assert (await fetch(http, f"http://127.0.0.1:{stats_port}/ready")).status == 200

@@ -15,6 +15,7 @@ E2E_PROMETHEUS_IMAGE  Prometheus image, if the cluster cannot pull that of the c
 E2E_GRAFANA_IMAGE     Grafana image or a mock, likewise
 E2E_API_PAUSE_S       how long the API server is paused, seconds (120)
 FAILOVER_RUNS         how often each fault behind Traefik is repeated (1)
+E2E_PART              `parallel` or `serial`: only the tests that may run side by side, or only the others
 E2E_KEEP=1            keep everything on the cluster after the tests
 """
 
@@ -42,14 +43,14 @@ ORDER = (
         "reference",
         "install",
         "chart",
-        "quickstart",
+        "versions",
         "lifecycle",
+        "quickstart",
         "advertise",
         "isolation",
         "clusters",
         "upgrade",
         "orders",
-        "versions",
         "nginx",
         "paid",
         "drive",
@@ -59,11 +60,18 @@ ORDER = (
     ),
     *("failure", "monsoon", "faults"),
 )
+# Files and tests that mostly wait for Helm, and use neither faults nor the shared release.
+PARALLEL = {
+    *(
+        f"test_{name}.py"
+        for name in ("versions", "lifecycle", "quickstart", "orders", "advertise", "isolation", "paid")
+    ),
+    "TestExamples",
+}
 TEST_TIMEOUT_S = 420
 LOG_LINES = 60
 
 _NAMESPACES = Namespaces()
-_NOTES = []
 
 
 @functools.cache
@@ -84,6 +92,11 @@ def pytest_report_header():
     ]
 
 
+def _is_in_part(item):
+    part = "parallel" if PARALLEL & {*item.listnames()} else "serial"
+    return os.environ.get("E2E_PART", part) == part
+
+
 def pytest_collection_modifyitems(config, items):
     """Sort the files, and deselect tests that this cluster does not support."""
     items.sort(key=lambda item: ORDER.index(item.path.stem.removeprefix("test_")))
@@ -92,7 +105,7 @@ def pytest_collection_modifyitems(config, items):
     missing |= set() if os.environ.get("E2E_RELEASED") else {"released_charts"}
     missing |= set() if os.environ.get("E2E_TRAEFIK_IMAGE") else {"traefik_image"}
     missing |= set() if _has_metrics() else {"metrics"}
-    deselected = [item for item in items if missing & {*getattr(item, "fixturenames", ())}]
+    deselected = [item for item in items if missing & {*item.fixturenames} or not _is_in_part(item)]
     config.hook.pytest_deselected(items=deselected)
     items[:] = [item for item in items if item not in deselected]
     for item in items:
@@ -125,16 +138,17 @@ def _describe(namespace):
 
 
 def pytest_terminal_summary(terminalreporter):
-    if _NOTES:
+    reports = [one for outcome in ("passed", "failed") for one in terminalreporter.stats.get(outcome, [])]
+    if notes := [f"{name}: {text}" for one in reports for name, text in one.user_properties]:
         terminalreporter.section("measurements")
-        for line in _NOTES:
+        for line in notes:
             terminalreporter.line(line)
 
 
 @pytest.fixture
 def note(request):
     """Adds a measurement to the summary of the run."""
-    return lambda text: _NOTES.append(f"{request.node.name}: {text}")
+    return lambda text: request.node.user_properties.append((request.node.name, text))
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -1,12 +1,14 @@
 """Programs on the machine of the tests: origins that every zone reaches, and viewers that use public names."""
 
 import json
+import shutil
 import signal
 import socket
 import sys
 from contextlib import ExitStack, contextmanager
 
 from edge.demo.reserved_ports import reserve_ports
+from helm.render import ROOT
 from kube.commands import get, until
 from players.mediamtx import ENCODER, SETTINGS
 from programs import ENVIRONMENT, Process
@@ -40,9 +42,15 @@ def running(name, folder, *command, hosts=None):
 
 @contextmanager
 def live_origin(folder):
-    """The URL of `edge origin`."""
+    """The URL of `edge origin`, without the renditions that would take most of a small machine."""
+    media = shutil.copytree(ROOT / "edge/demo/origin/media", folder / "media")
+    index = json.loads((media / "tracks.json").read_text())
+    index["tracks"] = [one for one in index["tracks"] if one.get("height", 0) <= 360]
+    (media / "tracks.json").write_text(json.dumps(index))
     address = f"{local_address()}:{reserve_ports(1)[0]}"
-    with running("origin", folder, sys.executable, "-m", "edge", "origin", f"--bind={address}"):
+    with running(
+        "origin", folder, sys.executable, "-m", "edge", "origin", f"--bind={address}", "--media=media"
+    ):
         yield f"http://{address}"
 
 

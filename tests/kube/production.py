@@ -29,19 +29,20 @@ SCALED_DOWN = FEW_RESOURCES | {
 
 
 @contextmanager
-def prepared(namespaces, traefik_image, folder, values=None):
+def prepared(namespaces, traefik_image, folder, values=None, *, low_latency=True):
     """A `Production` in a namespace of its own, in which the chart is not installed yet."""
     with ExitStack() as stack:
         namespace = namespaces.create("production")
         stack.callback(namespaces.finish, namespace)
-        origin, low = (stack.enter_context(start(folder)) for start in (live_origin, low_latency_origin))
         traefik = Traefik(namespace, traefik_image)
         stack.callback(traefik.delete)
         here = {
-            "origin": {"url": origin},
-            "services": [{"name": "low", "paths": ["/low/"], "origins": [low]}],
+            "origin": {"url": stack.enter_context(live_origin(folder))},
             "hostAliases": [{"ip": traefik.addresses["ingress"], "hostnames": NAMES}],
         }
+        if low_latency:
+            origin = stack.enter_context(low_latency_origin(folder))
+            here["services"] = [{"name": "low", "paths": ["/low/"], "origins": [origin]}]
         yield Production(namespace, traefik, folder, merged(SCALED_DOWN | here, values or {}))
 
 
@@ -81,6 +82,7 @@ class Production:
         """Wait until all pods together count so many, within 5%."""
 
         def are_counted():
+            time.sleep(2)  # asking all pods takes processor time from the viewers
             if abs((counted := sum(self.counted().values())) / count - 1) > 0.05:
                 raise CommandError(f"{counted:.0f} viewers")
             return True

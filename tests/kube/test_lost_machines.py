@@ -12,18 +12,20 @@ from kube.production import STREAM, prepared
 from kube.traefik import ROUTES
 
 RUNS = range(int(os.environ.get("FAILOVER_RUNS") or 1))
-PODS, VIEWERS = 6, 24
-SILENT_S, CUT_S, KILLED_S = 60, 70, 12
-AFTER_S = 8  # viewers also watch while the pods return
+PODS, VIEWERS = 4, 24
+SILENT_S, CUT_S, KILLED_S = 60, 70, 7
+AFTER_S = 5
 
-pytestmark = [pytest.mark.timeout(900), pytest.mark.usefixtures("faults")]
+pytestmark = [pytest.mark.timeout(600 + 120 * len(RUNS)), pytest.mark.usefixtures("faults")]
 
 
 @pytest.fixture(scope="module")
 def production(namespaces, traefik_image, tmp_path_factory):
     more = {"ingress": {"enabled": True}, "autoscaling": {"enabled": False}, "replicas": PODS}
     values = merged(documented_values("signed.yaml", "gateway.yaml"), more)
-    with prepared(namespaces, traefik_image, tmp_path_factory.mktemp("lost"), values) as production:
+    with prepared(
+        namespaces, traefik_image, tmp_path_factory.mktemp("lost"), values, low_latency=False
+    ) as production:
         production.signed_url = production.create_secrets()
         production.reader.run("helm install edge helm/edge -f production.yaml --wait --timeout 10m")
         yield production
@@ -35,17 +37,19 @@ def undisturbed(production, note):
     production.wait_for_pods(PODS)
     key = f"--key-file={production.folder / 'signer.json'}"
     with ExitStack() as stack:
-        players, reports, before = {}, {}, {route: production.traefik.statuses(route) for route in ROUTES}
-        for number, route in enumerate(ROUTES):
-            audience = stack.enter_context(production.audience(route))
-            players[route] = audience.hls_js(production.signed_url)
-            reports[route] = audience.load_test(STREAM, range(number * VIEWERS, (number + 1) * VIEWERS), key)
+        before = {route: production.traefik.statuses(route) for route in ROUTES}
+        audiences = {route: stack.enter_context(production.audience(route)) for route in ROUTES}
+        # Browsers first: while they start, they take most of a small machine.
+        players = {route: one.hls_js(production.signed_url) for route, one in audiences.items()}
         until(lambda: all(state() for state in players.values()), 60, "hls.js plays")
+        reports = {
+            route: one.load_test(STREAM, range(number * VIEWERS, (number + 1) * VIEWERS), key)
+            for number, (route, one) in enumerate(audiences.items())
+        }
         production.wait_for_viewers(len(ROUTES) * (VIEWERS + 1))
         watched = [pod for pod, viewers in production.counted().items() if viewers]
         began, first = time.time(), {route: state() for route, state in players.items()}
         yield sorted(watched, key=lambda pod: pod.name not in [one["node"] for one in first.values()])
-        time.sleep(AFTER_S)
         took_s, last = time.time() - began, {route: state() for route, state in players.items()}
         results = {
             route: (reports[route](), last[route], production.traefik.statuses(route) - before[route])
@@ -67,8 +71,16 @@ def api_server(faults, state):
 
 
 def elsewhere(production, pods):
-    """The first pod on another machine than Traefik."""
-    return next(pod for pod in pods if pod.node != production.traefik.machine)
+    """One pod of each machine, except that of Traefik."""
+    return [*{pod.node: pod for pod in pods if pod.node != production.traefik.machine}.values()]
+
+
+def in_turns(production, pods):
+    """A pod for each run. Viewers go on watching in between, while all pods return."""
+    for run in RUNS:
+        yield pods[run % len(pods)]
+        time.sleep(AFTER_S)
+        production.wait_for_pods(PODS)
 
 
 def kill_soon(release, pod, container, pids):
@@ -77,35 +89,37 @@ def kill_soon(release, pod, container, pids):
     release.execute(pod, "/bin/sh", "-c", script, container=container)
 
 
-@pytest.mark.parametrize("run", RUNS)
 @pytest.mark.parametrize("api", [pytest.param("running", marks=pytest.mark.smoke), "paused"])
-def test_a_machine_is_silent(production, faults, note, api, run):
+def test_a_machine_is_silent(production, faults, note, api):
     with undisturbed(production, note) as pods:
-        machine = elsewhere(production, pods).node
-        with api_server(faults, api), faults.silent(machine):
-            time.sleep(SILENT_S)
+        for pod in in_turns(production, elsewhere(production, pods)):
+            with api_server(faults, api), faults.silent(pod.node):
+                time.sleep(SILENT_S)
 
 
-@pytest.mark.parametrize("run", RUNS)
 @pytest.mark.parametrize("api", ["running", "paused"])
-def test_a_zone_is_cut_off(production, faults, note, api, run):
-    """In turns another zone, and that of Traefik, which then serves its viewers alone."""
+def test_a_zone_is_cut_off(production, faults, note, api):
+    """Another zone, or that of Traefik, which then serves its viewers alone."""
     with undisturbed(production, note) as pods:
-        own = next(pod for pod in pods if pod.node == production.traefik.machine)
-        zone = production.release.zone(own if (run + (api == "paused")) % 2 else elsewhere(production, pods))
-        with api_server(faults, api), faults.cut(zone):
-            time.sleep(CUT_S)
+        own, others = (
+            next(pod for pod in pods if pod.node == production.traefik.machine),
+            elsewhere(production, pods),
+        )
+        for pod in in_turns(production, [own, *others] if api == "paused" else [*others, own]):
+            zone = production.release.zone(pod)
+            with api_server(faults, api), faults.cut(zone):
+                time.sleep(CUT_S)
 
 
-@pytest.mark.parametrize("run", RUNS)
 @pytest.mark.parametrize("api", ["running", "paused"])
-def test_nginx_is_killed(production, faults, note, api, run):
+def test_nginx_is_killed(production, faults, note, api):
     release = production.release
-    with undisturbed(production, note) as (pod, *_):
-        kill_soon(release, pod.name, "nginx", "$(cat /var/cache/edge/nginx/nginx.pid)")
-        with api_server(faults, api):
-            time.sleep(KILLED_S)
-    until(lambda: release.pod(pod.name).restarts > pod.restarts, 120, "nginx has restarted")
+    with undisturbed(production, note) as pods:
+        for pod in in_turns(production, pods):
+            kill_soon(release, pod.name, "nginx", "$(cat /var/cache/edge/nginx/nginx.pid)")
+            with api_server(faults, api):
+                time.sleep(KILLED_S)
+    assert all(release.pod(pod.name).restarts > pod.restarts for pod in pods[: len(RUNS)])
 
 
 def test_the_proxy_of_the_controller_is_killed(production, note):
@@ -113,6 +127,6 @@ def test_the_proxy_of_the_controller_is_killed(production, note):
     (proxy,) = get("pods", "-n", release.namespace, "-l", "app.kubernetes.io/component=proxy", here)
     name = proxy["metadata"]["name"]
     with undisturbed(production, note):
-        kill_soon(release, name, "haproxy", "$(cat /proc/1/task/1/children)")
-        time.sleep(KILLED_S)
-    assert release.restarts(name) == {"haproxy": 1}
+        kill_soon(release, name, "haproxy-0", "$(cat /proc/1/task/1/children)")
+        time.sleep(KILLED_S + AFTER_S)
+    assert release.restarts(name) == {"haproxy-0": 1, "haproxy-1": 0}

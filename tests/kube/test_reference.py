@@ -119,7 +119,7 @@ class TestExamples:
         folder, media = tmp_path_factory.mktemp("examples"), tmp_path_factory.mktemp("media")
         run(*RECORD.split(), str(media / "main.m3u8"))
         objects = {f"match-video/live/{file.name}": file.read_bytes() for file in media.iterdir()}
-        with prepared(namespaces, traefik_image, folder) as production:
+        with prepared(namespaces, traefik_image, folder, low_latency=False) as production:
             production.signed_url = production.create_secrets()
             create_files(production)
             with run_s3(media, objects, local_address()) as production.bucket_url:

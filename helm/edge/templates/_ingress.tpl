@@ -46,7 +46,7 @@ Elsewhere a viewer may arrive with the address of a machine of the cluster, and 
   {{- $route := get $v $name -}}
   {{- /* Only the zone address or the pods' URLs tell which scheme and port a Gateway has. */ -}}
   {{- $form := ternary "https://HOST" "http://HOST" (not (empty $route.tls)) -}}
-  {{- $known := $v.public.zoneUrl | default (ternary $v.public.template "" $route.pods) -}}
+  {{- $known := $v.public.zoneUrl | default (ternary "" $v.public.template (not $route.pods)) -}}
   {{- with $known -}}{{- $form = regexReplaceAll "://[^:/]+([^/]*).*" . "://HOST${1}" -}}{{- end -}}
   {{- range ternary $names list (or (ne $known "") (eq $name "ingress")) -}}
     {{- if not (contains "*" .) -}}{{- $urls = append $urls (replace "HOST" . $form) -}}{{- end -}}

@@ -163,24 +163,26 @@ securityContext:
 {{- end }}
 {{- end -}}
 
-{{/* The rule of a NetworkPolicy for the admin port. */}}
+{{/* The rule of a NetworkPolicy for ports with metrics: (dict "root" $ "ports" (list …)). */}}
 {{- define "edge.adminIngress" -}}
 # Prometheus and `helm test`.
 - ports:
-    - port: {{ int .Values.admin.port }}
+    {{- range .ports }}
+    - port: {{ int . }}
       protocol: TCP
+    {{- end }}
   from:
     - podSelector:
         matchLabels:
-          {{- include "edge.selector" (dict "root" $ "component" "test") | nindent 10 }}
-    {{- with .Values.networkPolicy.scrapeNamespaceLabels }}
+          {{- include "edge.selector" (dict "root" .root "component" "test") | nindent 10 }}
+    {{- with .root.Values.networkPolicy.scrapeNamespaceLabels }}
     - namespaceSelector:
         matchLabels:
           {{- range $key, $value := . }}
           {{ $key }}: {{ $value | quote }}
           {{- end }}
     {{- end }}
-    {{- with .Values.networkPolicy.adminFrom }}
+    {{- with .root.Values.networkPolicy.adminFrom }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
 {{- end -}}

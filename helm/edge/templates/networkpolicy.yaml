@@ -71,7 +71,7 @@ spec:
           protocol: TCP
         {{- end }}
     {{- end }}
-    {{- include "edge.adminIngress" . | nindent 4 }}
+    {{- include "edge.adminIngress" (dict "root" $ "ports" (list .Values.admin.port)) | nindent 4 }}
     {{- with $np.extraIngress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

@@ -57,15 +57,12 @@ defaults
     retry-on conn-failure empty-response junk-response
     option redispatch 1
     # A request that a pod has not acknowledged within `tcp-ut` is sent to another pod.
-    default-server tcp-ut 700ms resolvers cluster resolve-prefer {{ lower .Values.ipFamily }} init-addr none
+    default-server tcp-ut 700ms resolvers cluster resolve-prefer {{ lower .Values.ipFamily }}
 
 frontend controllers
-    bind {{ include "edge.publicAddress" . }}:{{ int .Values.public.port }} v4v6
+    bind {{ include "edge.publicAddress" . }}:8080 v4v6
     option forwardfor
     option idle-close-on-response
-    # It does not depend on the checks, which may fail at all proxies at once.
-    monitor-uri /v1/proxy-ready
-    monitor fail if { nbsrv(service) eq 0 }
     http-request set-var-fmt(txn.viewer) %[req.fhdr(X-Forwarded-For)]%[req.fhdr(User-Agent)]
     # A controller that has used the proxy of another machine returns to its own with each new connection.
     http-response set-header Connection close if { rand(100) eq 0 }
@@ -78,22 +75,29 @@ backend pods
     balance hash var(txn.viewer)
     hash-type consistent
     hash-balance-factor 200
+.if version_atleast(3.0)
+    # All proxies choose the same pod.
+    default-server hash-key addr
+.endif
     # A pod that drains passes the check, so that its responses are not cut. Its agent stops new requests.
     option httpchk GET /v1/ready
     http-check expect rstring ^(ready|draining)
     default-server check inter 500ms fastinter 50ms fall 3 rise 2 on-marked-down shutdown-sessions
     default-server weight 100 agent-check agent-port {{ int .Values.proxy.agentPort }} agent-inter 1s
     # DNS also lists pods that start. They are disabled until their agent answers.
-    server-template pod- {{ $slots }} {{ include "edge.headless" . }}.{{ $domain }}:{{ int .Values.public.port }} disabled
+    server-template pod- {{ $slots }} {{ include "edge.headless" . }}.{{ $domain }}:{{ int .Values.public.port }} init-addr none disabled
 
 # If no pod passes its check, the checks or DNS may be wrong. Kubernetes then chooses the pod.
 backend service
     http-request disable-l7-retry unless METH_GET
     option http-server-close
-    server service {{ include "edge.fullname" . }}.{{ $domain }}:{{ int .Values.service.port }}
+    server service {{ include "edge.fullname" . }}.{{ $domain }}:{{ int .Values.service.port }} init-addr libc,none
 
 frontend statistics
-    bind {{ include "edge.anyAddress" . }}:{{ int .Values.admin.port }}
+    bind "{{ include "edge.anyAddress" . }}:${STATS_PORT}"
+    # Readiness does not depend on the checks, which may fail at all proxies at once.
+    monitor-uri /ready
+    monitor fail if { nbsrv(service) eq 0 }
     http-request use-service prometheus-exporter if { path /metrics }
     stats enable
     stats uri /stats

@@ -12,13 +12,13 @@ spec:
   ingress:
     # The controller.
     - ports:
-        - port: {{ int .Values.public.port }}
+        - port: 8080
           protocol: TCP
       {{- with .Values.networkPolicy.publicFrom }}
       from:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-    {{- include "edge.adminIngress" . | nindent 4 }}
+    {{- include "edge.adminIngress" (dict "root" $ "ports" (list 8404 8405)) | nindent 4 }}
   egress:
     # DNS and the pods. A selector would not match pods with `hostNetwork`.
     - ports:

@@ -79,36 +79,45 @@ spec:
       {{- end }}
       {{- end }}
       containers:
-        - name: haproxy
-          image: {{ include "edge.imageOf" (dict "root" . "image" $proxy.image) | quote }}
+        # Both listen at the same port. If one ends, the other accepts all connections at once; Kubernetes would need seconds.
+        {{- range $number := until 2 }}
+        {{- $statsPort := add 8404 $number }}
+        - name: haproxy-{{ $number }}
+          image: {{ include "edge.imageOf" (dict "root" $ "image" $proxy.image) | quote }}
           imagePullPolicy: {{ $proxy.image.pullPolicy }}
           command: ["haproxy", "-W", "-db", "-f", "/etc/edge/proxy/haproxy.cfg"]
+          env:
+            - name: STATS_PORT
+              value: {{ quote $statsPort }}
           ports:
+            - name: http-stats-{{ $number }}
+              containerPort: {{ $statsPort }}
+              protocol: TCP
+            {{- if eq $number 0 }}
             - name: http-public
-              containerPort: {{ int .Values.public.port }}
+              containerPort: 8080
               protocol: TCP
-            - name: http-stats
-              containerPort: {{ int .Values.admin.port }}
-              protocol: TCP
+            {{- end }}
           readinessProbe:
             httpGet:
-              path: /v1/proxy-ready
-              port: http-public
-            periodSeconds: 1
+              path: /ready
+              port: http-stats-{{ $number }}
+            periodSeconds: 2
             timeoutSeconds: 2
           livenessProbe:
             httpGet:
               path: /metrics?scope=global
-              port: http-stats
-            {{- include "edge.liveness" . | nindent 12 }}
+              port: http-stats-{{ $number }}
+            {{- include "edge.liveness" $ | nindent 12 }}
           resources:
             {{- toYaml $proxy.resources | nindent 12 }}
           securityContext:
-            {{- toYaml .Values.securityContext | nindent 12 }}
+            {{- toYaml $.Values.securityContext | nindent 12 }}
           volumeMounts:
             - name: config
               mountPath: /etc/edge/proxy
               readOnly: true
+        {{- end }}
       volumes:
         - name: config
           configMap:
