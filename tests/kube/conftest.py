@@ -67,6 +67,7 @@ PARALLEL = {
         for name in ("versions", "lifecycle", "quickstart", "orders", "advertise", "isolation", "paid")
     ),
     "TestExamples",
+    "test_the_trial",
 }
 TEST_TIMEOUT_S = 420
 LOG_LINES = 60

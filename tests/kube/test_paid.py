@@ -13,6 +13,7 @@ from kube.test_install import run_helm_test
 from public.signing.signer import Signer
 
 HOST = "live.example.com"
+SERVED, REFUSED = (f"{status} https://www.example.com" for status in (200, 403))
 # Requests a path twice from the pod's own nginx, as a trusted proxy; the certificate must be that of the host.
 _GET = f"""
 import http.client, socket, ssl, sys
@@ -71,15 +72,15 @@ def test_the_example_of_a_paid_match(new_namespace, tmp_path):
         )
         return {release.execute(pod, "python3", "-c", _GET, *arguments).strip() for pod in pods}
 
-    assert answers("alice") == answers("bob") == {"200 https://www.example.com"}
-    assert answers("alice", "2.0.0.1") == {"403 *"}
+    assert answers("alice") == answers("bob") == {SERVED}
+    assert answers("alice", "2.0.0.1") == {REFUSED}
     assert release.edge(pods[0], "revoke", "subscriber", "bob", "--wait", "10")["reached"] == pods
     assert release.edge(pods[1], "shared-tokens")["missing"] == []
-    until(lambda: answers("bob") == {"403 *"}, 10, "the subscriber is refused")
+    until(lambda: answers("bob") == {REFUSED}, 10, "the subscriber is refused")
     lines = kubectl("logs", pods[0], "-c", "edge", "-n", release.namespace).splitlines()
     entries = [json.loads(line) for line in lines if '"subscriber_id"' in line]
     assert [one["status"] for one in entries if one["subscriber_id"] == subscriber_id("alice")] == [200, 200]
 
     release.upgrade({"config": {"log": {"access_addresses": "short"}}})  # new pods, with empty volumes
-    assert (answers("bob"), answers("alice")) == ({"403 *"}, {"200 https://www.example.com"})
+    assert (answers("bob"), answers("alice")) == ({REFUSED}, {SERVED})
     run_helm_test(release)
