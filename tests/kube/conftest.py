@@ -66,7 +66,7 @@ PARALLEL = {
         f"test_{name}.py"
         for name in ("versions", "lifecycle", "quickstart", "orders", "advertise", "isolation", "paid")
     ),
-    "TestExamples",
+    "test_reference.py",
     "test_the_trial",
 }
 TEST_TIMEOUT_S = 420
