@@ -120,9 +120,7 @@ e2e: $(VENV)/.installed-dev loadtest-image  ## the chart on a real cluster: KUBE
 	@test -n "$(E2E_LOAD)" || { echo "E2E_LOAD is not set: name the command that puts an image archive on the cluster"; exit 2; }
 	$(E2E_LOAD) build/edge-image.tar
 	$(E2E_LOAD) build/edge-loadtest-image.tar
-	@E2E_PART=parallel $(E2E_EXEC) $(BIN)/python -m pytest tests/kube -n 4 --dist=loadfile --no-loadscope-reorder $(ARGS); first=$$?; \
-	  E2E_PART=serial $(E2E_EXEC) $(BIN)/python -m pytest tests/kube $(ARGS); \
-	  case $$first$$? in 00 | 05 | 50) ;; *) exit 1 ;; esac # 5: ARGS select no test of that part
+	@$(E2E_EXEC) $(BIN)/python -m pytest tests/kube $(ARGS)
 
 e2e-smoke: $(VENV)/.installed-dev  ## the trial, an update and a silent machine, on a cluster of E2E_CLUSTER (.ci/e2e)
 	@.ci/e2e smoke $(ARGS)

@@ -15,7 +15,6 @@ E2E_PROMETHEUS_IMAGE  Prometheus image, if the cluster cannot pull that of the c
 E2E_GRAFANA_IMAGE     Grafana image or a mock, likewise
 E2E_API_PAUSE_S       how long the API server is paused, seconds (120)
 FAILOVER_RUNS         how often each fault behind Traefik is repeated (1)
-E2E_PART              `parallel` or `serial`: only the tests that may run side by side, or only the others
 E2E_KEEP=1            keep everything on the cluster after the tests
 """
 
@@ -60,15 +59,6 @@ ORDER = (
     ),
     *("failure", "monsoon", "faults"),
 )
-# Files and tests that mostly wait for Helm, and use neither faults nor the shared release.
-PARALLEL = {
-    *(
-        f"test_{name}.py"
-        for name in ("versions", "lifecycle", "quickstart", "orders", "advertise", "isolation", "paid")
-    ),
-    "test_reference.py",
-    "test_the_trial",
-}
 TEST_TIMEOUT_S = 420
 LOG_LINES = 60
 
@@ -93,11 +83,6 @@ def pytest_report_header():
     ]
 
 
-def _is_in_part(item):
-    part = "parallel" if PARALLEL & {*item.listnames()} else "serial"
-    return os.environ.get("E2E_PART", part) == part
-
-
 def pytest_collection_modifyitems(config, items):
     """Sort the files, and deselect tests that this cluster does not support."""
     items.sort(key=lambda item: ORDER.index(item.path.stem.removeprefix("test_")))
@@ -106,7 +91,7 @@ def pytest_collection_modifyitems(config, items):
     missing |= set() if os.environ.get("E2E_RELEASED") else {"released_charts"}
     missing |= set() if os.environ.get("E2E_TRAEFIK_IMAGE") else {"traefik_image"}
     missing |= set() if _has_metrics() else {"metrics"}
-    deselected = [item for item in items if missing & {*item.fixturenames} or not _is_in_part(item)]
+    deselected = [item for item in items if missing & {*item.fixturenames}]
     config.hook.pytest_deselected(items=deselected)
     items[:] = [item for item in items if item not in deselected]
     for item in items:

@@ -1,20 +1,21 @@
-"""Faults behind Traefik stall nobody. Signed viewers and hls.js watch through an Ingress and a Gateway."""
+"""Faults behind Traefik stall nobody. Signed viewers and hls.js watch through an Ingress or a Gateway."""
 
 import os
 import time
-from contextlib import ExitStack, contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext
 
 import pytest
 
 from helm.render import documented_values, merged
-from kube.commands import get, until
+from kube.commands import get, kubectl, until
 from kube.production import STREAM, prepared
 from kube.traefik import ROUTES
 
 RUNS = range(int(os.environ.get("FAILOVER_RUNS") or 1))
 PODS, VIEWERS = 4, 24
 SILENT_S, CUT_S, KILLED_S = 60, 70, 7
-AFTER_S = 5
+ARRIVE_S, AFTER_S = 15, 5
+CASES = [(route, api) for route in ROUTES for api in ("running", "paused")]
 
 pytestmark = [pytest.mark.timeout(600 + 120 * len(RUNS)), pytest.mark.usefixtures("faults")]
 
@@ -32,38 +33,28 @@ def production(namespaces, traefik_image, tmp_path_factory):
 
 
 @contextmanager
-def undisturbed(production, note):
-    """Nobody stalls or gives up during the block. Yields the pods that have viewers, those of hls.js first."""
+def undisturbed(production, route, note):
+    """Nobody stalls or gives up during the block. Yields the pods that have viewers, that of hls.js first."""
     production.wait_for_pods(PODS)
-    key = f"--key-file={production.folder / 'signer.json'}"
-    with ExitStack() as stack:
-        before = {route: production.traefik.statuses(route) for route in ROUTES}
-        audiences = {route: stack.enter_context(production.audience(route)) for route in ROUTES}
-        # Browsers first: while they start, they take most of a small machine.
-        players = {route: one.hls_js(production.signed_url) for route, one in audiences.items()}
-        until(lambda: all(state() for state in players.values()), 60, "hls.js plays")
-        reports = {
-            route: one.load_test(STREAM, range(number * VIEWERS, (number + 1) * VIEWERS), key)
-            for number, (route, one) in enumerate(audiences.items())
-        }
-        production.wait_for_viewers(len(ROUTES) * (VIEWERS + 1))
+    before = production.traefik.statuses(route)
+    with production.audience(route) as audience:
+        # The browser first: while it starts, it takes most of a small machine.
+        player = audience.hls_js(production.signed_url)
+        until(player, 60, "hls.js plays")
+        stop = audience.load_test(STREAM, range(VIEWERS), f"--key-file={production.folder / 'signer.json'}")
+        time.sleep(ARRIVE_S)  # pods may still count the viewers of the test before
+        production.wait_for_viewers(VIEWERS + 1)
         watched = [pod for pod, viewers in production.counted().items() if viewers]
-        began, first = time.time(), {route: state() for route, state in players.items()}
-        yield sorted(watched, key=lambda pod: pod.name not in [one["node"] for one in first.values()])
-        took_s, last = time.time() - began, {route: state() for route, state in players.items()}
-        results = {
-            route: (reports[route](), last[route], production.traefik.statuses(route) - before[route])
-            for route in ROUTES
-        }
-    for route, (report, state, statuses) in results.items():
-        viewers = f"stalls {report['stalls']['count']}, errors {report['errors']}, Traefik {dict(statuses)}"
-        player = f"stalled {state['stalled_s']:.1f} s, least buffer {state['least_buffer_s']:.1f} s"
-        note(f"{route}: {viewers}; hls.js {player}, errors {state['errors']}")
-    for route, (report, state, statuses) in results.items():
-        assert (report["stalls"]["count"], report["counts"].get("gave_up", 0), statuses[302]) == (0, 0, 0)
-        assert report["counts"]["segments"] > VIEWERS * took_s / 2
-        assert (state["stalled_s"], state["fatal"]) == (0, [])
-        assert state["position_s"] - first[route]["position_s"] > 0.9 * took_s - 2
+        began, first = time.time(), player()
+        yield sorted(watched, key=lambda pod: pod.name != first["node"])
+        took_s, last, report = time.time() - began, player(), stop()
+    statuses = production.traefik.statuses(route) - before
+    note(f"stalls {report['stalls']['count']}, errors {report['errors']}, Traefik {dict(statuses)}")
+    note(f"hls.js stalled {last['stalled_s']:.1f} s, least buffer {last['least_buffer_s']:.1f} s")
+    assert (report["stalls"]["count"], report["counts"].get("gave_up", 0), statuses[302]) == (0, 0, 0)
+    assert report["counts"]["segments"] > VIEWERS * took_s / 2
+    assert (last["stalled_s"], last["fatal"]) == (0, [])
+    assert last["position_s"] - first["position_s"] > 0.9 * took_s - 2
 
 
 def api_server(faults, state):
@@ -80,7 +71,8 @@ def in_turns(production, pods):
     for run in RUNS:
         yield pods[run % len(pods)]
         time.sleep(AFTER_S)
-        production.wait_for_pods(PODS)
+        ready = ["wait", "pods", "--all", "--for=condition=Ready", "--timeout=170s"]
+        kubectl(*ready, "-n", production.release.namespace, timeout_s=180)
 
 
 def kill_soon(release, pod, container, pids):
@@ -89,18 +81,18 @@ def kill_soon(release, pod, container, pids):
     release.execute(pod, "/bin/sh", "-c", script, container=container)
 
 
-@pytest.mark.parametrize("api", [pytest.param("running", marks=pytest.mark.smoke), "paused"])
-def test_a_machine_is_silent(production, faults, note, api):
-    with undisturbed(production, note) as pods:
+@pytest.mark.parametrize(("route", "api"), [pytest.param(*CASES[0], marks=pytest.mark.smoke), *CASES[1:]])
+def test_a_machine_is_silent(production, faults, note, route, api):
+    with undisturbed(production, route, note) as pods:
         for pod in in_turns(production, elsewhere(production, pods)):
             with api_server(faults, api), faults.silent(pod.node):
                 time.sleep(SILENT_S)
 
 
-@pytest.mark.parametrize("api", ["running", "paused"])
-def test_a_zone_is_cut_off(production, faults, note, api):
+@pytest.mark.parametrize(("route", "api"), CASES)
+def test_a_zone_is_cut_off(production, faults, note, route, api):
     """Another zone, or that of Traefik, which then serves its viewers alone."""
-    with undisturbed(production, note) as pods:
+    with undisturbed(production, route, note) as pods:
         own, others = (
             next(pod for pod in pods if pod.node == production.traefik.machine),
             elsewhere(production, pods),
@@ -111,10 +103,10 @@ def test_a_zone_is_cut_off(production, faults, note, api):
                 time.sleep(CUT_S)
 
 
-@pytest.mark.parametrize("api", ["running", "paused"])
-def test_nginx_is_killed(production, faults, note, api):
+@pytest.mark.parametrize(("route", "api"), CASES)
+def test_nginx_is_killed(production, faults, note, route, api):
     release = production.release
-    with undisturbed(production, note) as pods:
+    with undisturbed(production, route, note) as pods:
         for pod in in_turns(production, pods):
             kill_soon(release, pod.name, "nginx", "$(cat /var/cache/edge/nginx/nginx.pid)")
             with api_server(faults, api):
@@ -126,7 +118,7 @@ def test_the_proxy_of_the_controller_is_killed(production, note):
     release, here = production.release, f"--field-selector=spec.nodeName={production.traefik.machine}"
     (proxy,) = get("pods", "-n", release.namespace, "-l", "app.kubernetes.io/component=proxy", here)
     name = proxy["metadata"]["name"]
-    with undisturbed(production, note):
+    with undisturbed(production, "ingress", note):
         kill_soon(release, name, "haproxy-0", "$(cat /proc/1/task/1/children)")
         time.sleep(KILLED_S + AFTER_S)
     assert release.restarts(name) == {"haproxy-0": 1, "haproxy-1": 0}
