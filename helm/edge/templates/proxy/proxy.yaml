@@ -79,7 +79,7 @@ spec:
       {{- end }}
       {{- end }}
       containers:
-        # Both listen at the same port. If one ends, the other accepts all connections at once; Kubernetes would need seconds.
+        # Both listen at the same port. If one crashes, the other accepts all connections at once; Kubernetes would need seconds.
         {{- range $number := until 2 }}
         {{- $statsPort := add 8404 $number }}
         - name: haproxy-{{ $number }}
