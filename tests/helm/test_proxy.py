@@ -109,6 +109,12 @@ def test_combinations_that_cannot_work_are_refused(values, message):
         render(changed(**values))
 
 
+def test_extra_volume_mounts_may_use_the_folder_of_mounts():
+    own = {"name": "s3", "mountPath": "/etc/edge/mounts/s3"}
+    config = {"cache": {"s3_keys_file": "/etc/edge/mounts/s3/keys"}}
+    assert own in render({"config": config, "extraVolumeMounts": [own]}).edge["volumeMounts"]
+
+
 def test_a_wildcard_host_covers_the_zone_address():
     assert render(changed(ingress={"hosts": [{"host": "*.example.com"}]})).all("DaemonSet")
 

@@ -72,7 +72,7 @@ services{{ with include "edge.userMounts" . }}-{{ sha256sum . | trunc 8 }}{{ end
   {{- end -}}
 {{- end -}}
 {{- range regexFindAll "\"/etc/edge/mounts/[^/\"]+" (toJson (list $v.config $services $v.cdns)) -1 -}}
-  {{- if not (get ($v.mounts | default dict) (base .)) -}}
+  {{- if not (or (get ($v.mounts | default dict) (base .)) (contains "/etc/edge/mounts" (toJson $v.extraVolumeMounts))) -}}
     {{- fail (printf "a setting names a file in %s, but nothing is mounted there: add mounts.%s" (trimPrefix "\"" .) (base .)) -}}
   {{- end -}}
 {{- end -}}
