@@ -10,9 +10,9 @@ from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
 try:
-    import uvloop
-except ImportError:  # no Windows build
-    uvloop = None  # type: ignore[assignment]
+    from edge.net.event_loop import EventLoop
+except ImportError:  # uvloop has no Windows build
+    from asyncio import SelectorEventLoop as EventLoop  # type: ignore[assignment]
 
 Result = TypeVar("Result")
 
@@ -52,7 +52,7 @@ def run_service(
     # requests by 15 ms or more, and garbage piles up until it is a quarter of their size.
     gc.collect()
     gc.freeze()
-    with asyncio.Runner(loop_factory=uvloop.new_event_loop if uvloop else None) as runner:
+    with asyncio.Runner(loop_factory=EventLoop) as runner:
         return runner.run(main())
 
 
