@@ -32,32 +32,11 @@ from kube.faults import Faults
 from kube.live import Live
 from kube.releases import Namespaces, Release
 
-# The first ones have viewers that need most of a small machine; from "install" on, the shared release runs too.
-# Other tests that disturb the whole cluster come last.
+# Tests of the shared release come first, in this order. It is then deleted, to leave a small machine to the others.
 ORDER = (
-    *(
-        "autoscaling",
-        "lost_machines",
-        "examples",
-        "reference",
-        "install",
-        "chart",
-        "versions",
-        "lifecycle",
-        "quickstart",
-        "advertise",
-        "isolation",
-        "clusters",
-        "upgrade",
-        "orders",
-        "nginx",
-        "paid",
-        "drive",
-        "monitoring",
-        "keys",
-        "scale",
-    ),
-    *("failure", "monsoon", "faults"),
+    *("examples", "autoscaling", "lost_machines", "install", "chart", "upgrade", "nginx", "drive"),
+    *("monitoring", "keys", "scale", "failure", "monsoon", "faults", "reference", "quickstart", "versions"),
+    *("lifecycle", "advertise", "isolation", "clusters", "orders", "paid"),
 )
 TEST_TIMEOUT_S = 420
 LOG_LINES = 60
@@ -83,9 +62,13 @@ def pytest_report_header():
     ]
 
 
+def _is_shared(item):
+    return "default_install" in item.fixturenames
+
+
 def pytest_collection_modifyitems(config, items):
     """Sort the files, and deselect tests that this cluster does not support."""
-    items.sort(key=lambda item: ORDER.index(item.path.stem.removeprefix("test_")))
+    items.sort(key=lambda item: (not _is_shared(item), ORDER.index(item.path.stem.removeprefix("test_"))))
     missing = {"faults"} if not os.environ.get("E2E_FAULTS") else set()
     missing |= set() if os.environ.get("E2E_NFT") else {"packet_filter"}
     missing |= set() if os.environ.get("E2E_RELEASED") else {"released_charts"}
@@ -97,6 +80,12 @@ def pytest_collection_modifyitems(config, items):
     for item in items:
         if not item.get_closest_marker("timeout"):
             item.add_marker(pytest.mark.timeout(TEST_TIMEOUT_S))
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_runtest_teardown(item, nextitem):
+    if nextitem and _is_shared(item) and not _is_shared(nextitem):
+        _delete(list(_NAMESPACES.names))
 
 
 @pytest.hookimpl(wrapper=True)

@@ -10,16 +10,16 @@ from kube.commands import get, kubectl, until
 from kube.releases import SMALL, Release
 
 MIN, MAX = 2, 5
-FIRST, MORE, GROUPS = 50, 90, 3  # viewers; with more, two cores make them stall
-ARRIVE_S = 40  # for one group
-UP_S, DOWN_S, PEAK_S = 240.0, 300.0, 30.0
+FIRST, MORE, GROUPS = 10, 70, 5  # viewers
+ARRIVE_S, MEASURED_S = 15, 30  # for one group
+UP_S, DOWN_S, PEAK_S = 240.0, 300.0, 15.0
 AUTOSCALED = merged(
     SMALL,
     {
         "demo": {"origin": {"enabled": True}},
         "config": {"node": {"drain_s": 5}},  # the default, in which viewers move to other pods
         "resources": {"requests": {"cpu": "300m"}},
-        "nginx": {"resources": {"requests": {"cpu": "40m"}}},
+        "nginx": {"resources": {"requests": {"cpu": "40m"}}},  # so that few viewers need more pods
         "autoscaling": {
             "enabled": True,
             "minReplicas": MIN,
@@ -35,13 +35,16 @@ AUTOSCALED = merged(
 @pytest.mark.usefixtures("metrics")
 @pytest.mark.timeout(1200)
 def test_pods_follow_the_viewers(new_namespace, note):
-    """From 50 viewers to 320 and back. A small CPU request of nginx makes so few viewers need more pods."""
+    """Viewers arrive until they need all pods. How many that takes depends on the speed of the machine."""
     release = Release(new_namespace("load"))
     release.install(AUTOSCALED)
     until(lambda: len(release.all_ready()) == MIN, UP_S, "the least number of pods is ready")
     observer, began = Observer(release), time.time()
     first = Viewers(release, FIRST, group="0")
-    more = [Viewers(release, MORE, group=str(number), arrive_s=ARRIVE_S) for number in range(1, GROUPS + 1)]
+    more = []
+    while len(more) < GROUPS and pods_wanted(release) < MAX:
+        more.append(Viewers(release, MORE, group=str(len(more) + 1), arrive_s=ARRIVE_S))
+        time.sleep(MEASURED_S)
     until(lambda: len(release.all_ready()) == MAX, UP_S, "more pods are ready")
     up = time.time()
     time.sleep(PEAK_S)
