@@ -86,7 +86,7 @@ def test_signed_viewers_play_through_updates_and_scaling(production, note):
         production.wait_for_pods(PODS)
         reader.run(SECTIONS["Prepare for a match"][0].replace("=20", "=4,autoscaling.maxReplicas=4"))
         production.wait_for_pods(4)
-        reader.run(f"{UPGRADE} --set autoscaling.enabled=false,autoscaling.maxReplicas=2,replicas=2")
+        reader.run(f"{UPGRADE} --set autoscaling.minReplicas=2,autoscaling.maxReplicas=2")
         production.wait_for_pods(2)
     reader.run("helm test edge")
 

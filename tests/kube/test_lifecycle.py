@@ -25,6 +25,12 @@ def rollback(release, revision, *options):
     release.wait_for_rollout()
 
 
+def turn_off_autoscaler(release, replicas):
+    """As documented: Helm would delete it too late."""
+    kubectl("delete", "hpa", release.fullname, "-n", release.namespace)
+    release.upgrade({"autoscaling": {"enabled": False}, "replicas": replicas})
+
+
 def keys(release):
     return base64.b64decode(release.secret("edge-keys")["keys"]).decode()
 
@@ -67,7 +73,7 @@ def test_scaling_and_a_new_key_stop_no_upgrade_or_rollback(new_namespace, helm_p
 
     release.upgrade({"autoscaling": {"minReplicas": 2, "maxReplicas": 2}})
     until(lambda: pods_wanted(release) == 2, 60, "the autoscaler has removed a pod")
-    release.upgrade({"autoscaling": {"enabled": False}, "replicas": 3})
+    turn_off_autoscaler(release, 3)
     assert pods_wanted(release) == 3
     assert uids < {pod.uid for pod in release.pods()}, "the first pods were never stopped"
     assert_one_cluster(release)
@@ -79,7 +85,7 @@ def test_an_autoscaler_from_the_start_can_be_turned_off_and_on(new_namespace, he
     until(lambda: pods_wanted(release) == 3, 60, "the autoscaler has started the minimum")
     release.wait_for_rollout()
     uids = {pod.uid for pod in release.pods()[:2]}
-    release.upgrade({"autoscaling": {"enabled": False}})
+    turn_off_autoscaler(release, 2)
     assert pods_wanted(release) == 2
     release.upgrade(AUTOSCALED)
     assert pods_wanted(release) == 3
