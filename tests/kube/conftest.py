@@ -32,11 +32,11 @@ from kube.faults import Faults
 from kube.live import Live
 from kube.releases import Namespaces, Release
 
-# Tests of the shared release come first, in this order. It is then deleted, to leave a small machine to the others.
+# Tests of the shared release come last, in this order: it runs until the end, and would slow down the others.
 ORDER = (
-    *("examples", "autoscaling", "lost_machines", "install", "chart", "upgrade", "nginx", "drive"),
-    *("monitoring", "keys", "scale", "failure", "monsoon", "faults", "reference", "quickstart", "versions"),
-    *("lifecycle", "advertise", "isolation", "clusters", "orders", "paid"),
+    *("examples", "autoscaling", "reference", "versions", "quickstart", "lifecycle", "install", "chart"),
+    *("upgrade", "nginx", "drive", "monitoring", "keys", "scale", "failure", "monsoon", "faults"),
+    *("advertise", "isolation", "clusters", "orders", "paid", "lost_machines"),
 )
 TEST_TIMEOUT_S = 420
 LOG_LINES = 60
@@ -68,7 +68,7 @@ def _is_shared(item):
 
 def pytest_collection_modifyitems(config, items):
     """Sort the files, and deselect tests that this cluster does not support."""
-    items.sort(key=lambda item: (not _is_shared(item), ORDER.index(item.path.stem.removeprefix("test_"))))
+    items.sort(key=lambda item: (_is_shared(item), ORDER.index(item.path.stem.removeprefix("test_"))))
     missing = {"faults"} if not os.environ.get("E2E_FAULTS") else set()
     missing |= set() if os.environ.get("E2E_NFT") else {"packet_filter"}
     missing |= set() if os.environ.get("E2E_RELEASED") else {"released_charts"}
@@ -80,12 +80,6 @@ def pytest_collection_modifyitems(config, items):
     for item in items:
         if not item.get_closest_marker("timeout"):
             item.add_marker(pytest.mark.timeout(TEST_TIMEOUT_S))
-
-
-@pytest.hookimpl(trylast=True)
-def pytest_runtest_teardown(item, nextitem):
-    if nextitem and _is_shared(item) and not _is_shared(nextitem):
-        _delete(list(_NAMESPACES.names))
 
 
 @pytest.hookimpl(wrapper=True)
