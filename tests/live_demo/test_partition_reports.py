@@ -153,6 +153,7 @@ async def disconnect_mumbai_and_compare_reports(demo, page, http, speed_limit):
     for moment in (first, complete):
         times = [report.at for report in moment.values()]
         speed_limit(max(times) - min(times), REPORTED_WITHIN_S)
+    return detected_at
 
 
 async def test_partitions_and_their_end_are_reported(demo, page, http, speed_limit):
@@ -161,7 +162,7 @@ async def test_partitions_and_their_end_are_reported(demo, page, http, speed_lim
     await page.wait_for_selector('body[data-connection=live][data-partition=""]')
     assert await page.is_hidden("#banner")
 
-    await disconnect_mumbai_and_compare_reports(demo, page, http, speed_limit)
+    detected_at = await disconnect_mumbai_and_compare_reports(demo, page, http, speed_limit)
     await wait_for(page, "document.querySelector('#banner').textContent.includes('1 of 8 nodes')")
     await page.wait_for_selector("body[data-partition=minority]")
     assert await nodes_on_side(page, "near") == ["mumbai"]
@@ -176,10 +177,10 @@ async def test_partitions_and_their_end_are_reported(demo, page, http, speed_lim
     await page.wait_for_selector('#timeline .mark[data-kind="healed"]')
     await wait_for(page, "document.querySelector('#total-alive').textContent === '8'")
     assert await nodes_on_side(page, "near") == await nodes_on_side(page, "far") == []
-    await check_that_one_event_tells_the_partition(page)
+    await check_that_one_event_tells_the_partition(page, detected_at)
     await page.reload()
     await page.wait_for_selector("#events li")
-    await check_that_one_event_tells_the_partition(page)
+    await check_that_one_event_tells_the_partition(page, detected_at)
 
     await press_fault(page, "region west")
     await wait_for(page, "document.querySelector('#banner').textContent.includes('3 of 8 nodes')")
@@ -188,11 +189,13 @@ async def test_partitions_and_their_end_are_reported(demo, page, http, speed_lim
     demo.end(signal.SIGTERM)
 
 
-async def check_that_one_event_tells_the_partition(page):
+async def check_that_one_event_tells_the_partition(page, detected_at):
+    """Earlier lines are left out: on a busy machine, nodes suspect each other without a fault."""
     kinds = ("partition", "island", "healed", "suspect", "unreachable", "alive", "refuted")
-    text, *others = await page.locator(
-        ", ".join(f'#events li[data-kind="{kind}"]' for kind in kinds)
-    ).all_inner_texts()
+    lines = await page.locator(", ".join(f'#events li[data-kind="{kind}"]' for kind in kinds)).evaluate_all(
+        "(items) => items.map((item) => [Date.parse(item.firstChild.dateTime) / 1000, item.innerText])"
+    )
+    text, *others = [text for at, text in lines if at > detected_at - START_TOLERANCE_S]
     assert not others, [text, *others]
     lost = "ahmedabad, bangalore, chennai, delhi, hyderabad, kolkata, pune"
     assert f"Network partition: no contact with {lost}; over after " in text

@@ -62,6 +62,7 @@ export class EventList {
   add(event, merge) {
     if (this.partition?.covers(event)) return false;
     if (PARTITION_KINDS.includes(event.kind)) this.addToPartition(event);
+    else if (this.partition?.addLost(event)) setText(this.partitionItem.lastChild, this.partition.text);
     else this.addLine(event, merge);
     return true;
   }

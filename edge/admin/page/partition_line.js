@@ -2,7 +2,7 @@
 import { listNames } from "./dom.js";
 import { duration } from "./partition.js";
 
-const LOST_WITHIN_S = 15; // before a partition is reported
+const LOST_WITHIN_S = 15; // before and after a partition is reported
 const RETURNED_WITHIN_S = 10; // before and after its end is reported
 const NAMES_MAX = 8;
 const LOST = ["suspect", "unreachable"]; // kinds of events
@@ -24,14 +24,24 @@ export class PartitionLine {
     return this.lost.has(node) && (LOST.includes(kind) || RETURNED.includes(kind));
   }
 
+  /** Count a member as lost whose loss was found soon after the report; false for all other events. */
+  addLost({ kind, node, time }) {
+    if (this.ended !== null || !LOST.includes(kind) || time - this.began >= LOST_WITHIN_S) return false;
+    this.lost.add(node);
+    return true;
+  }
+
   /** Apply an event of this partition; of the earlier `lines` about members, return those that it replaces. */
   update({ kind, time }, lines) {
-    const over = kind === "healed";
-    if (over) this.ended = time;
-    const [kinds, within] = over ? [RETURNED, RETURNED_WITHIN_S] : [LOST, LOST_WITHIN_S];
-    const replaced = lines.filter((line) => kinds.includes(line.kind) && time - line.time < within);
-    if (!over) for (const line of replaced) for (const name of line.names) this.lost.add(name);
-    return replaced;
+    const recent = (kinds, within) => lines.filter((line) => kinds.includes(line.kind) && time - line.time < within);
+    if (kind === "healed") {
+      this.ended = time;
+      return recent(RETURNED, RETURNED_WITHIN_S);
+    }
+    const changes = recent([...LOST, ...RETURNED], LOST_WITHIN_S).reverse(); // the oldest first
+    const latest = new Map(changes.flatMap((line) => line.names.map((name) => [name, line.kind])));
+    for (const [name, change] of latest) if (LOST.includes(change)) this.lost.add(name);
+    return changes.filter((line) => line.names.some((name) => this.lost.has(name)));
   }
 
   get text() {
