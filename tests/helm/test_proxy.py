@@ -3,7 +3,7 @@
 import asyncio
 import socket
 import struct
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 
 import pytest
 
@@ -14,7 +14,7 @@ from helm.validate import restricted_violations
 from http_client import fetch
 from needs import needs
 from programs import Process
-from wait import until
+from wait import PATIENCE_S, until
 
 RECOMMENDED = documented_values("production.yaml")
 
@@ -136,6 +136,22 @@ class MockClusterDns(asyncio.DatagramProtocol):
         self._transport.sendto(b"".join([header, data[12 : data.index(0, 12) + 5], *records]), sender)
 
 
+async def check_that_the_proxy_ends_a_connection(port, *, busy):
+    reader, writer = await asyncio.open_connection("127.0.0.1", port)
+
+    async def is_kept():
+        writer.write(b"HEAD /v1/ready HTTP/1.1\r\nHost: edge\r\n\r\n")
+        return b"connection: close" not in (await reader.readuntil(b"\r\n\r\n")).lower()
+
+    with closing(writer):
+        async with asyncio.timeout(PATIENCE_S):
+            assert await is_kept()
+            while busy:
+                await asyncio.sleep(1)
+                busy = await is_kept()
+            assert await reader.read() == b""
+
+
 @pytest.mark.integration
 @needs("haproxy")
 async def test_the_proxy_serves_whatever_dns_and_its_checks_say(running, http, tmp_path):
@@ -170,7 +186,11 @@ async def test_the_proxy_serves_whatever_dns_and_its_checks_say(running, http, t
         await until(lambda: are_used("a", "b"), every_s=0.2)
         assert len({await node_of("one viewer") for _ in range(10)}) == 1
         dns.addresses, dns.questions = {}, 0
-        await until(lambda: dns.questions > 10)
+        await asyncio.gather(
+            until(lambda: dns.questions > 10),
+            check_that_the_proxy_ends_a_connection(port, busy=True),
+            check_that_the_proxy_ends_a_connection(port, busy=False),
+        )
         await running.stop("a")
         await until(lambda: are_used("b"), every_s=0.2)
         await running.stop("b")

@@ -15,6 +15,9 @@ RUNS = range(int(os.environ.get("FAILOVER_RUNS") or 1))
 PODS, VIEWERS = 4, 24
 SILENT_S, CUT_S, KILLED_S = 60, 70, 7
 ARRIVE_S, AFTER_S = 15, 5
+RETURN_S = (
+    12  # until Traefik uses only its own proxy again; a paused API server leaves that not ready for a moment
+)
 CASES = [(route, api) for route in ROUTES for api in ("running", "paused")]
 
 pytestmark = [pytest.mark.timeout(600 + 120 * len(RUNS)), pytest.mark.usefixtures("faults")]
@@ -69,6 +72,8 @@ def elsewhere(production, pods):
 def in_turns(production, pods):
     """A pod for each run. Viewers go on watching in between, while all pods return."""
     for run in RUNS:
+        if run:
+            time.sleep(RETURN_S)
         yield pods[run % len(pods)]
         time.sleep(AFTER_S)
         ready = ["wait", "pods", "--all", "--for=condition=Ready", "--timeout=170s"]

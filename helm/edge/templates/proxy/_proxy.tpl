@@ -46,8 +46,6 @@ defaults
     timeout connect 300ms
     timeout check 1s
     timeout http-request 10s
-    # Longer than controllers keep an idle connection.
-    timeout http-keep-alive 620s
     timeout client 65s
     # Blocking reloads wait for seconds. The checks end requests that wait at a lost pod.
     timeout server 65s
@@ -63,9 +61,12 @@ frontend controllers
     bind {{ include "edge.publicAddress" . }}:8080 v4v6
     option forwardfor
     option idle-close-on-response
+    # While its own proxy is not ready, a controller connects to other machines, which may be lost later.
+    # So connections end soon, whether busy or idle, and the next ones go to its own proxy.
+    timeout http-keep-alive 5s
+    tcp-request session set-var(sess.began) date
+    http-response set-header Connection close if { date,sub(sess.began) ge 5 }
     http-request set-var-fmt(txn.viewer) %[req.fhdr(X-Forwarded-For)]%[req.fhdr(User-Agent)]
-    # A controller that has used the proxy of another machine returns to its own with each new connection.
-    http-response set-header Connection close if { rand(100) eq 0 }
     use_backend pods if { nbsrv(pods) gt 0 }
     default_backend service
 
