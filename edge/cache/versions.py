@@ -96,8 +96,8 @@ class Versions:
 
     def completeness(self, fetch: Fetch, response: UpstreamResponse) -> Completeness:
         """What is known of the response to a request."""
-        if response.is_listed:
-            return Completeness.LISTED
+        if response.completeness is not Completeness.UNKNOWN:
+            return response.completeness
         is_early = fetch.is_listed or self.live.is_upcoming(fetch.key.target)
         return Completeness.EARLY if is_early else Completeness.UNKNOWN
 

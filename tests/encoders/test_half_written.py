@@ -108,6 +108,20 @@ async def test_a_segment_is_checked_again_once_it_is_listed(start_zones, origin,
         assert origin.counts[f"/live/{name}"] <= 3  # a prefetch may come between
 
 
+async def test_a_node_without_the_playlist_learns_that_the_owners_copy_is_early(start_zones, origin, http):
+    nodes = await start_zones(["west"] * 3, origins_of(origin))
+    from_owner = []
+    for stream in range(12):
+        origin.serve(f"/{stream}/index.m3u8", listing(10))
+        origin.serve(f"/{stream}/11.m4s", b"ha", KEPT)
+        for node in nodes[1:]:
+            await fetch(http, f"{node.member.public}/{stream}/index.m3u8")
+        early = await fetch(http, f"{nodes[0].member.public}/{stream}/11.m4s")
+        if "," in early.headers["Cache-Status"]:
+            from_owner.append(early.headers["Cache-Control"])
+    assert set(from_owner) == {"no-cache"}
+
+
 async def test_a_request_after_the_listing_does_not_join_an_early_fill(origin, clock):
     async with edge_cache(origin, clock) as cache:
         origin.serve("/live/index.m3u8", listing(10))

@@ -13,7 +13,7 @@ from edge.cache.shared_limit import Claim
 from edge.http.body import ArrivingBody, LargeBody
 from edge.http.keys import CacheKey
 from edge.http.request import Forwarded
-from edge.http.response import StoredResponse
+from edge.http.response import Completeness, StoredResponse
 from edge.playlists.parse import Playlist
 
 # For an object that does not exist. Buckets that may not be listed answer 403.
@@ -255,7 +255,7 @@ class UpstreamResponse:
     age_s: float | None = None  # exact age, which only other nodes give; None: see the Age field
     origin: str = ""  # name of the one that it is from; empty if a node does not say
     stream: str = ""  # what a node calls the stream of a playlist
-    is_listed: bool = False  # it is a segment that its origin had listed before it was requested
+    completeness: Completeness = Completeness.UNKNOWN  # as far as the source of the response shows it
     playlist: Playlist | None = None  # the parsed body; for a 304, that of the stale response
 
     def discard(self) -> None:

@@ -20,6 +20,7 @@ from edge.config.services import Service, ServiceTable, service_origins
 from edge.decide.origins import OriginPool, OriginState
 from edge.http.body import ArrivingBody
 from edge.http.keys import MEDIA
+from edge.http.response import Completeness
 from edge.http.services import DEFAULT_SERVICE, ServiceIndex
 from edge.http_client import ClientTls
 from edge.playlists.origin_uris import OriginUris
@@ -149,7 +150,8 @@ class Origin:
         """The response with its origin, and with what its content says."""
         name = state.server.name
         has_listed = fetch.source.origin == name or self.pool.named(fetch.source.origin) is None
-        response = replace(response, origin=name, is_listed=fetch.is_listed and has_listed)
+        completeness = Completeness.LISTED if fetch.is_listed and has_listed else Completeness.UNKNOWN
+        response = replace(response, origin=name, completeness=completeness)
         return read_content(fetch, response, self.clock())
 
     async def _request_file(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> UpstreamResponse:

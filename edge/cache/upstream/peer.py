@@ -49,6 +49,7 @@ PRIVATE_HEADER = "Edge-Private"  # the node that asks can undo `hide_lifetime`
 STREAM_HEADER, ORIGIN_HEADER = "Edge-Stream", "Edge-Origin"  # see `Source`
 # In responses.
 LISTED_HEADER = "Edge-Listed"  # the origin had listed the segment when it was fetched
+EARLY_HEADER = "Edge-Early"  # the encoder may still have been writing it
 QUERY_HEADER = "Edge-Query"  # the object is the one with the requested query; earlier versions ignore queries
 HELD_HEADER = "Edge-Held"  # seconds from the request to the moment at which the age was true
 SERVICE_HEADER = "Edge-Service"  # nodes may not know a new service yet, and would then ask another origin
@@ -166,10 +167,9 @@ class Peers:
             failure = Failure.PURGED
         else:
             stream, origin, _ = source_in(headers)
-            # Earlier versions send neither field.
-            is_listed = LISTED_HEADER in headers if origin else fetch.is_listed
+            completeness = _completeness_in(headers, fetch)
             response = replace(response, headers=_with_lifetime(headers), age_s=age_s)
-            response = replace(response, origin=origin, stream=stream, is_listed=is_listed)
+            response = replace(response, origin=origin, stream=stream, completeness=completeness)
             return read_content(fetch, response, self._clock())
         response.discard()
         raise UpstreamError(failure)
@@ -209,6 +209,8 @@ def response_fields(
     fields |= _source_fields(Source(stream, stored.origin))
     if stored.completeness is Completeness.LISTED:
         fields[LISTED_HEADER] = "1"
+    elif stored.completeness is Completeness.EARLY:
+        fields[EARLY_HEADER] = "1"
     if service.name:
         fields[SERVICE_HEADER] = service.name
     if stored.personal:
@@ -221,6 +223,14 @@ def response_fields(
         control += ", public"
     fields["CDN-Cache-Control"] = control
     return fields | ({"Surrogate-Key": " ".join(stored.tags)} if stored.tags else {})
+
+
+def _completeness_in(received: CIMultiDict[str], fetch: Fetch) -> Completeness:
+    """What a node says of its copy. Earlier versions say nothing, and name no origin."""
+    if EARLY_HEADER in received:
+        return Completeness.EARLY
+    is_listed = LISTED_HEADER in received if source_in(received).origin else fetch.is_listed
+    return Completeness.LISTED if is_listed else Completeness.UNKNOWN
 
 
 def hide_lifetime(fields: dict[str, str]) -> None:
