@@ -36,6 +36,7 @@ CHART_SETTINGS = {
     "node": {"name", "cluster"},
     "gossip": {"bind", "advertise", "seeds", "keys_file"},
     "identity": {"file"},
+    "dns": {"domain", "servers", "bind", "zone_addresses", "records_file"},
     "public": {"bind", "advertise", "peer_advertise", "zone_advertise"},
     "admin": {"bind", "advertise", "token_file", "tokens_file", "tls_client_ca_file"},
     "cache": {"backend", "origin", "origins", "services_file", "disk_path", "disk_max_bytes"},

@@ -23,8 +23,10 @@ from edge.admin.schedule import ScheduleApi
 from edge.admin.services import service_totals, services_json
 from edge.admin.view_json import served_json, view_json
 from edge.config import Config
-from edge.decide.scheduled import parse_event
+from edge.decide.scheduled import ScheduledEvent, parse_event
 from edge.decide.sizing import capacity_warning
+from edge.dns.explain import explain
+from edge.dns.supervisor import NameServer
 from edge.gossip import GossipNode
 from edge.http.observer import NO_OBSERVER
 from edge.http_client import ClientTls
@@ -65,6 +67,7 @@ from edge.node.sites import watch_sites
 from edge.node.streams import StreamMonitor
 from edge.public.agent import serve_agent
 from edge.public.connections import ViewerConnections
+from edge.public.zones import CurrentZones
 
 if TYPE_CHECKING:
     from edge.tracing.observer import Tracing
@@ -127,8 +130,9 @@ class Node:
             self._discovery = Discovery(seeds, self._on_seeds, config.gossip.reseed_s, self._is_alone)
 
             observer = self._tracing or NO_OBSERVER
+            self.zones = CurrentZones(config, self.gossip.view, self._near_events)
             serving = self.serving = Serving(
-                Surroundings(config, self.gossip, self._tls, peer_tls, observer, self._on_event)
+                Surroundings(config, self.gossip, self._tls, peer_tls, observer, self._on_event, self.zones)
             )
             self.cache, self.backend, self.traffic = serving.cache, serving.backend, serving.traffic
             self.services, self.cdns = serving.services, serving.cdns
@@ -140,14 +144,7 @@ class Node:
             )
             self.revoker = Revoker(serving.revocations, self.events, serving.queries)
             self._event_handlers = EventHandlers(config.node.event_handlers, self.events)
-            self._origin_registry = OriginRegistry(
-                self.gossip,
-                self.events,
-                self.services,
-                self.cache.origins.configured,
-                self._origins.status,
-                streams=self.streams.status,
-            )
+            self._origin_registry = self._create_origin_registry()
             self._cdn_registry = CdnRegistry(self.gossip, self.events, self.cdns)
             purge = PurgeMethod(self.events, self._admin.authorizer).handle
             self._server = serving.create_server(purge, self._takes_no_viewers)
@@ -159,6 +156,7 @@ class Node:
             self.prewarm = self._create_prewarmer()
             self.monsoon = self._create_monsoon()
             self._publisher = self._create_publisher()
+            self.name_server = self._create_name_server()
             self._collector = self._create_collector()
             undo.pop_all()
 
@@ -178,6 +176,12 @@ class Node:
         elsewhere = kubernetes.save_orders if kubernetes else None
         return DurableEvents(
             gossip, self._purges, self.cdn_purges, self.store, send, save_elsewhere=elsewhere
+        )
+
+    def _create_origin_registry(self) -> OriginRegistry:
+        configured, status = self.cache.origins.configured, self._origins.status
+        return OriginRegistry(
+            self.gossip, self.events, self.services, configured, status, streams=self.streams.status
         )
 
     def _create_schedule(self) -> Schedule:
@@ -230,6 +234,12 @@ class Node:
             has_started=lambda: self._purges.is_current and not self._is_delayed(),
         )
 
+    def _create_name_server(self) -> NameServer | None:
+        if not self._sockets.dns:
+            return None
+        locator = self.serving.routes.locator
+        return NameServer(self.config, self._sockets.dns, self.zones, locator, lambda: not self._is_joining())
+
     def _create_collector(self) -> NodeCollector:
         sources = MetricSources(
             cluster=self.config.node.cluster,
@@ -253,6 +263,8 @@ class Node:
             event_handlers=self._event_handlers,
             keys=self._keys,
             tasks=self._tasks,
+            zones=self.zones,
+            name_server=self.name_server,
             kubernetes=self._kubernetes,
         )
         return NodeCollector(sources)
@@ -281,6 +293,8 @@ class Node:
 
     async def _start(self, stack: AsyncExitStack) -> None:
         """Start everything but the ports; `stack` ends it in reverse order."""
+        for sock in self._sockets.dns:
+            stack.enter_context(sock)
         if request_log := self.serving.request_log:
             request_log.file.start()
             stack.callback(request_log.file.close)
@@ -354,6 +368,8 @@ class Node:
             )
         if self.member.zone_url:
             jobs["shared-viewers"] = self.serving.shared_viewers.run
+        if self.name_server:
+            jobs |= {"dns": self.name_server.run, "dns-records": self.name_server.files.run}
         if signing:
             jobs["signing-keys"] = signing.verifiers.files.run
         if self._expects_others:
@@ -400,6 +416,9 @@ class Node:
             sessions=self.serving.sessions,
             services=lambda: services_json(name, self.cache.services, self.cache.origins.pools),
             history=self._history,
+            dns=lambda address: explain(
+                self.config.dns, self.zones.choice(), serving.routes.locator, address
+            ),
         )
         admin = AdminApi(sources, self._admin.authorizer, self.config.admin.page_origins)
         accept = await self._admin.open(stack, admin.app(), self._sockets.admin, self._close_s)
@@ -454,6 +473,9 @@ class Node:
             self._kubernetes.on_gossip_event(event)
         if event.kind == "conflict":
             self._name_conflict.set()
+
+    def _near_events(self) -> list[ScheduledEvent]:
+        return self.schedule.near(self.schedule.lead_s)
 
     def _view(self) -> dict[str, Any]:
         now = time.monotonic()

@@ -23,11 +23,13 @@ TAGS_MAX = 16
 # The tag with `Member.peer_url`. As a tag, older nodes forward it, and the signature covers it.
 PEER_URL_TAG = "edge/url"
 ZONE_URL_TAG = "edge/zone-url"  # with `Member.zone_url`
+ZONE_IPS_TAG, NODE_IPS_TAG = "edge/zone-ips", "edge/node-ips"  # with `Member.zone_ips` and `Member.node_ips`
 PROTOCOL_TAG = "edge/protocol"  # of nodes that know purge streams, and the marks in paths (`edge.http.marks`)
 
 _HOST = re.compile(r"[\w.-]+|[0-9A-Fa-f:.]+(?:%[\w.-]+)?")
 _HTTP_URL = re.compile(
-    r"https?://([^/?#@\[\]\s]+@)?([A-Za-z0-9._-]+|\[(?P<ipv6>[^\]]*:[^\]]*)\])(:(?P<port>[0-9]{1,5}))?(/[^?#\s]*)?",
+    r"https?://([^/?#@\[\]\s]+@)?(?P<host>[A-Za-z0-9._-]+|\[(?P<ipv6>[^\]]*:[^\]]*)\])"
+    r"(:(?P<port>[0-9]{1,5}))?(/[^?#\s]*)?",
     re.IGNORECASE,
 )
 
@@ -114,6 +116,18 @@ def is_http_url(text: str) -> bool:
     if match is None or int(match["port"] or 0) > 65535:
         return False
     return match["ipv6"] is None or is_ip_address(match["ipv6"])
+
+
+@functools.lru_cache(maxsize=16_384)
+def host_of(url: str) -> str:
+    """The host in the URL of a server, in lower case and without brackets; empty if it is no such URL."""
+    match = _HTTP_URL.fullmatch(url)
+    return match["host"].strip("[].").lower() if match else ""
+
+
+@functools.lru_cache(maxsize=16_384)
+def _ip_addresses(tag: str) -> tuple[str, ...]:
+    return tuple(filter(is_ip_address, tag.split(",")))
 
 
 @functools.lru_cache(maxsize=16_384)
@@ -210,6 +224,16 @@ class Member(Struct, frozen=True, array_like=True):
         """The zone address: a URL that leads to this node or to another one with the same; empty if it has none."""
         url = self.tags.get(ZONE_URL_TAG)
         return url.rstrip("/") if url and is_http_url(url) else ""
+
+    @property
+    def zone_ips(self) -> tuple[str, ...]:
+        """The IP addresses that this node adds to those of its zone in DNS; none if it is not in DNS."""
+        return _ip_addresses(self.tags.get(ZONE_IPS_TAG, ""))
+
+    @property
+    def node_ips(self) -> tuple[str, ...]:
+        """The IP addresses of its own name in DNS."""
+        return _ip_addresses(self.tags.get(NODE_IPS_TAG, "")) or self.zone_ips
 
     @property
     def viewer_url(self) -> str:

@@ -15,6 +15,7 @@ import pytest
 from cache.fake_origin import SEGMENT, PretendOrigin
 from certificates import Authority
 from cluster import Cluster
+from dns_server.in_process import dns_task
 from edge.decide.source_health import ShieldHealth, SourceHealth
 from edge.net.lag import LagMeter
 from edge.node.publishing import LoadPublisher
@@ -132,4 +133,5 @@ def _in_this_process(request, monkeypatch):
     """Nodes in this process do not take its processor time for theirs. Their workers are tasks, to save time."""
     monkeypatch.setattr(LoadPublisher, "measure", lambda _: asyncio.Event().wait())
     if not request.node.get_closest_marker("worker_processes"):
-        monkeypatch.setattr("edge.nginx.workers.pool.worker_process", worker_task)
+        monkeypatch.setattr("edge.nginx.workers.pool.child_process", worker_task)
+        monkeypatch.setattr("edge.dns.supervisor.child_process", dns_task)

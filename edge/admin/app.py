@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any
 
+import msgspec
 import orjson
 from aiohttp import web
 
@@ -25,6 +26,7 @@ from edge.admin.requests import parse
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
 from edge.admin.view_stream import ViewFeed
+from edge.dns.explain import DnsExplanation
 from edge.gossip.bulk import PATH as SYNC
 from edge.http.marks import without_tokens
 from edge.model import ConfigError
@@ -81,6 +83,7 @@ class AdminSources:
     cdns: CdnRegistry
     revocations: RevocationsApi
     play: PlayRelay
+    dns: Callable[[str], DnsExplanation]  # for an address
     services: Callable[[], dict[str, Any]] = dict
     sessions: Sessions | None = None
     history: EventHistory = field(default_factory=EventHistory)
@@ -121,6 +124,7 @@ class AdminApi:
             ("/v1/view", _json_handler(sources.view)),
             ("/v1/events", self._events),
             ("/v1/route", self._route),
+            ("/v1/dns", self._dns),
             ("/v1/monsoon", _json_handler(sources.monsoon.status)),
             ("/v1/prewarm", _json_handler(sources.prewarm.status)),
             ("/v1/quality", _json_handler(self._quality)),
@@ -232,6 +236,9 @@ class AdminApi:
 
     async def _route(self, request: web.Request) -> web.Response:
         return _json(self._sources.routes.explain(request.rel_url.raw_query_string))
+
+    async def _dns(self, request: web.Request) -> web.Response:
+        return _json(msgspec.to_builtins(self._sources.dns(request.query.get("address", ""))))
 
     async def _play(self, request: web.Request) -> web.StreamResponse:
         return await self._sources.play.respond(request, self._headers(request))

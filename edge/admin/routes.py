@@ -10,6 +10,7 @@ from msgspec import Meta, Struct
 
 from edge.admin import requests, responses
 from edge.admin.tokens import Role
+from edge.dns.explain import DnsExplanation
 from edge.gossip.bulk import PATH as SYNC
 from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
 
@@ -146,6 +147,12 @@ RULES: dict[tuple[str, str], Rule] = {
         summary="A playlist or segment from this node's public port, with the status that a viewer gets there.",
         content_type=MEDIA,
         errors=(400, 404, 502, 503, 504),
+    ),
+    ("GET", "/v1/dns"): Rule(
+        summary="The zones in DNS, and which of them an address is led to.",
+        response=DnsExplanation,
+        params=(Param("address", "The IP address of a viewer, or of a resolver that names no subnet."),),
+        errors=(400,),
     ),
     ("GET", "/v1/monsoon"): Rule(summary="Degradation of service.", response=responses.Monsoon),
     ("POST", "/v1/monsoon"): Rule(

@@ -49,7 +49,7 @@ def doctor(
 
     URL is what players get: an HLS playlist or an MPD, signed if need be. The command checks caching, the
     addresses of nodes, certificates, CORS, clocks and proxies, and explains refusals. If the admin port
-    answers, it checks all members. It takes a few seconds, at most 90, and counts as two viewers. Exit
+    answers, it checks all members and name servers. It takes a few seconds, at most 90, and counts as two viewers. Exit
     status 1 if there is a problem; warnings do not count.
     """
     options = Options(

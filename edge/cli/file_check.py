@@ -8,6 +8,7 @@ from typing import NamedTuple
 from edge.admin.auth import Authorizer
 from edge.config import Config
 from edge.decide.sites import Sites
+from edge.dns.records import read_records
 from edge.http_client import ClientTls
 from edge.model import ConfigError
 from edge.net.log_file import check_path
@@ -45,6 +46,8 @@ def check_files(config: Config) -> Checked:
     _check_identity(config)
     if config.log.access_path:
         check_path(config.log.access_path, "log.access_path")
+    if config.dns.records_file:
+        read_records(config.dns)
     parse_handlers(config.node.event_handlers)
     cdns = Cdns(lambda _: None)
     services = create_services(config, create_verifiers(config), cdns, tls)

@@ -12,8 +12,9 @@ import click
 
 from edge.cli.examples import examples
 from edge.cli.keygen import new_gossip_key
-from edge.config import Source, load
+from edge.config import DnsConfig, Source, load
 from edge.config.cache import DEFAULT_ORIGIN
+from edge.config.dns import label_of
 from edge.model import Address, ConfigError
 from edge.net.key_files import create_key_file
 
@@ -21,7 +22,7 @@ SETTINGS, UNIT, KEY = "edge.toml", "edge.service", "cluster.key"
 NGINX_UNIT = "edge-nginx.service"
 SAMPLES = Path(__file__).with_name("samples")
 _SERVICE_STATE = Path("/var/lib/edge")  # StateDirectory in the unit
-_GOSSIP_PORT, _PUBLIC_PORT = 7700, 7780
+_GOSSIP_PORT, _PUBLIC_PORT, _DNS_PORT = 7700, 7780, 53
 _LOOPBACK = "127.0.0.1"
 _NGINX_SETTINGS = Template("""\
 # nginx has the port for viewers, and serves cache hits. `edge nginx` runs it.
@@ -32,6 +33,23 @@ backend = "nginx"
 folder = $folder
 # Size of that cache.
 max_bytes = "10GiB"
+""")
+_DNS_SETTINGS = Template("""\
+# URL where viewers reach this zone.
+zone_advertise = $zone_url
+
+[dns]
+# The domain that is delegated to the cluster, and the public addresses of its name servers.
+domain = $domain
+servers = $servers
+# Where this node answers queries, if it is one of them.
+$bind
+# Public addresses of the load balancer or NAT in front of this node, if there is one.
+# zone_addresses = ["203.0.113.10"]
+
+[routing]
+# Where viewers are: lines such as `203.0.113.0/24 pune`. Without this or geoip_files, they get any zone with room.
+# places_file = "/etc/edge/places.txt"
 """)
 
 
@@ -47,7 +65,24 @@ max_bytes = "10GiB"
 @click.option("--origin", default=DEFAULT_ORIGIN, show_default=True, help="Your origin: http(s)://host:port.")
 @click.option("--name", help="Name of this node [default: the host name].")
 @click.option("--nginx", is_flag=True, help="Put nginx in front of the node, with a systemd unit of its own.")
-def init(directory: str, address: str, seeds: str, origin: str, name: str | None, nginx: bool) -> None:
+@click.option("--zone", default="", help="Zone of this node, e.g. its city.")
+@click.option("--domain", default="", help="Route viewers by DNS in this domain, e.g. cdn.example.com.")
+@click.option(
+    "--name-servers",
+    default="",
+    help="With --domain: the --address of each node that answers queries, comma-separated.",
+)
+def init(
+    directory: str,
+    address: str,
+    seeds: str,
+    origin: str,
+    name: str | None,
+    nginx: bool,
+    zone: str,
+    domain: str,
+    name_servers: str,
+) -> None:
     """Write settings, a systemd unit and a cluster key.
 
     Existing files in DIRECTORY are never overwritten. For each further node, first copy cluster.key into its DIRECTORY.
@@ -55,10 +90,13 @@ def init(directory: str, address: str, seeds: str, origin: str, name: str | None
     folder = Path(directory).absolute()
     gossip, public = (_with_port(address, port) for port in (_GOSSIP_PORT, _PUBLIC_PORT))
     state = _state_folder(folder)
+    dns = _dns_config(domain, name_servers, zone)
     settings = _fill_sample(
         SETTINGS,
         file=shlex.quote(str(folder / SETTINGS)),
         name=f"name = {_toml(name)}" if name else '# name = "edge-1"',
+        zone=f"zone = {_toml(zone)}" if zone else '# zone = "mumbai"',
+        dns=_dns_settings(dns, zone, address) if domain else "",
         state=_toml(str(state)),
         gossip=_toml(gossip),
         public=_toml(public),
@@ -81,6 +119,30 @@ def init(directory: str, address: str, seeds: str, origin: str, name: str | None
     }
     _print_next_steps(
         folder, state, [path for path, is_default in defaults.items() if is_default], nginx=nginx
+    )
+    if domain:
+        click.echo(f"\nWhen the name servers run, add these records to the zone above {dns.apex}:")
+        click.echo("\n".join(f"  {line}" for line in dns.delegation))
+        click.echo(f"Then give players http://{dns.apex}:{_PUBLIC_PORT}/v1/route/<path>.")
+
+
+def _dns_config(domain: str, name_servers: str, zone: str) -> DnsConfig:
+    if (domain or name_servers) and not (domain and name_servers and label_of(zone)):
+        hint = "use e.g. --domain cdn.example.com --zone pune --name-servers 203.0.113.1,198.51.100.1"
+        raise ConfigError("--domain", "routing by DNS needs a domain, a zone and name servers", hint)
+    return load(
+        Source({"node.name": "edge-1", "dns.domain": domain}, "--domain"),
+        Source({"dns.servers": name_servers}, "--name-servers"),
+    ).dns
+
+
+def _dns_settings(dns: DnsConfig, zone: str, address: str) -> str:
+    is_server = str(ipaddress.ip_address(address)) in dns.name_servers.values()
+    return _DNS_SETTINGS.substitute(
+        zone_url=_toml(f"http://{label_of(zone)}.{dns.apex}:{_PUBLIC_PORT}"),
+        domain=_toml(dns.apex),
+        servers=_toml(list(dns.name_servers.values())),
+        bind=f"{'' if is_server else '# '}bind = {_toml([_with_port(address, _DNS_PORT)])}",
     )
 
 

@@ -15,10 +15,15 @@ _REFUSED = 1  # exit status if no node accepts the viewer
 
 @click.command(
     epilog=examples(
-        "edge route /live/main.m3u8 --zone pune", "edge route /live/main.m3u8 --zone pune --explain"
+        "edge route /live/main.m3u8 --zone pune",
+        "edge route /live/main.m3u8 --zone pune --explain",
+        "edge route --dns 203.0.113.7 --explain",
     )
 )
-@click.argument("path", metavar="PATH")
+@click.argument("path", metavar="PATH", required=False)
+@click.option(
+    "--dns", metavar="IP", help="In place of PATH: show the answer in DNS for this viewer or resolver."
+)
 @click.option("--zone", default="", metavar="NAME", help="Zone of the viewer.")
 @click.option(
     "--region", default="", metavar="NAME", help="Region of the viewer [default: that of the zone]."
@@ -26,15 +31,24 @@ _REFUSED = 1  # exit status if no node accepts the viewer
 @click.option("--isp", default="", metavar="NAME", help="Internet provider of the viewer.")
 @click.option("--address", default="", metavar="IP", help="Address of the viewer, to look up its location.")
 @click.option("--node", default="", metavar="NAME", help="Node that serves the viewer now.")
-@click.option("--explain", is_flag=True, help="List all nodes and why each was chosen or not.")
+@click.option("--explain", is_flag=True, help="List all nodes or zones, and why each was chosen or not.")
 @node_options
-def route(path: str, explain: bool, output: str, **query: str | None) -> None:
+def route(path: str | None, dns: str | None, explain: bool, output: str, **query: str | None) -> None:
     """Show which node a viewer would be sent to, and why.
 
     PATH is what the viewer requests, e.g. /live/main.m3u8. No viewer is moved. The answer comes from the
     current view of one node. Exit status 1 if no node accepts the viewer.
     """
     admin, token_file = query.pop("admin") or "", query.pop("token_file")
+    if dns:
+        if path or any(query.values()):
+            raise click.UsageError(
+                "An answer in DNS depends only on the address: give --dns without PATH or a place."
+            )
+        _show_dns(request(admin, "/v1/dns?" + urlencode({"address": dns}), token_file), explain, output)
+        return
+    if path is None:
+        raise click.UsageError("Missing argument 'PATH'.")
     data = request(admin, "/v1/route?" + urlencode({"path": path, **query}), token_file)
     if output == "json":
         result = data if explain else {key: data[key] for key in ("query", "answer", "reason")}
@@ -46,6 +60,31 @@ def route(path: str, explain: bool, output: str, **query: str | None) -> None:
             out.print(_table(data["candidates"]))
     if data["answer"] is None:
         raise SystemExit(_REFUSED)
+
+
+def _show_dns(data: dict[str, Any], explain: bool, output: str) -> None:
+    out, answer = make_console(markup=False), data["answer"]
+    if output == "json":
+        print_json(data if explain else {key: data[key] for key in ("domain", "answer")})
+    elif answer is None:
+        out.print(
+            f"nowhere: {'no node has capacity' if data['domain'] else 'dns.domain is not set on this node'}"
+        )
+    else:
+        addresses = " ".join(answer["addresses"])
+        out.print(f"{answer['zone'] or '-'}, {addresses}, TTL {answer['ttl_s']} s: {answer['reason']}")
+        if explain:
+            out.print(_zones_table(data["zones"]))
+    if answer is None:
+        raise SystemExit(_REFUSED)
+
+
+def _zones_table(zones: list[dict[str, Any]]) -> Table:
+    table = plain_table(("ZONE",), ("LOAD", "INTAKE", "ANSWERS"), ("VERDICT",))
+    for one in zones:
+        load = f"{one['load']:.2f}" if one["addresses"] else "-"
+        table.add_row(one["zone"] or "-", load, f"{one['intake']:.0%}", f"{one['share']:.0%}", one["reason"])
+    return table
 
 
 def _describe(data: dict[str, Any]) -> str:

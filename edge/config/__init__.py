@@ -5,6 +5,7 @@ May import only `edge.model`. No IO: the contents of the file and of the environ
 
 from edge.config.admission import AdmissionConfig
 from edge.config.cache import CacheConfig
+from edge.config.dns import DnsConfig
 from edge.config.gossip import GossipConfig
 from edge.config.identity import IdentityConfig
 from edge.config.kubernetes import KubernetesConfig
@@ -30,6 +31,7 @@ __all__ = [
     "AdmissionConfig",
     "CacheConfig",
     "Config",
+    "DnsConfig",
     "GossipConfig",
     "IdentityConfig",
     "KubernetesConfig",

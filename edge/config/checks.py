@@ -4,6 +4,7 @@ import ipaddress
 import re
 
 from edge.config.cache import DEFAULT_ORIGIN
+from edge.config.dns import address_tags, check_dns
 from edge.config.origins import FIELD as ORIGINS
 from edge.config.origins import parse_origins
 from edge.config.sections import Config
@@ -29,6 +30,8 @@ def check(config: Config) -> None:
     """
     _check_addresses(config)
     _check_urls(config)
+    check_dns(config.dns)
+    _check_tags(config)
     _check_tls(config)
     if config.cache.backend == "nginx":
         _check_nginx(config)
@@ -86,18 +89,23 @@ def _check_urls(config: Config) -> None:
         if url and not is_http_url(url):
             hint = f"use e.g. {example}"
             raise ConfigError(field, *explain_url(url, "a valid URL", hint, path_allowed=True))
-    if config.public.peer_advertise and len(config.node.tags) >= TAGS_MAX:
-        raise ConfigError("node.tags", f"has {TAGS_MAX} labels", "leave one for public.peer_advertise")
     if config.public.zone_advertise:
         _check_zone_address(config)
 
 
+def _check_tags(config: Config) -> None:
+    """Some settings travel as tags. Those since 0.4.0 also need the tag with the version of the protocol."""
+    public, count = config.public, len(config.node.tags)
+    if public.peer_advertise and count >= TAGS_MAX:
+        raise ConfigError("node.tags", f"has {TAGS_MAX} labels", "leave one for public.peer_advertise")
+    needed = bool(public.zone_advertise) + len(address_tags(config.dns, public))
+    if needed and count > (tags_max := TAGS_MAX - needed - 1 - bool(public.peer_advertise)):
+        field = "dns.domain" if config.dns.domain else "public.zone_advertise"
+        raise ConfigError("node.tags", f"has {count} labels", f"use at most {tags_max} with {field}")
+
+
 def _check_zone_address(config: Config) -> None:
     public, field = config.public, "public.zone_advertise"
-    if len(config.node.tags) > (tags_max := TAGS_MAX - 2 - bool(public.peer_advertise)):
-        raise ConfigError(
-            "node.tags", f"has {len(config.node.tags)} labels", f"use at most {tags_max} with {field}"
-        )
     urls = (public.advertise, public.zone_advertise)
     own, of_zone = (url.partition("://")[2].partition("/")[2].rstrip("/") for url in urls)
     if own != of_zone:

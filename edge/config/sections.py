@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from edge.config.admission import AdmissionConfig
 from edge.config.cache import CacheConfig
+from edge.config.dns import DnsConfig
 from edge.config.gossip import GossipConfig
 from edge.config.identity import IdentityConfig
 from edge.config.kubernetes import KubernetesConfig
@@ -41,6 +42,7 @@ class Config:
     prewarm: PrewarmConfig = field(default_factory=PrewarmConfig)
     routing: RoutingConfig = field(default_factory=RoutingConfig)
     steering: SteeringConfig = field(default_factory=SteeringConfig)
+    dns: DnsConfig = field(default_factory=DnsConfig)
     schedule: ScheduleConfig = field(default_factory=ScheduleConfig)
     signing: SigningConfig = field(default_factory=SigningConfig)
     monsoon: MonsoonConfig = field(default_factory=MonsoonConfig)

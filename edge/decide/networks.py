@@ -6,6 +6,7 @@ on the number of networks.
 
 import functools
 import ipaddress
+from bisect import bisect_right
 from typing import Generic, TypeVar
 
 from edge.model import ConfigError
@@ -33,6 +34,7 @@ class PrefixTable(Generic[Value]):
     def __init__(self) -> None:
         self._tables: dict[int, list[tuple[int, dict[int, Value]]]] = {4: [], 6: []}  # longest prefix first
         self._count = 0
+        self._edges: dict[int, list[int]] = {}  # by IP version: where networks begin and end, sorted
 
     def add(self, network: ipaddress.IPv4Network | ipaddress.IPv6Network, value: Value) -> bool:
         """Add a network; return False, and change nothing, if the table already has it."""
@@ -48,6 +50,7 @@ class PrefixTable(Generic[Value]):
             return False
         table[key] = value
         self._count += 1
+        self._edges.clear()
         return True
 
     def lookup(self, address: str) -> Value | None:
@@ -61,6 +64,21 @@ class PrefixTable(Generic[Value]):
             if value is not None:
                 return value
         return None
+
+    def scope(self, version: int, number: int) -> int:
+        """The length of the shortest prefix of an address within which no network begins or ends.
+
+        That of the matching network would be too short if smaller networks lie inside it.
+        """
+        if version not in self._edges:
+            tables = self._tables[version]
+            self._edges[version] = sorted(
+                key + end << shift for shift, table in tables for end in (0, 1) for key in table
+            )
+        edges, bits = self._edges[version], _BITS[version]
+        index = bisect_right(edges, number)
+        outside = [edge - 1 for edge in edges[index - 1 : index] if edge] + edges[index : index + 1]
+        return max((bits + 1 - (number ^ other).bit_length() for other in outside), default=0)
 
     def __len__(self) -> int:
         return self._count

@@ -12,6 +12,7 @@ from edge.decide.routing.query import Place
 from edge.model import Member, Status
 
 Position = tuple[float, float]  # latitude and longitude, degrees
+_EARTH_DIAMETER_KM = 12_742
 _WORD = re.compile(r"[^\W_]+")
 
 
@@ -34,24 +35,20 @@ class Sites(NamedTuple):
 
     @classmethod
     def of(cls, members: Iterable[Member]) -> "Sites":
-        """The sites of the members that may serve viewers. A zone is where most of its nodes are."""
+        """The sites of the members that may serve viewers."""
         serving = [one for one in members if one.public and one.status in (Status.ALIVE, Status.SUSPECT)]
-        counts = Counter(
-            (one.zone, position)
-            for one in serving
-            if one.zone and (position := parse_position(one.tags.get("lat"), one.tags.get("lon")))
-        )
-        positions = dict(sorted(counts, key=lambda pair: (counts[pair], pair)))
         return cls(
             _names(one.zone for one in serving),
             _names(one.region for one in serving),
             _names(one.isp for one in serving),
-            tuple(sorted(positions.items())),
+            tuple(sorted(zone_positions(serving).items())),
         )
 
     def nearest_zones(self, position: Position) -> tuple[str, ...]:
         """The zone that is nearest on the globe; several if they have the same position."""
-        nearest = min((at for _, at in self.positions), key=lambda at: _haversine(at, position), default=None)
+        nearest = min(
+            (at for _, at in self.positions), key=lambda at: distance_km(at, position), default=None
+        )
         return tuple(zone for zone, at in self.positions if at == nearest)
 
     def provider(self, asn: int, name: str) -> str:
@@ -66,6 +63,16 @@ class Sites(NamedTuple):
         return Place(*map(_respell, place, (self.zones, self.regions, self.providers)))
 
 
+def zone_positions(members: Iterable[Member]) -> dict[str, Position]:
+    """The positions of the zones whose nodes have the tags lat and lon. A zone is where most of its nodes are."""
+    counts = Counter(
+        (one.zone, position)
+        for one in members
+        if one.zone and (position := parse_position(one.tags.get("lat"), one.tags.get("lon")))
+    )
+    return dict(sorted(counts, key=lambda pair: (counts[pair], pair)))
+
+
 def parse_position(latitude: object, longitude: object) -> Position | None:
     """A position from numbers or their text; None if they are missing or not on the globe."""
     if not (isinstance(latitude, str | float | int) and isinstance(longitude, str | float | int)):
@@ -77,11 +84,11 @@ def parse_position(latitude: object, longitude: object) -> Position | None:
     return (lat, lon) if abs(lat) <= 90 and abs(lon) <= 180 else None
 
 
-def _haversine(one: Position, other: Position) -> float:
-    """A number that grows with the distance on the globe."""
+def distance_km(one: Position, other: Position) -> float:
+    """The distance on the globe, by the haversine formula."""
     lat1, lon1, lat2, lon2 = map(math.radians, (*one, *other))
     across = math.cos(lat1) * math.cos(lat2) * math.sin((lon2 - lon1) / 2) ** 2
-    return math.sin((lat2 - lat1) / 2) ** 2 + across
+    return _EARTH_DIAMETER_KM * math.asin(min(1.0, math.sqrt(math.sin((lat2 - lat1) / 2) ** 2 + across)))
 
 
 def _names(names: Iterable[str]) -> tuple[str, ...]:

@@ -57,7 +57,7 @@ def proxy_weight(view: ClusterView) -> int:
     It follows the capacity, relative to the largest one. It falls while the node is fuller than the others.
     """
     me = view.node(view.self_name)
-    others = [one.load.value for one in sharing_address(view) if one.load and _fitness(one) == 0]
+    others = [one.load.value for one in sharing_address(view) if one.load and fitness(one) == 0]
     if me is None or me.load is None or not others:
         return 100
     if is_last_resort(me):
@@ -70,7 +70,7 @@ def proxy_weight(view: ClusterView) -> int:
     return max(1, _WEIGHT_STEP * round(100 * weight / _WEIGHT_STEP))
 
 
-def _fitness(node: NodeView) -> int:
+def fitness(node: NodeView) -> int:
     """0 for a node that serves normally, and more the less it is of use to viewers."""
     if node.takes_viewers:
         return int(is_last_resort(node))
@@ -79,8 +79,8 @@ def _fitness(node: NodeView) -> int:
 
 def _merge(nodes: list[NodeView]) -> NodeView:
     """One node with the sums of the fittest ones, and the shortest link."""
-    best = min(map(_fitness, nodes))
-    fittest = [one for one in nodes if _fitness(one) == best]
+    best = min(map(fitness, nodes))
+    fittest = [one for one in nodes if fitness(one) == best]
     first = min(fittest, key=lambda one: (one.load is None, one.level))
     name = _NOT_IN_NAMES.sub("-", first.member.zone_url.partition("://")[2]).strip("-.")
     loads, report = [one.load.value for one in fittest if one.load], first.load

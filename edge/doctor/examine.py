@@ -4,21 +4,25 @@ import asyncio
 import re
 import ssl
 from collections.abc import Awaitable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from urllib.parse import unquote
 
 import aiohttp
 
+from edge.dns.explain import DnsExplanation
 from edge.doctor import clocks, proxies
 from edge.doctor.addresses import Addresses
 from edge.doctor.failover import check_failover
-from edge.doctor.members import AdminError, Member, check_members, fetch_members
+from edge.doctor.members import AdminError, Member, check_members, fetch_json, fetch_members
+from edge.doctor.name_servers import check_name_servers
 from edge.doctor.nodes import NodeAnswer, Nodes
 from edge.doctor.playback import Playback
 from edge.doctor.report import Report
 from edge.doctor.transport import open_client
 from edge.doctor.urls import origin_of
 from edge.doctor.viewer import Viewer
+from edge.model import host_of
 from edge.public.echo import ECHO_PATH
 
 PLAY_MAX_S, ASK_MAX_S = 60.0, 30.0
@@ -86,10 +90,21 @@ async def _ask_nodes(viewer: Viewer, nodes: Nodes, admin: Admin) -> None:
     await asyncio.gather(*(nodes.behind(url) for url in viewer.servers.values()))
     used = nodes.answers
     members = await _list_members(viewer.report, used, admin)
-    if members is not None:
-        await check_members(viewer.report, nodes, members)
+    name_servers = _check_dns(viewer, admin, is_its_cluster=members is not None)
+    await asyncio.gather(
+        name_servers, *([] if members is None else [check_members(viewer.report, nodes, members)])
+    )
     alive = [one for one in members or () if one.status == "alive"]
     await check_failover(viewer.report, nodes, viewer.entry, used, alive)
+
+
+async def _check_dns(viewer: Viewer, admin: Admin, *, is_its_cluster: bool) -> None:
+    """Without a delegation no node has answered the player. Then the domain shows that it is the same cluster."""
+    with suppress(AdminError):
+        cluster = await fetch_json(admin.http, admin.url, "/v1/dns", DnsExplanation)
+        is_in_domain = f".{host_of(origin_of(viewer.entry))}".endswith(f".{cluster.domain}")
+        if cluster.domain and (is_its_cluster or is_in_domain):
+            await check_name_servers(viewer.report, cluster)
 
 
 async def _list_members(report: Report, used: list[NodeAnswer], admin: Admin) -> list[Member] | None:

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import Counter
+from typing import TypeVar
 
 import aiohttp
 import msgspec
@@ -13,6 +14,8 @@ from edge.doctor.urls import resolve, shown
 from edge.model import ZONE_URL_TAG
 
 MEMBERS_MAX = 64  # that are asked, all at once
+
+Body = TypeVar("Body")
 
 
 class Load(msgspec.Struct):
@@ -52,18 +55,27 @@ async def fetch_members(http: aiohttp.ClientSession, admin: str) -> list[Member]
     Raises:
         AdminError: the admin port does not list them.
     """
+    view = await fetch_json(http, admin, "/v1/view", _View)
+    return [one for one in view.members if one.status != "left"]
+
+
+async def fetch_json(http: aiohttp.ClientSession, admin: str, path: str, kind: type[Body]) -> Body:
+    """The response of the admin port for a path.
+
+    Raises:
+        AdminError: there is none of that kind.
+    """
     try:
-        async with http.get(f"{admin.rstrip('/')}/v1/view", allow_redirects=False) as response:
+        async with http.get(admin.rstrip("/") + path, allow_redirects=False) as response:
             if response.status != 200:
                 raise AdminError(f"answers {response.status}")
-            view = msgspec.json.decode(await read_body(response), type=_View)
+            return msgspec.json.decode(await read_body(response), type=kind)
     except aiohttp.ClientConnectorCertificateError:
         raise AdminError("has a certificate that is not trusted") from None
     except (msgspec.DecodeError, RecursionError):
         raise AdminError("sends no list of members") from None
     except ERRORS:
         raise AdminError("does not answer") from None
-    return [one for one in view.members if one.status != "left"]
 
 
 async def check_members(report: Report, nodes: Nodes, members: list[Member]) -> None:

@@ -19,6 +19,7 @@ Topic = Literal[
     "clocks",
     "cluster",
     "failover",
+    "dns",
 ]
 LEVELS: tuple[Level, ...] = ("ok", "note", "warning", "problem")
 FINDINGS_MAX = 8  # of one topic and level

@@ -9,10 +9,12 @@ from prometheus_client.core import Metric
 from prometheus_client.registry import Collector
 
 from edge.admin.port import AdminPort
+from edge.dns.supervisor import NameServer
 from edge.gossip import GossipNode
 from edge.kubernetes.platform import Kubernetes
 from edge.metrics import cache, cluster, operations, viewers
 from edge.metrics.cdns import cdn_metrics
+from edge.metrics.dns import dns_metrics
 from edge.metrics.families import counter, gauge
 from edge.metrics.streams import stream_metrics
 from edge.net.backup import BackupSocket
@@ -33,6 +35,7 @@ from edge.node.prewarm import Prewarmer
 from edge.node.schedule import Schedule
 from edge.node.streams import StreamMonitor
 from edge.public.connections import ViewerConnections
+from edge.public.zones import CurrentZones
 
 if TYPE_CHECKING:  # an extra, which may not be installed
     from edge.tracing.observer import Tracing
@@ -63,6 +66,8 @@ class MetricSources:
     event_handlers: EventHandlers
     keys: KeyringManager
     tasks: TaskSupervisor
+    zones: CurrentZones
+    name_server: NameServer | None
     kubernetes: Kubernetes | None = None
 
 
@@ -116,6 +121,8 @@ class NodeCollector(Collector):
         yield from viewers.connection_metrics(sources.viewer_connections)
         yield from viewers.tls_metrics(sources.tls)
         yield from viewers.steering_metrics(serving.steering)
+        if sources.name_server:
+            yield from dns_metrics(sources.name_server, sources.zones.choice())
         if serving.signing:
             yield from viewers.signing_metrics(serving.signing)
         yield from viewers.revocation_metrics(serving.revocations, serving.traffic, serving.queries)
@@ -146,6 +153,7 @@ def _rejected_files(sources: MetricSources) -> Metric:
     signing = sources.serving.signing
     rejected = {content: files.rejected for content, files in _services_files(sources).items()} | {
         "admin": sources.admin.authorizer.files.rejected,
+        "dns_records": sources.name_server.files.rejected if sources.name_server else (),
         "gossip_keys": sources.keys.file_error,
         "networks": sources.serving.routes.locator.places.files.rejected,
         "signing_keys": signing.verifiers.rejected_files if signing else (),

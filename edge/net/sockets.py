@@ -80,8 +80,10 @@ def has_ipv6() -> bool:
     return False
 
 
-def bind(address: Address, field: str, kind: socket.SocketKind) -> socket.socket:
-    """Create a non-blocking socket that is bound to `address`.
+def bind(
+    address: Address, field: str, kind: socket.SocketKind, *, reports_errors: bool = True
+) -> socket.socket:
+    """Create a non-blocking socket that is bound to `address`; `reports_errors`: for `refused_addresses`.
 
     Raises:
         ConfigError: for `field`, if the address is in use, not local or not allowed.
@@ -103,14 +105,15 @@ def bind(address: Address, field: str, kind: socket.SocketKind) -> socket.socket
     if kind is socket.SOCK_STREAM:
         sock.listen(_BACKLOG)
     else:
-        _prepare_udp(sock)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _UDP_BUFFER_BYTES)
+        if reports_errors:
+            _enable_error_reports(sock)
     sock.setblocking(False)
     return sock
 
 
-def _prepare_udp(sock: socket.socket) -> None:
-    """Enlarge the receive buffer, and enable error reports (ICMP) for sockets without a connection; see ip(7)."""
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _UDP_BUFFER_BYTES)
+def _enable_error_reports(sock: socket.socket) -> None:
+    """Enable error reports (ICMP) for sockets without a connection; see ip(7)."""
     if sock.family is socket.AF_INET6:
         sock.setsockopt(socket.IPPROTO_IPV6, _IPV6_RECVERR, 1)
     else:

@@ -44,7 +44,7 @@ from edge.public.editor import Editor
 from edge.public.front import FrontCache
 from edge.public.geo import Locator
 from edge.public.load_shedding import LoadShedder
-from edge.public.node_urls import NodeUrls
+from edge.public.node_urls import NodeUrls, with_host
 from edge.public.parser import RequestParser
 from edge.public.peers import FillSources, PeerAuth
 from edge.public.proxies import Proxies
@@ -56,6 +56,7 @@ from edge.public.server import PublicFeatures, PublicServer, Purge
 from edge.public.sessions import Sessions
 from edge.public.shards import steering_policy
 from edge.public.steering import SteeringApi
+from edge.public.zones import CurrentZones
 from edge.state.revocations import Revocations
 from edge.state.token_use import Addresses, merge_addresses
 from edge.state.traffic import Traffic
@@ -78,6 +79,7 @@ class Surroundings:
     peer_tls: ClientTls  # how the certificates of other nodes are verified
     observer: Observer
     on_event: Callable[[GossipEvent], None]  # called for each change that operators should see
+    zones: CurrentZones
 
 
 class Serving:
@@ -107,7 +109,8 @@ class Serving:
         self.popularity = Popularity(view, config.prewarm.prefer)
         self.fill_sources = FillSources(view, self.popularity, settings.hot_rate, settings.shield_zone)
         self.cache = self._create_cache(settings, rng)
-        node_urls = NodeUrls(view, config.steering.server, config.signing.authority)
+        entry = config.dns.apex and with_host(gossip.member.viewer_url, config.dns.apex)
+        node_urls = NodeUrls(view, config.steering.server, config.signing.authority, entry)
         self.signing = self._create_guard(verifiers, node_urls) if verifiers else None
         locator, live = Locator(config.routing), self.cache.live
         self.places = PlaceGuard(locator, self.services.protection.restricted)
@@ -253,6 +256,7 @@ class Serving:
             cdns=cdns,
             observer=self._node.observer,
             zone_url=gossip.member.zone_url,
+            keeps=lambda place: self._node.zones.choice().keeps(config.node.zone, place),
         )
         routes.subscribe(gossip.trust.on_redirect)
         return routes

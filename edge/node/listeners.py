@@ -7,12 +7,14 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 
 from edge.config import Config
+from edge.config.dns import address_tags
 from edge.model import (
     PEER_URL_TAG,
     PROTOCOL_TAG,
     TAGS_MAX,
     ZONE_URL_TAG,
     Address,
+    ConfigError,
     Member,
     Status,
     first_incarnation,
@@ -32,6 +34,7 @@ class Sockets:
     proxied: socket.socket | None  # for the PROXY protocol
     admin: socket.socket
     agent: socket.socket | None  # for HAProxy's agent-check
+    dns: tuple[socket.socket, ...]
 
 
 def bind_sockets(config: Config, undo: ExitStack) -> Sockets:
@@ -60,7 +63,22 @@ def bind_sockets(config: Config, undo: ExitStack) -> Sockets:
         bound(agent, "public.agent_bind", socket.SOCK_STREAM)
         if (agent := config.public.agent_bind)
         else None,
+        tuple(
+            undo.enter_context(_bind_dns(address, kind))
+            for address in config.dns.bind
+            for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM)
+        ),
     )
+
+
+def _bind_dns(address: str, kind: socket.SocketKind) -> socket.socket:
+    try:
+        return bind(Address.parse(address, "dns.bind"), "dns.bind", kind, reports_errors=False)
+    except ConfigError as error:  # resolvers ask at port 53, so another port is no remedy
+        hint = (
+            "name one address of this machine that no resolver listens at; port 53 needs CAP_NET_BIND_SERVICE"
+        )
+        raise ConfigError(error.field, error.problem, hint) from None
 
 
 def create_member(config: Config, sockets: Sockets) -> Member:
@@ -74,7 +92,9 @@ def create_member(config: Config, sockets: Sockets) -> Member:
     backup = _advertised(gossip.backup_advertise, "gossip.backup_advertise", sockets.backup)
     public = public_address(config, sockets)
     urls = {PEER_URL_TAG: config.public.peer_advertise, ZONE_URL_TAG: config.public.zone_advertise}
-    tags = node.tags | {tag: url for tag, url in urls.items() if url}
+    tags = (
+        node.tags | {tag: url for tag, url in urls.items() if url} | address_tags(config.dns, config.public)
+    )
     if len(tags) < TAGS_MAX:
         tags[PROTOCOL_TAG] = "1"
     else:

@@ -94,10 +94,14 @@ class Schedule:
         """Viewers for whom an event needs capacity."""
         return capacities.needed_streams(event, self.config.scale_up_minutes)
 
+    def near(self, lead_s: float) -> list[ScheduledEvent]:
+        """The events that are running, or begin within `lead_s`."""
+        wall_ms = self.wall_ms()
+        return [one for one in self.events if one.phase(wall_ms, lead_s) in (Phase.PREPARING, Phase.RUNNING)]
+
     def demand(self) -> tuple[int, dict[str, CapacityCheck]]:
         """Viewers for whom current and upcoming events need capacity: in total, and checked by zone."""
-        wall_ms, lead_s = self.wall_ms(), self.config.capacity_lead_s
-        near = [one for one in self.events if one.phase(wall_ms, lead_s) in (Phase.PREPARING, Phase.RUNNING)]
+        near = self.near(self.config.capacity_lead_s)
         zones = capacities.check_zones(
             near, self.capacity(), self.config.scale_up_minutes, self.config.safe_load
         )

@@ -5,6 +5,7 @@ import pathlib
 import re
 import zlib
 from functools import lru_cache, partial
+from ipaddress import IPv4Address, IPv6Address
 from itertools import chain, islice
 
 from edge.config import RoutingConfig
@@ -139,6 +140,12 @@ class Locator:
             return place
         places = self._places_at(self.databases.lookup(address))
         return _merge(place, places[zlib.crc32(address.encode(errors="replace")) % len(places)])
+
+    def scope(self, address: IPv4Address | IPv6Address) -> int:
+        """The length of the prefix around an address within which the files say the same about zone and region."""
+        table, text = self.places.table.places, str(address)
+        scope, listed = table.scope(address.version, int(address)), table.lookup(text)
+        return scope if listed and (listed.zone or listed.region) else max(scope, self.databases.scope(text))
 
 
 @lru_cache(maxsize=8)

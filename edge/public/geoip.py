@@ -78,6 +78,15 @@ class Database:
             return UNKNOWN_LOCATION
         return _location(self._reader.get(address))
 
+    def scope(self, address: str) -> int:
+        """The length of the prefix around a valid address that has one record, or none."""
+        if ":" in address and not self._has_ipv6:
+            return 0
+        try:
+            return self._reader.get_with_prefix_len(address)[1]
+        except self.errors:
+            return 128 if ":" in address else 32
+
 
 class Databases:
     """Several databases, each read again when its file changes. Of each fact, the first that has it counts.
@@ -99,6 +108,10 @@ class Databases:
         self.lookup = lru_cache(maxsize=0)(partial(self._lookup, ()))
         for index, name in enumerate(names):
             files.add((name,), partial(self._read, index, name), must_exist=must_exist)
+
+    def scope(self, address: str) -> int:
+        """The longest `Database.scope` of those that have places."""
+        return max((one.scope(address) for one in self._loaded if one and one.has_places), default=0)
 
     def _read(self, index: int, name: str) -> None:
         new, former = Database(name), self._loaded[index]

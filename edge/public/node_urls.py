@@ -1,6 +1,7 @@
 """The URLs at which viewers reach the nodes of the cluster."""
 
 from collections.abc import Callable, Mapping
+from urllib.parse import urlsplit
 
 from edge.model import PROTOCOL_TAG, Status
 from edge.playlists.uris import normal_authority
@@ -50,3 +51,9 @@ def split_url(url: str) -> tuple[str, str]:
 def is_host_of(url: str, host: str) -> bool:
     """Whether a Host field names the host and port of a URL."""
     return split_url(url)[0] == normal_authority(f"{url.partition(':')[0]}://{host}")
+
+
+def with_host(url: str, host: str) -> str:
+    """A node's URL with another host, and the same scheme, port and path prefix."""
+    parts = urlsplit(url)
+    return parts._replace(netloc=f"{host}:{parts.port}" if parts.port else host).geturl()

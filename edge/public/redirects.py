@@ -92,6 +92,7 @@ class Routes:
         cdns: other CDNs, for viewers that no node takes.
         observer: of the choices.
         zone_url: the zone address of this node, if it has one.
+        keeps: whether this zone keeps a viewer of a place whom DNS has led here.
 
     Raises:
         ConfigError: a file that the settings name cannot be used.
@@ -109,7 +110,9 @@ class Routes:
         cdns: CdnRedirects | None = None,
         observer: Observer = NO_OBSERVER,
         zone_url: str = "",
+        keeps: Callable[[Place], bool] = lambda _: False,
     ) -> None:
+        self._keeps = keeps
         self.zone_url = zone_url
         self.router = Router(view, policy_from_config(config))
         self.locator = locator or Locator(config)
@@ -153,8 +156,10 @@ class Routes:
 
     def begin_session(self, request: Request, admit: Admit | None) -> RouteAnswer | Response | None:
         """Choose the node for a viewer at `ROUTE_PATH`/<path>; else a redirect to another CDN, or a refusal."""
-        place = self.locator.place(request, place_in_query(request.query))
-        if self.zone_url and not (place.zone or place.region) and (me := self._member()):
+        place = self.locator.place(request, given := place_in_query(request.query))
+        is_unknown = self.zone_url and not (place.zone or place.region)
+        is_kept = not (given.zone or given.region) and self._keeps(place)
+        if (is_unknown or is_kept) and (me := self._member()):
             place = place._replace(zone=me.zone)  # the viewer has been led to this zone
         route = RouteQuery(request.path, viewer=request.viewer, prefers_asked=True, **place._asdict())
         found = self._find(request, route, _with_query(request.path_at_nodes, request.query), admit)

@@ -184,6 +184,22 @@ public:
     # names. Default: the host in each pod's URL.
     peerName: ""
 
+# Routing by DNS: one name leads each viewer to a near release with room.
+dns:
+  # -- The domain that is delegated to the cluster, such as cdn.example.com. Needs `public.zoneUrl`. Default: off.
+  domain: ""
+  # -- The IP addresses of this release's `public.zoneUrl`.
+  zoneAddresses: []
+  # -- The IP addresses of all name servers, in the same order in all releases. If set, the pods answer queries.
+  servers: []
+  # -- The name servers that lead to this release, by name (ns1, ns2 …). Each becomes a Service with a reserved address: give
+  # `loadBalancerIP`, or your cloud's `annotations`, and perhaps `loadBalancerClass`.
+  loadBalancers: {}
+  # -- TXT, CNAME and CAA records, as lines of a zone file. A change restarts no pod.
+  records: []
+  # -- UDP and TCP port of the container. Helm 3 cannot change it in an existing Service (kubernetes#105610).
+  port: 7753
+
 nginx:
   # -- Run nginx in front of each node. nginx serves cache hits and forwards misses to the node. If false, the node serves
   # everything. Both containers must run as the same user.

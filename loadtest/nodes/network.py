@@ -115,6 +115,11 @@ class Network:
         """The path of the Unix socket that is connected to a port of `host`."""
         return str(self._folder / f"{host.address}:{port}")
 
+    def use_resolver(self, resolver: Host) -> None:
+        """Let programs that start from now on look up names at a host. Only they see that resolv.conf."""
+        (file := self._folder / "resolv.conf").write_text(f"nameserver {resolver.address}\n")
+        self._run("mount", "--bind", str(file), "/etc/resolv.conf")
+
     def limit(self, sources: Hosts, targets: Hosts, kbps: float) -> None:
         """Send all packets from `sources` to `targets` through one link of this rate, in place of earlier links."""
         self._limits += 1

@@ -14,6 +14,7 @@ from edge.cache.settings import CacheSettings
 from edge.config import (
     AdminConfig,
     Config,
+    DnsConfig,
     MonsoonConfig,
     NodeConfig,
     OriginConfig,
@@ -22,6 +23,8 @@ from edge.config import (
 )
 from edge.decide.degradation import DegradationPolicy
 from edge.decide.popularity import Popularity
+from edge.decide.zone_choice import ZoneChoice
+from edge.dns.explain import explain
 from edge.http.services import ServiceIndex
 from edge.http_client import ClientTls
 from edge.net.bulk import BulkHandler
@@ -143,6 +146,7 @@ def admin_sources(bench, events, **parts):
         "origins": OriginRegistry(bench.node, events, Services(), origins.configured, monitor.status),
         "cdns": CdnRegistry(bench.node, events, Cdns(lambda _: None)),
         "revocations": _revocations_api(bench, events),
+        "dns": lambda address: explain(DnsConfig(), ZoneChoice(()), Locator(RoutingConfig()), address),
         "play": PlayRelay("http://127.0.0.1:1", "pune"),
     }
     return AdminSources(**defaults | parts)

@@ -24,6 +24,7 @@ FILE_SETTINGS = [name for name in NAMES if name.endswith(("_file", "_files", ".f
 # What the node needs besides to use these files.
 OTHER_SETTINGS = {
     "cache.origins": ["http://127.0.0.1:1;bucket=media"],
+    "dns.domain": "cdn.example.com",
     "identity.signatures": "verify",
     "signing.authority": "https://video.example.com",
     "services.name": "live",
@@ -55,6 +56,7 @@ def valid_contents(folder):
             ("cache.s3_keys_file", "services.s3_keys_file"), b"AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b"
         ),
         "identity.file": (folder / "identity").read_bytes(),
+        "dns.records_file": b'@ TXT "text"',
         "routing.places_file": b"10.0.0.0/8 pune",
         "routing.geoip_files": (folder / "database").read_bytes(),
         "signing.keys_file": keys,

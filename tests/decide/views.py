@@ -1,6 +1,7 @@
 """Nodes and views of a cluster for tests of decisions."""
 
-from edge.model import Load, Member, Status, incarnation_of
+from edge.demo.cities import CITIES
+from edge.model import ZONE_IPS_TAG, Load, Member, Status, incarnation_of
 from edge.state.reports import Report
 from edge.state.view import ClusterView, NodeView
 
@@ -12,6 +13,13 @@ def node(
     fields = {"public": f"http://{name}.example/"} | fields
     member = Member(name, incarnation_of(1), status, "10.0.0.1", 7700, **fields)
     return NodeView(member, Report(1, Load(streams, 0, 0, capacity, health, 0, level), at), link=link)
+
+
+def zone_node(name, streams=0, *, ips="203.0.113.1", tags=None, **fields):
+    """A node with addresses for DNS, in the city with which its name begins."""
+    [city] = (one for one in CITIES if name.startswith(one.name))
+    tags = {"lat": str(city.lat), "lon": str(city.lon), ZONE_IPS_TAG: ips} | (tags or {})
+    return node(name, streams, tags=tags, **{"zone": city.name, "region": city.region} | fields)
 
 
 def view(*nodes, me=None, partition=None):

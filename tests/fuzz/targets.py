@@ -1,5 +1,7 @@
 """All targets, by name."""
 
-from fuzz import media, ports, texts, wire
+from fuzz import media, name_server, ports, texts, wire
 
-TARGETS = {target.name: target for target in (*wire.TARGETS, *media.TARGETS, *texts.TARGETS, *ports.TARGETS)}
+TARGETS = {
+    target.name: target for module in (wire, media, texts, ports, name_server) for target in module.TARGETS
+}

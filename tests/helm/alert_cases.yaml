@@ -13,6 +13,13 @@
   alerts:
     EdgeNodeDown 1 3 40:
       critical pod=edge-0: Prometheus cannot scrape edge-0.
+- name: a name server that fails, and one that starts
+  series:
+    edge_dns_answering{pod="edge-0"}: 1x4 0x20 1x400
+    edge_dns_answering{pod="edge-1"}: 1x10 0x2 1x400
+  alerts:
+    EdgeDnsFails 1 3 40:
+      critical pod=edge-0: The name server of edge-0 gives no addresses.
 - name: members
   series:
     edge_members{pod="edge-0",status="unreachable"}: 0x8 1x20 0x400
@@ -315,6 +322,7 @@
     edge_members{status="alive"}: 2x360
     edge_members{status="unreachable"}: '0x360'
     edge_partition_lost: '0x360'
+    edge_dns_answering: 0 1x360
     edge_monsoon_level: 0x100 1x4 0x254
     edge_event_loop_lag_seconds: 0.002x100 0.15x8 0.004x250
     edge_unroutable_total: '0x360'

@@ -169,6 +169,7 @@ def test_the_chart_sets_all_settings_that_config_does_not_accept():
         f"demo.origin.enabled=true,cache.disk=true,public.advertise=template,public.{tls.format('public')}",
         "origin.servers[0].url=http://a,admin.existingSecret=a,admin.tokensKey=b,admin.tls.clientCaKey=d,"
         f"admin.{tls.format('admin')},public.zoneUrl=http://a",
+        "public.zoneUrl=http://a,dns.domain=a.test,dns.zoneAddresses={10.0.0.1},dns.servers={10.0.0.2}",
     ]
     env = {name for one in values for name in render(one).env}
     owned = runpy.run_path(str(ROOT / ".ci/chart.py"))["CHART_SETTINGS"]

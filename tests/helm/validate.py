@@ -71,6 +71,8 @@ def selectors(made):
         elif one["kind"] == "Service":
             serving = pod_spec(pods[found[0]])["containers"]
             open_ports = {port["name"] for each in serving for port in each.get("ports", [])}
+            if component_of(one) == "dns":  # not listed in the container, see `ports`
+                open_ports = {int(made.env["EDGE_DNS_BIND"].rpartition(":")[2])}
             if unknown := {port["targetPort"] for port in one["spec"]["ports"]} - open_ports:
                 yield f"Service {one['metadata']['name']}: no container has the ports {unknown}"
 
@@ -79,13 +81,15 @@ def ports(made):
     """Names and numbers are unique; one number for TCP and UDP breaks updates (kubernetes#105610).
 
     HTTP/3 has the number of the TCP port nevertheless, because nginx offers it at the port that a viewer uses.
+    The Service of a name server has no choice either.
     """
     groups = [
         [port for one in spec["containers"] for port in one.get("ports", [])] for spec in made.pods().values()
     ]
     for group in groups + [one["spec"]["ports"] for one in made.all("Service")]:
         numbers = {
-            (port.get("containerPort") or port["port"], port["name"] == "udp-public") for port in group
+            (port.get("containerPort") or port["port"], port["name"] in ("udp-public", "udp-dns"))
+            for port in group
         }
         if len(numbers) < len(group) or len({port["name"] for port in group}) < len(group):
             yield f"repeated ports: {group}"

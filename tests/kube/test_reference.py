@@ -7,6 +7,7 @@ KEDA, the metrics adapter and Multus do not run.
 import functools
 import json
 import urllib.parse
+from contextlib import suppress
 
 import pytest
 import yaml
@@ -87,6 +88,7 @@ def local_values(production, names, *replacements):
         "gossip": {"podService": {"type": "NodePort"}},
         "public": {"tls": {"caKey": "ca.crt"}},
         "proxy": {"nodeSelector": {"kubernetes.io/hostname": production.traefik.machine}},
+        "dns": {"loadBalancers": {"ns1": None}},
         "cache": {"persistence": {"whenDeleted": "Retain"}},
     }
     return functools.reduce(merged, (json.loads(text), small, quick))
@@ -139,6 +141,27 @@ class TestExamples:
             until(lambda: played_s() > 2, 30, "ffmpeg plays")
         assert curl(production, hosts, STREAM)[0] == (200 if url == STREAM else 403)
         assert curl(production, hosts, url, ABROAD)[0] == (403 if "paid.yaml" in names else 200)
+
+    def test_a_name_server_leads_to_the_releases_that_run(self, production, request):
+        namespace = production.release.namespace
+        pune, mumbai = Release(namespace, "dns-pune"), Release(namespace, "dns-mumbai")
+        request.addfinalizer(pune.uninstall)
+        files, seed = ["pune.yaml", "dns.yaml"], ("edge-mumbai", "dns-pune")
+        # Helm would wait for the load balancer.
+        pune.install(merged(local_values(production, files, seed), documented_values("dns.yaml")), wait=False)
+        mumbai.install(local_values(production, files, ("pune", "mumbai"), seed, ("113.10", "113.20")))
+        [service] = get("services", "-n", namespace, "-l", "app.kubernetes.io/component=dns")
+
+        def ask(name, *options):
+            with suppress(CommandError):
+                server = f"@{service['spec']['clusterIP']}"
+                return run("kdig", server, "+short", f"{name}.cdn.example.com", *options).strip()
+
+        until(lambda: ask("mumbai") == "203.0.113.20", 60, "the other release is known")
+        until(lambda: ask("pune", "+tcp") == "203.0.113.10", 10, "TCP works")
+        assert ask("_acme-challenge", "TXT") == "cdn.acme.example.com."
+        mumbai.uninstall()
+        until(lambda: ask("mumbai") == "203.0.113.10", 30, "the name leads to the next zone")
 
     def test_releases_of_two_zones_form_one_cluster_and_lose_no_request(self, production, note):
         namespace = production.release.namespace

@@ -5,6 +5,7 @@ import base64
 import pytest
 
 from certificates import Authority
+from edge.demo.reserved_ports import reserve_port
 from public.signing.signer import HOST, Signer
 from wait import until
 
@@ -27,6 +28,7 @@ signing_key_file = "{0}/cdn"
 FILES = {  # by content
     "admin": "tokens",
     "cdn_keys": "cdn",
+    "dns_records": "records",
     "gossip_keys": "ring",
     "networks": "networks",
     "origin_headers": "headers",
@@ -50,6 +52,7 @@ async def node(running, tmp_path, monkeypatch):
         "cdn": "0123456789abcdef0123456789abcdef",
         "ring": base64.b64encode(bytes(range(32))).decode(),
         "networks": "10.0.0.0/8 pune\n",
+        "records": '@ TXT "text"\n',
         "headers": "X-Key: one\n",
         "s3": "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=secret\n",
         "services.toml": SERVICES.format(tmp_path),
@@ -58,6 +61,7 @@ async def node(running, tmp_path, monkeypatch):
     settings = {
         "admin__tokens_file": "tokens",
         "cache__services_file": "services.toml",
+        "dns__records_file": "records",
         "gossip__keys_file": "ring",
         "public__tls_cert_file": cert.name,
         "public__tls_key_file": key.name,
@@ -65,7 +69,8 @@ async def node(running, tmp_path, monkeypatch):
         "signing__keys_file": "keys.json",
     }
     paths = {name: str(tmp_path / file) for name, file in settings.items()}
-    return await running.start("pune", signing__authority=HOST, **paths)
+    dns = {"dns__domain": "cdn.test", "dns__servers": "127.0.0.1", "dns__bind": f"127.0.0.1:{reserve_port()}"}
+    return await running.start("pune", signing__authority=HOST, **dns, **paths)
 
 
 def rejected(node):

@@ -30,7 +30,7 @@ LABELS = {
     "cdn": "other CDNs: CDNS_MAX",
     "class": "regular or urgent",
     "cluster": "one series",
-    "code": "2xx to 5xx",
+    "code": "2xx to 5xx, or the response codes of DNS",
     "content": "the kinds of files that a node reads again",
     "kind": "what is short: edge.decide.shortages.Kind",
     "event": "scheduled events: SCHEDULED_MAX",
@@ -48,6 +48,7 @@ LABELS = {
     "task": "the background tasks of a node",
     "tier": "memory, disk, nginx",
     "to": "members: gossip.members_max",
+    "to_zone": "the zones of members",
     "zone": "the node's own, one of PLACES_SHOWN, or those of members and scheduled events",
 }
 # Labels that Prometheus or its operator give to a target; a metric's own label of that name would be renamed.

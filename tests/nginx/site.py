@@ -146,8 +146,8 @@ class Site:
 
 
 @asynccontextmanager
-async def worker_task(files):
-    """In place of `worker_process`: the same worker with the same sockets, as a task."""
+async def worker_task(_module, files):
+    """In place of `child_process`: the same worker with the same sockets, as a task."""
     task = asyncio.create_task(run_worker(Files(*map(os.dup, files)), is_process=False))
     try:
         yield os.getpid()

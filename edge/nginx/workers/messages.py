@@ -3,14 +3,11 @@
 Header fields go with requests and responses. All else goes over a pair of sockets that only the two processes have.
 """
 
-import asyncio
 import os
-import pickle
-import struct
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 
@@ -22,10 +19,8 @@ from edge.http.response import Vary
 from edge.state.quality import Sample
 from edge.state.token_use import Addresses
 from edge.state.traffic import Batch
-from edge.state.viewers import Sampling, ViewerSample
+from edge.state.viewers import ViewerSample
 from edge.wire.keys import KeyRing
-
-_SIZE = struct.Struct("=I")
 
 
 class Sharing(msgspec.Struct, kw_only=True, omit_defaults=True):
@@ -123,20 +118,3 @@ class Epoch(NamedTuple):
     def advance(self) -> None:
         """Begin a new one."""
         os.lseek(self.fd, 1, os.SEEK_CUR)
-
-
-def send_message(writer: asyncio.StreamWriter, message: Setup | State | Question | Sampling | Report) -> None:
-    """Write a message to the other process."""
-    data = pickle.dumps(message)
-    writer.write(_SIZE.pack(len(data)) + data)
-
-
-async def receive_message(reader: asyncio.StreamReader) -> Any:
-    """The next message of the other process.
-
-    Raises:
-        EOFError: it has ended.
-        OSError: it has ended.
-    """
-    (size,) = _SIZE.unpack(await reader.readexactly(_SIZE.size))
-    return pickle.loads(await reader.readexactly(size))  # noqa: S301  (nobody else can write to the socket)

@@ -2,68 +2,36 @@
 
 import asyncio
 import itertools
-import logging
 import os
 import secrets
 import socket
-import subprocess
-import sys
-from collections.abc import AsyncIterator, Callable, Collection, Mapping
-from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
+from collections.abc import Callable, Collection, Mapping
+from contextlib import AsyncExitStack, closing, suppress
 from dataclasses import replace
+from functools import partial
 from hmac import compare_digest
 from pathlib import Path
 
-import edge
 from edge.config import Config
 from edge.http.request import Relay
 from edge.model import ConfigError
-from edge.net.backoff import Backoff
-from edge.nginx.protocol import RELAY
-from edge.nginx.shared_folder import FIELD, SharedFolder, bind_socket
-from edge.nginx.workers.messages import (
-    Epoch,
-    Question,
-    Report,
-    Setup,
-    State,
+from edge.net.children import (
+    SILENCE_MAX_S,
+    START_MAX_S,
+    child_process,
+    keep_running,
     receive_message,
     send_message,
 )
-from edge.nginx.workers.worker import BACKLOG, CLOSE_S, Files
+from edge.nginx.protocol import RELAY
+from edge.nginx.shared_folder import FIELD, SharedFolder, bind_socket
+from edge.nginx.workers.messages import Epoch, Question, Report, Setup, State
+from edge.nginx.workers.worker import BACKLOG, Files
 from edge.state.token_use import Addresses
 from edge.state.viewers import Sampling, ViewerSample
 
-log = logging.getLogger(__name__)
-
-SILENCE_MAX_S = 10.0  # a worker reports every second
-START_MAX_S = 60.0
 _ANSWER_S = 2.0
-_RESTART_MIN_S, _RESTART_MAX_S = 0.1, 10.0
 _UNREAD_MAX_BYTES = 16 * 1024 * 1024
-
-
-@asynccontextmanager
-async def worker_process(files: Files) -> AsyncIterator[int]:
-    """Run a worker with copies of these files; gives its process id."""
-    # It must find this very package, but nothing in the current folder.
-    paths = (str(Path(edge.__file__).parents[1]), os.environ.get("PYTHONPATH", ""))
-    process = subprocess.Popen(  # noqa: ASYNC220, S603  (asyncio cannot wait for children of process 1)
-        (sys.executable, "-P", "-m", "edge.nginx.workers", *map(str, files)),
-        stdin=subprocess.DEVNULL,
-        env=os.environ | {"PYTHONPATH": os.pathsep.join(filter(None, paths))},
-        pass_fds=files,
-    )
-    try:
-        yield process.pid
-    finally:
-        try:
-            with suppress(subprocess.TimeoutExpired):
-                await asyncio.to_thread(process.wait, 2 * CLOSE_S)
-        finally:
-            process.kill()
-            with suppress(subprocess.TimeoutExpired):
-                process.wait(CLOSE_S)  # it ends at once, unless it hangs in the kernel
 
 
 class WorkerPool:
@@ -197,21 +165,10 @@ class WorkerPool:
 
     async def _keep_running(self, number: int, listener: socket.socket) -> None:
         """Meanwhile nginx's connections wait at the socket, which this process keeps open."""
-        backoff, loop = Backoff(_RESTART_MIN_S, _RESTART_MAX_S), asyncio.get_running_loop()
-        while True:
-            started_at, problem = loop.time(), "has ended"
-            try:
-                with suppress(EOFError, ConnectionError):
-                    await self._run(number, listener)
-            except TimeoutError:
-                problem = "does not answer"
-            except OSError as error:
-                problem = f"cannot be started: {error.strerror}"
-            if loop.time() > started_at + START_MAX_S:
-                backoff.reset()
-            self.restarts += 1
-            log.error("worker process %d %s; it is started again", number, problem)
-            await asyncio.sleep(backoff.pause_s())
+        await keep_running(f"worker process {number}", partial(self._run, number, listener), self._on_restart)
+
+    def _on_restart(self) -> None:
+        self.restarts += 1
 
     async def _run(self, number: int, listener: socket.socket) -> None:
         """Run a worker until it ends or hangs, which raises an error."""
@@ -221,8 +178,10 @@ class WorkerPool:
             own, other = socket.socketpair()
             stack.enter_context(own)
             with other:
-                process = worker_process(Files(other.fileno(), listener.fileno(), self._epoch.fd))
-                self.pids[number] = await stack.enter_async_context(process)
+                files = Files(other.fileno(), listener.fileno(), self._epoch.fd)
+                self.pids[number] = await stack.enter_async_context(
+                    child_process("edge.nginx.workers", files)
+                )
             reader, writer = await asyncio.open_connection(sock=own)
             stack.enter_context(closing(writer))  # ends the worker
             for table in (self.pids, self.reports, self._channels):

@@ -8,6 +8,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from edge.net.children import receive_message, send_message
 from edge.net.lag import LagMeter
 from edge.net.log_file import RESULTS
 from edge.net.logs import configure_logging
@@ -15,7 +16,7 @@ from edge.net.machine import allow_open_files
 from edge.nginx.access_log import AccessLog
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers.counting import LogCounter
-from edge.nginx.workers.messages import Epoch, Question, Report, Setup, State, receive_message, send_message
+from edge.nginx.workers.messages import Epoch, Question, Report, Setup, State
 from edge.nginx.workers.node_client import HEAD_MAX_BYTES
 from edge.nginx.workers.server import WorkerServer
 from edge.public.geo import Locator

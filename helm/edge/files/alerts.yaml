@@ -47,6 +47,13 @@ groups:
         annotations:
           summary: The event loop of {{ $labels.pod }} lags by {{ $value | humanizeDuration }}; other nodes may suspect it.
           runbook_url: docs/runbooks/EdgeEventLoopLag.md
+      - alert: EdgeDnsFails
+        expr: edge_dns_answering{job="edge"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The name server of {{ $labels.pod }} gives no addresses.
+          runbook_url: docs/runbooks/EdgeDnsFails.md
       - alert: EdgeUnroutable
         expr: sum by (namespace, job) (rate(edge_unroutable_total{job="edge"}[2m])) > 0
         for: 1m

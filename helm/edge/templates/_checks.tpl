@@ -80,6 +80,7 @@ the number of digits in place of the logarithm. */}}
 {{- end -}}
 {{- if include "edge.hasProxy" . -}}{{- include "edge.checkProxy" . -}}{{- end -}}
 {{- if $v.public.zoneUrl -}}{{- include "edge.checkZoneUrl" . -}}{{- end -}}
+{{- include "edge.checkDns" . -}}
 {{- end -}}
 
 {{/* The time that a pod needs to shut down (edge/app.py): it drains, leaves the cluster, and finishes running requests. */}}
@@ -154,17 +155,24 @@ the number of digits in place of the logarithm. */}}
 {{- end -}}
 {{- end -}}
 
+{{/* The hosts that lead to the pods, as a JSON list; empty if no Ingress or Gateway limits them. */}}
+{{- define "edge.routedHosts" -}}
+{{- $v := .Values -}}
+{{- /* An HTTPRoute without names has those of its Gateway. */ -}}
+{{- $hosts := ternary ($v.httpRoute.hostnames | default (list "*")) list $v.httpRoute.enabled -}}
+{{- range ternary $v.ingress.hosts list $v.ingress.enabled -}}{{- $hosts = append $hosts .host -}}{{- end -}}
+{{ ternary $hosts list (eq $v.service.type "ClusterIP") | toJson }}
+{{- end -}}
+
 {{- define "edge.checkZoneUrl" -}}
 {{- $v := .Values -}}
 {{- $url := urlParse $v.public.zoneUrl -}}
 {{- if and $v.public.tls.secretName (eq $url.scheme "http") -}}
   {{- fail (printf "public.tls.secretName is set, but public.zoneUrl is %s: use https://" $v.public.zoneUrl) -}}
 {{- end -}}
-{{- /* An HTTPRoute without names has those of its Gateway. */ -}}
-{{- $hosts := ternary ($v.httpRoute.hostnames | default (list "*")) list $v.httpRoute.enabled -}}
-{{- range ternary $v.ingress.hosts list $v.ingress.enabled -}}{{- $hosts = append $hosts .host -}}{{- end -}}
+{{- $hosts := include "edge.routedHosts" . | fromJsonArray -}}
 {{- $pattern := join "|" $hosts | replace "." "[.]" | replace "*" ".+" | printf "(?i)^(%s)$" -}}
-{{- if and $hosts (eq $v.service.type "ClusterIP") (not (regexMatch $pattern $url.hostname)) -}}
+{{- if and $hosts (not (regexMatch $pattern $url.hostname)) -}}
   {{- fail (printf "public.zoneUrl is %s, but only %s leads to the pods: change it, or add %s to ingress.hosts or httpRoute.hostnames" $v.public.zoneUrl (join " or " $hosts) $url.hostname) -}}
 {{- end -}}
 {{- end -}}

@@ -161,6 +161,7 @@ not into variables, which would override those of the user. */}}
 - name: EDGE_PUBLIC_AGENT_BIND
   value: {{ printf "%s:%d" (include "edge.anyAddress" .) (int .Values.proxy.agentPort) | quote }}
 {{- end }}
+{{- include "edge.dnsEnv" . }}
 - name: EDGE_ADMIN_BIND
   value: {{ printf "%s:%d" (include "edge.anyAddress" .) (int .Values.admin.port) | quote }}
 - name: EDGE_ADMIN_ADVERTISE

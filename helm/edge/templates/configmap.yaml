@@ -10,6 +10,9 @@ data:
   {{- with include "edge.earlierServicesFiles" . | fromJson }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+  {{- if (.Values.dns).servers }}
+  records.zone: {{ join "\n" .Values.dns.records | quote }}
+  {{- end }}
   {{- if .Values.nginx.enabled }}
   nginx.sh: |
     {{- .Files.Get "files/nginx.sh" | trim | nindent 4 | include "edge.trimEmptyLines" }}

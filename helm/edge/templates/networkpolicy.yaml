@@ -36,6 +36,14 @@ spec:
           protocol: UDP
         {{- end }}
     {{- end }}
+    {{- if (.Values.dns).servers }}
+    # Resolvers.
+    - ports:
+        {{- range list "UDP" "TCP" }}
+        - port: {{ int $.Values.dns.port }}
+          protocol: {{ . }}
+        {{- end }}
+    {{- end }}
     # Viewers.
     - ports:
         - port: {{ int .Values.public.port }}

@@ -58,7 +58,7 @@ class DataCentre:
     def certify(self, machines):
         """Create the certificate of all zones and machines."""
         authority = Authority(self.folder)
-        names = {f"{one.zone}.cdn.test" for one in machines} | {one.address for one in machines}
+        names = {f"{one.zone}.cdn.test" for one in machines if one.zone} | {one.address for one in machines}
         self._cert_file, self._key_file = authority.sign("cdn", *names)
         self._ca_file = authority.ca_file
 

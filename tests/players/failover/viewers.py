@@ -19,10 +19,10 @@ from wait import PATIENCE_S
 PAGE = Path(__file__).with_name("viewer.js")
 
 
-def published_options(player):
-    """The code that docs/players.md gives for a player."""
-    page = (ROOT / "docs/players.md").read_text()
-    return re.search(rf"^## {re.escape(player)}\n.*?^```js\n(.*?)^```", page, re.DOTALL | re.MULTILINE)[1]
+def published_options(player, file="players.md"):
+    """The code that a page of the documentation gives for a player."""
+    page = (ROOT / "docs" / file).read_text()
+    return re.search(rf"^##+ {re.escape(player)}\n.*?^```js\n(.*?)^```", page, re.DOTALL | re.MULTILINE)[1]
 
 
 @dataclass
@@ -70,8 +70,8 @@ class Viewer:
     def requests(self):
         return [one for one in self._requests.values() if one.url.startswith(f"{self._scheme}:")]
 
-    async def play(self, url, *, with_options=False):
-        code = published_options(self.player) if with_options else ""
+    async def play(self, url, *, with_options=False, file="players.md"):
+        code = published_options(self.player, file) if with_options else ""
         await self.page.evaluate("all => play(...all)", [self.player, url, code])
 
     async def state(self):

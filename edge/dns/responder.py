@@ -1,0 +1,156 @@
+"""Answers queries from the latest snapshot of the cluster. It has no sockets and no clock."""
+
+import ipaddress
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import lru_cache, partial
+from typing import NamedTuple
+from zlib import crc32
+
+from edge.config import DnsConfig
+from edge.decide.host_names import Target
+from edge.decide.routing import UNKNOWN_PLACE, Place
+from edge.decide.sites import Sites
+from edge.decide.zone_choice import Zone, ZoneChoice
+from edge.dns import wire
+from edge.dns.clients import group_of, locate
+from edge.dns.wire import AAAA, A, Answer, Code, Name, Query
+from edge.public.geo import Locator
+
+ADDRESSES_MAX = 8  # in one answer
+_CACHED_CLIENTS, _CACHED_ANSWERS = 65_536, 4096
+_NOT_READY, _REFUSED = Answer(Code.SERVFAIL), Answer(Code.REFUSED)
+_MINIMAL_ANY = Answer(Code.NOERROR, [wire.record(wire.HINFO, 3600, b"\x07RFC8482\x00")])
+
+
+class StaticRecords(NamedTuple):
+    """Records as they stand in responses."""
+
+    by_name: Mapping[Name, Mapping[int, Sequence[bytes]]]  # and by type
+    negative: bytes  # the SOA of an answer without records
+
+
+class Snapshot(NamedTuple):
+    """All that answers depend on, except for the files with places."""
+
+    zones: tuple[Zone, ...]  # at least one
+    names: Mapping[str, Target]
+    sites: Sites
+    records: StaticRecords
+
+
+@dataclass(slots=True)
+class Counts:
+    """What a name server has done."""
+
+    responses: Counter[Code] = field(default_factory=Counter)
+    answers: Counter[str] = field(default_factory=Counter)  # by the zone that was chosen
+    truncated: Counter[str] = field(default_factory=Counter)  # by reason
+    dropped: Counter[str] = field(default_factory=Counter)  # by reason
+
+    def add(self, other: "Counts") -> None:
+        """Add the counts of a later time."""
+        self.responses += other.responses
+        self.answers += other.answers
+        self.truncated += other.truncated
+        self.dropped += other.dropped
+
+
+class Responder:
+    """Answers for one domain. Without a snapshot it answers SERVFAIL, so that resolvers ask another server."""
+
+    def __init__(self, config: DnsConfig, locator: Locator) -> None:
+        self.counts = Counts()
+        self._apex, self._ttl_s = wire.name_of(config.apex), config.ttl_s
+        self._locator, self._files_version = locator, locator.version
+        self._locate = lru_cache(_CACHED_CLIENTS)(partial(locate, locator))
+        self._split = ZoneChoice(()).split
+        self._records: StaticRecords | None = None
+        self._targets: dict[Name, Target] = {}
+        self._existing: set[Name] = set()  # also names that only have others below them (RFC 8020)
+
+    def update(self, snapshot: Snapshot | None) -> None:
+        """Use a new snapshot, and the present contents of the files with places."""
+        self._records = snapshot.records if snapshot else None
+        if snapshot is None:
+            return
+        if (snapshot.sites, version := self._locator.version) != (self._locator.sites, self._files_version):
+            self._locator.set_sites(snapshot.sites)
+            self._locate.cache_clear()
+            self._files_version = version
+        self._split = lru_cache(_CACHED_ANSWERS)(ZoneChoice(snapshot.zones).split)
+        self._targets = {wire.name_of(name): target for name, target in snapshot.names.items()}
+        names = (*self._targets, *snapshot.records.by_name)
+        self._existing = {name[start:] for name in names for start in range(len(name) - len(self._apex))}
+
+    def respond(
+        self, data: bytes, resolver: bytes, *, is_tcp: bool = False, is_limited: bool = False
+    ) -> bytes:
+        """The response to any bytes; empty if they get none.
+
+        Args:
+            data: the message.
+            resolver: the address of its sender.
+            is_tcp: whether the response may have any size.
+            is_limited: whether the sender is above its rate. Then the response is no larger than the query.
+        """
+        query = wire.parse_query(data)
+        if query is None:
+            self.counts.dropped["no_query"] += 1
+            return b""
+        answer = Answer(query.error) if query.error else self._answer(query, resolver)
+        max_bytes = wire.TCP_MAX_BYTES if is_tcp else 0 if is_limited else query.udp_max_bytes
+        response, is_truncated = wire.write_response(query, answer, max_bytes)
+        self.counts.responses[answer.code] += 1
+        if is_truncated:
+            self.counts.truncated["rate" if is_limited else "size"] += 1
+        return response
+
+    def _answer(self, query: Query, resolver: bytes) -> Answer:
+        name, kind, records = query.name, query.type, self._records
+        depth = len(name) - len(self._apex)
+        if name[depth:] != self._apex or query.record_class != wire.INTERNET:
+            return _REFUSED
+        if records is None:
+            return _NOT_READY
+        static = records.by_name.get(name, {})
+        if found := static.get(kind) or static.get(wire.CNAME):
+            return Answer(Code.NOERROR, found)
+        # An unknown name may be that of a zone which this server has never seen, or has forgotten.
+        is_host = depth == 0 or (depth == 1 and not name[0].startswith(b"_")) or name in self._targets
+        if kind in (A, AAAA) and is_host and A not in static and AAAA not in static:
+            answer = self._addresses(query, resolver)
+            if answer.records:
+                return answer
+        elif kind == wire.ANY and (is_host or static):
+            return _MINIMAL_ANY
+        code = Code.NOERROR if is_host or name in self._existing else Code.NXDOMAIN
+        return Answer(code, authority=records.negative)
+
+    def _addresses(self, query: Query, resolver: bytes) -> Answer:
+        target, address = self._targets.get(query.name), query.subnet or resolver
+        scope, group, is_divided = 0, group_of(address), False
+        if target is None:
+            target, scope, group = self._locate(address)
+            if target == UNKNOWN_PLACE:
+                target = self._locate(resolver).place
+        if isinstance(target, Place):
+            split = self._split(target)
+            zone, is_divided = split.zone_for(group), len(split.shares) > 1
+            records = _address_records(zone.addresses, query.type, split.ttl_s(self._ttl_s))
+            self.counts.answers[zone.name] += bool(records)
+        else:
+            records = _address_records(tuple(target), query.type, self._ttl_s)
+        if len(records) > 1:  # many clients use only the first address
+            first, is_divided = crc32(group) % len(records), is_divided or len(records) > ADDRESSES_MAX
+            records = (records[first:] + records[:first])[:ADDRESSES_MAX]
+        if is_divided:
+            scope = max(scope, 8 * len(group))
+        return Answer(Code.NOERROR, records, scope=scope if query.subnet else 0)
+
+
+@lru_cache(_CACHED_ANSWERS)
+def _address_records(addresses: tuple[str, ...], kind: int, ttl_s: int) -> tuple[bytes, ...]:
+    of_family = (one for one in addresses if (":" in one) == (kind == AAAA))
+    return tuple(wire.record(kind, ttl_s, ipaddress.ip_address(one).packed) for one in of_family)

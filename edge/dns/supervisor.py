@@ -1,0 +1,92 @@
+"""The main process's part of a name server: it has the sockets, runs the DNS process, and keeps that informed."""
+
+import asyncio
+import socket
+from collections.abc import Callable, Sequence
+from contextlib import AsyncExitStack, closing
+
+from edge.config import Config
+from edge.decide.host_names import host_names
+from edge.dns.responder import Counts, Snapshot, StaticRecords
+from edge.net.children import (
+    SILENCE_MAX_S,
+    START_MAX_S,
+    child_process,
+    keep_running,
+    receive_message,
+    send_message,
+)
+from edge.net.file_watcher import FileWatcher
+from edge.public.geo import Locator
+from edge.public.zones import CurrentZones
+
+
+class NameServer:
+    """The name server of one node.
+
+    Args:
+        config: all settings.
+        sockets: bound; they stay open while the process starts again, so queries wait there.
+        zones: of the cluster.
+        locator: knows where the nodes are.
+        has_joined: whether the node knows the cluster.
+
+    Raises:
+        ConfigError: the file of records cannot be used.
+    """
+
+    def __init__(
+        self,
+        config: Config,
+        sockets: Sequence[socket.socket],
+        zones: CurrentZones,
+        locator: Locator,
+        has_joined: Callable[[], bool],
+    ) -> None:
+        self._config, self._sockets = config, sockets
+        self._zones, self._locator, self._has_joined = zones, locator, has_joined
+        self._records: StaticRecords
+        self._read_records()
+        self.files = FileWatcher()
+        self.files.add((config.dns.records_file,), self._read_records)
+        self.counts = Counts()
+        self.restarts = 0
+        self.is_answering = False
+
+    async def run(self) -> None:
+        """Keep the process running until cancelled."""
+        await keep_running("the DNS process", self._run_process, self._on_restart)
+
+    def _read_records(self) -> None:
+        from edge.dns.records import read_records  # noqa: PLC0415  (only name servers need dnspython)
+
+        self._records = read_records(self._config.dns)
+
+    def _on_restart(self) -> None:
+        self.restarts += 1
+        self.is_answering = False
+
+    async def _run_process(self) -> None:
+        async with AsyncExitStack() as stack:
+            own, other = socket.socketpair()
+            stack.enter_context(own)
+            with other:
+                files = [one.fileno() for one in (other, *self._sockets)]
+                await stack.enter_async_context(child_process("edge.dns", files))
+            reader, writer = await asyncio.open_connection(sock=own)
+            stack.enter_context(closing(writer))  # ends the process
+            send_message(writer, self._config)
+            patience_s = START_MAX_S
+            while not writer.is_closing():
+                send_message(writer, snapshot := self._snapshot())
+                async with asyncio.timeout(patience_s):
+                    self.counts.add(await receive_message(reader))
+                patience_s, self.is_answering = SILENCE_MAX_S, snapshot is not None
+                await asyncio.sleep(self._zones.max_age_s)
+
+    def _snapshot(self) -> Snapshot | None:
+        zones = tuple(self._zones.refresh().zones.values())
+        if not (zones and self._has_joined()):
+            return None
+        names = host_names(self._zones.view(), self._config.dns.apex)
+        return Snapshot(zones, names, self._locator.sites, self._records)

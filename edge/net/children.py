@@ -1,0 +1,99 @@
+"""Further processes of a node: how they start, exchange messages with the main process, and start again."""
+
+import asyncio
+import gc
+import logging
+import os
+import pickle
+import signal
+import struct
+import subprocess
+import sys
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from contextlib import asynccontextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+import uvloop
+
+import edge
+from edge.net.backoff import Backoff
+from edge.net.event_loop import EventLoop
+from edge.net.tasks import Job
+
+log = logging.getLogger(__name__)
+
+SILENCE_MAX_S = 10.0  # a child reports at least every second
+START_MAX_S = 60.0
+END_MAX_S = 2.0  # after its channel is closed
+_RESTART_MIN_S, _RESTART_MAX_S = 0.1, 10.0
+_SIZE = struct.Struct("=I")
+
+
+@asynccontextmanager
+async def child_process(module: str, files: Sequence[int]) -> AsyncIterator[int]:
+    """Run a module with copies of these files, whose numbers are its arguments; gives its process id."""
+    # It must find this very package, but nothing in the current folder.
+    paths = (str(Path(edge.__file__).parents[1]), os.environ.get("PYTHONPATH", ""))
+    process = subprocess.Popen(  # noqa: ASYNC220, S603  (asyncio cannot wait for children of process 1)
+        (sys.executable, "-P", "-m", module, *map(str, files)),
+        stdin=subprocess.DEVNULL,
+        env=os.environ | {"PYTHONPATH": os.pathsep.join(filter(None, paths))},
+        pass_fds=files,
+    )
+    try:
+        yield process.pid
+    finally:
+        try:
+            with suppress(subprocess.TimeoutExpired):
+                await asyncio.to_thread(process.wait, END_MAX_S)
+        finally:
+            process.kill()
+            with suppress(subprocess.TimeoutExpired):
+                process.wait(END_MAX_S / 2)  # it ends at once, unless it hangs in the kernel
+
+
+def run_as_child(work: Coroutine[Any, Any, None]) -> None:
+    """The main function of a child."""
+    # These may go to all processes of a terminal or a service. A child ends with the main process, after the drain.
+    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+        signal.signal(number, signal.SIG_IGN)
+    gc.freeze()
+    gc.set_threshold(50_000)  # a burst of requests creates many objects, and no cycles
+    uvloop.run(work, loop_factory=EventLoop)
+
+
+async def keep_running(name: str, run: Job, on_restart: Callable[[], None]) -> None:
+    """Call `run` again whenever its child has ended or hangs, until cancelled."""
+    backoff, loop = Backoff(_RESTART_MIN_S, _RESTART_MAX_S), asyncio.get_running_loop()
+    while True:
+        started_at, problem = loop.time(), "has ended"
+        try:
+            with suppress(EOFError, ConnectionError):
+                await run()
+        except TimeoutError:
+            problem = "does not answer"
+        except OSError as error:
+            problem = f"cannot be started: {error.strerror}"
+        if loop.time() > started_at + START_MAX_S:
+            backoff.reset()
+        on_restart()
+        log.error("%s %s; it is started again", name, problem)
+        await asyncio.sleep(backoff.pause_s())
+
+
+def send_message(writer: asyncio.StreamWriter, message: object) -> None:
+    """Write a message to the other process."""
+    data = pickle.dumps(message)
+    writer.write(_SIZE.pack(len(data)) + data)
+
+
+async def receive_message(reader: asyncio.StreamReader) -> Any:
+    """The next message of the other process.
+
+    Raises:
+        EOFError: it has ended.
+        OSError: it has ended.
+    """
+    (size,) = _SIZE.unpack(await reader.readexactly(_SIZE.size))
+    return pickle.loads(await reader.readexactly(size))  # noqa: S301  (nobody else can write to the socket)

@@ -1,0 +1,172 @@
+"""Viewers find their zones through a real resolver, also in a partition and after a zone has lost power.
+
+FAILOVER_RUNS=1 adds hls.js, whose browser keeps an address for a minute, and has the default TTL. `-s` shows the times.
+"""
+
+import asyncio
+import re
+import sys
+import time
+from contextlib import asynccontextmanager, nullcontext
+
+from loadtest.nodes.network import PROGRAMS, Host
+from needs import CHROMIUM, needs
+from players.failover import watching
+from players.failover.machines import ADMIN_PORT, VIEWERS, host, run_data_centre
+from players.failover.resolver import DOMAIN, RESOLVER, ROOT_SERVER, delegate, start_resolver
+from players.failover.viewers import run_browser
+from wait import until
+
+pytestmark = needs("curl", "ffmpeg", "kdig", "npm", "unbound", CHROMIUM, *PROGRAMS)
+
+PUNE, MUMBAI = host("pune-1", "pune", 1), host("mumbai-1", "mumbai", 2)
+DELHI = host("delhi-1", "delhi", 3)._replace(region="north")
+NAME_SERVERS = (PUNE, DELHI)
+IN_MUMBAI, IN_DELHI = Host("in-mumbai", "", "", "", "10.77.10.1"), Host("in-delhi", "", "", "", "10.77.11.1")
+HOMES = {VIEWERS: PUNE, IN_MUMBAI: MUMBAI, IN_DELHI: DELHI}
+PLACES = "10.77.8.0/22 pune\n10.77.10.0/24 mumbai\n10.77.11.0/24 delhi\n"
+PATH = "/v1/route/live/video.m3u8"
+ENTRY, OF_PUNE = NAMES = (DOMAIN, f"pune.{DOMAIN}")
+TTL_S = 10 if watching.RUNS else 2
+RECOVERY_MAX_S = 150
+
+
+@asynccontextmanager
+async def three_zones(folder):
+    """Mumbai has nginx."""
+    (folder / "places").write_text(PLACES)
+    settings = {
+        "dns_domain": DOMAIN,
+        "dns_servers": ",".join(one.address for one in NAME_SERVERS),
+        "dns_ttl_s": TTL_S,
+        "routing_places_file": folder / "places",
+    }
+    async with run_data_centre(
+        folder, (PUNE, MUMBAI, DELHI, IN_MUMBAI, IN_DELHI, RESOLVER, ROOT_SERVER)
+    ) as centre:
+        centre.start_nodes(NAME_SERVERS, dns_bind="[::]:53", **settings)
+        centre.start_nodes([MUMBAI], cache_backend="nginx", **settings)
+        start_resolver(centre, NAME_SERVERS)
+        await centre.wait_for_nodes()
+        await wait_for_all_zones(centre)
+        yield centre
+
+
+async def wait_for_answers(centre, server, expected):
+    """Wait until a name server leads the viewers of each city, and the name of their zone, to these machines."""
+    questions = [
+        (name, "A", f"+subnet={one.address}")
+        for one, home in HOMES.items()
+        for name in (ENTRY, f"{home.zone}.{DOMAIN}")
+    ]
+    command = f"kdig @{server.address} +short {' '.join(map(' '.join, questions))}; true"
+
+    async def is_right():
+        found = (await centre.run(server, "sh", "-c", command)).split()
+        return found == [one.address for one in expected for _ in range(2)]
+
+    await until(is_right, every_s=0.1)
+
+
+async def wait_for_all_zones(centre):
+    for server in NAME_SERVERS:
+        await wait_for_answers(centre, server, HOMES.values())
+
+
+async def wait_for_findings(centre, *texts):
+    """Wait until `edge doctor` says all this about DNS, although no stream plays."""
+    command = f"{sys.executable} -m edge doctor https://{ENTRY}:1{PATH} --token-file={centre.folder}/secret"
+    command += f" --admin=http://{DELHI.address}:{ADMIN_PORT}; true"
+
+    async def has_all():
+        output = await centre.run(IN_DELHI, "sh", "-c", command)
+        return all(text in output for text in texts)
+
+    await until(has_all)
+
+
+async def all_are_served_at_home(centre):
+    """Whether the viewers of each city get the playlist from their zone, also from the resolver's cache."""
+    curl = f"curl -sko/dev/null --noproxy '*' -w '%{{http_code}} %{{remote_ip}}' https://{ENTRY}{PATH}; true"
+    found = [await centre.run(viewer, "sh", "-c", curl) for viewer in [*HOMES] * 2]
+    return found == [f"200 {home.address}" for home in HOMES.values()] * 2
+
+
+async def start_ffmpeg(centre, name):
+    """Start it as docs/dns.md says; returns a function that waits until it has media from after a time."""
+    options = f"-nostdin -nostats -rw_timeout {TTL_S + 5}000000 -i https://{name}{PATH} -map 0:v:0 -c copy -f null -"
+    centre.start(VIEWERS, name, "env", "no_proxy=*", "ffmpeg", *options.split())
+    log = centre.folder / f"{VIEWERS.name}.{name}.log"
+
+    async def plays_after(time_s):
+        def has_played():
+            text = log.read_text()
+            assert "muxing overhead" not in text, text  # it has ended
+            return len({one for one in re.findall(r"/(\d+)\.m4s", text) if 2 * int(one) > time_s}) > 1
+
+        await until(has_played, RECOVERY_MAX_S, every_s=0.2)
+
+    await until(lambda: "No longer receiving" in log.read_text())  # it has tried all bitrates, and plays one
+    return plays_after
+
+
+async def lose_pune(centre, players, speed_limit):
+    """Cut its power, and wait until all players have new media."""
+
+    async def report(what, waiting):
+        await waiting
+        print(f"\n{what} after {(took_s := time.time() - cut_at):.1f} s")  # noqa: T201
+        return took_s
+
+    cut_at = time.time()
+    await centre.cut_power(PUNE)
+    speed_limit(
+        await report("no answer names Pune", wait_for_answers(centre, DELHI, (MUMBAI, MUMBAI, DELHI))), 3
+    )
+    await asyncio.gather(*(report(f"{name} plays again", wait(cut_at)) for name, wait in players.items()))
+
+
+async def start_hls_js(open_viewer, name):
+    """As `start_ffmpeg`."""
+    viewer = await open_viewer("hls.js", "live")
+    await viewer.play(f"https://{name}{PATH}", with_options=True, file="dns.md")
+    await watching.wait_until_steady([viewer])
+    assert (viewer.latest_node, sum(one.redirects for one in viewer.requests)) == (PUNE.name, 0)
+
+    async def plays_after(time_s):
+        async def has_played():
+            state = await viewer.state()
+            assert not state["fatal"], (time.time() - time_s, state)
+            return time.time() - state["latency_s"] > time_s + 2 and viewer.latest_node == MUMBAI.name
+
+        await until(has_played, RECOVERY_MAX_S, every_s=0.25)
+
+    return plays_after
+
+
+async def test_one_name_leads_to_the_nearest_zone_that_works(tmp_path, speed_limit):
+    async with three_zones(tmp_path) as centre:
+        await until(lambda: all_are_served_at_home(centre))
+        await wait_for_findings(centre, "is delegated to its name servers")
+
+        cut = centre.network.disconnect((DELHI,), (PUNE, MUMBAI))
+        await wait_for_answers(centre, DELHI, (DELHI, DELHI, DELHI))
+        await wait_for_answers(centre, PUNE, (PUNE, MUMBAI, PUNE))
+        await wait_for_findings(centre, f"give different addresses for delhi.{DOMAIN}")
+        centre.network.repair(cut)
+        await wait_for_all_zones(centre)
+
+        started = await asyncio.gather(*(start_ffmpeg(centre, name) for name in NAMES))
+        players = {f"ffmpeg at {name}": one for name, one in zip(NAMES, started, strict=True)}
+        async with run_browser(centre, {}) if watching.RUNS else nullcontext() as open_viewer:
+            for name in NAMES if watching.RUNS else ():
+                players[f"hls.js at {name}"] = await start_hls_js(open_viewer, name)
+            await lose_pune(centre, players, speed_limit)
+
+        await delegate(centre, (MUMBAI, DELHI))
+        await wait_for_findings(
+            centre,
+            f"{PUNE.address} does not answer by UDP",
+            f"Add these records to it: ns1.{DOMAIN}. IN A {PUNE.address}\n",
+            f"has the record ns1.{DOMAIN}. IN A {MUMBAI.address},",
+        )
