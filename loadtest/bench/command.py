@@ -19,6 +19,7 @@ from loadtest.bench import (
     gossip_cost,
     match,
     metrics,
+    name_server,
     purges,
     records,
     regions,
@@ -36,6 +37,9 @@ from loadtest.match.measured import MEASURED_FILE, measured
 
 _ROOT = Path(__file__).resolve().parents[2]
 ROWS: dict[str, Callable[[], Iterator[Row]]] = {
+    "dns.final": name_server.final,
+    "dns.flood": name_server.flood,
+    "dns.rate": name_server.rate,
     "gossip.record": records.record_size,
     "gossip.ratio": records.compression_ratio,
     "gossip.urgent": gossip.urgent_events,

@@ -7,7 +7,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edge.demo.cities import CITIES, City
-from edge.model import Member, Status, incarnation_of
+from edge.model import ZONE_IPS_TAG, Member, Status, incarnation_of
 from loadtest.sim.cities import places
 from loadtest.sim.world import EPOCH_S
 
@@ -46,6 +46,10 @@ def create_fleet(nodes: int, capacity: int, cities: Sequence[City] = CITIES, *, 
     served = sum(one.share for one, count in zip(cities, counts, strict=True) if count)
     sizes = [1.0 if equal else cities[index].share / served * nodes / counts[index] for index in zone]
     capacities = [max(1, round(capacity * size)) for size in sizes]
+    tags = {
+        one.name: {"lat": str(one.lat), "lon": str(one.lon), ZONE_IPS_TAG: f"203.0.113.{number}"}
+        for number, one in enumerate(cities, 1)
+    }
     members = tuple(
         Member(
             name=f"edge-{number}",
@@ -57,6 +61,7 @@ def create_fleet(nodes: int, capacity: int, cities: Sequence[City] = CITIES, *, 
             region=place.region,
             zone=place.city,
             isp=place.isp,
+            tags=tags[place.city],
         )
         for number, place in enumerate(chosen)
     )

@@ -64,7 +64,7 @@ def test_simulation_uses_the_stored_figures():
 def test_unknown_row_is_an_error():
     error = CliRunner().invoke(command.bench_command, ["nothing"]).exception
     assert isinstance(error, ConfigError)
-    assert "no row begins with nothing; rows are gossip.record, " in str(error)
+    assert "no row begins with nothing; rows are dns.final, " in str(error)
 
 
 def test_node_record_is_small():
