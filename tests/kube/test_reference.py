@@ -146,7 +146,7 @@ class TestExamples:
         namespace = production.release.namespace
         pune, mumbai = Release(namespace, "dns-pune"), Release(namespace, "dns-mumbai")
         request.addfinalizer(pune.uninstall)
-        files, seed = ["pune.yaml", "dns.yaml"], ("edge-mumbai", "dns-pune")
+        files, seed = ["pune.yaml", "dns.yaml"], ("edge-mumbai", pune.fullname)
         # Helm would wait for the load balancer.
         pune.install(merged(local_values(production, files, seed), documented_values("dns.yaml")), wait=False)
         mumbai.install(local_values(production, files, ("pune", "mumbai"), seed, ("113.10", "113.20")))
