@@ -31,7 +31,7 @@ from loadtest.scenario.load import load
 
 _DOMAIN, _HOST = "cdn.example.com", "127.0.0.1"
 _SUBNETS = [f"10.{number >> 8}.{number & 255}.0" for number in range(10_000)]
-_ZONES, _ROUNDS, _ROUND_S, _FLOOD_S = 3, 3, 5, 30
+_ZONES, _ROUNDS, _ROUND_S, _FLOOD_S = 3, 3, 5, 60
 _ZONE_FILE = "@ 60 SOA ns1 hostmaster 1 7200 1800 1209600 10\n@ 10 A 203.0.113.1\n"
 
 
@@ -67,7 +67,7 @@ def flood() -> Iterator[Row]:
     """`dns.flood`: junk, and queries with random names and subnets, as fast as one process sends them."""
     with tempfile.TemporaryDirectory() as name, _name_server(Path(name), 2000) as (nodes, port):
         process, rng = _dns_process(nodes[0]), random.Random(1)
-        _send_junk(port, rng)  # fills the caches
+        _send_junk(port, rng)  # until the cache of subnets is full, and has rebuilt its table
         before = process.memory_info().rss
         sent = _send_junk(port, rng)
         after = process.memory_info().rss
