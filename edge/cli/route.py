@@ -20,9 +20,9 @@ _REFUSED = 1  # exit status if no node accepts the viewer
         "edge route --dns 203.0.113.7 --explain",
     )
 )
-@click.argument("path", metavar="PATH", required=False)
+@click.argument("path", metavar="PATH")
 @click.option(
-    "--dns", metavar="IP", help="In place of PATH: show the answer in DNS for this viewer or resolver."
+    "--dns", is_flag=True, help="Show the answer in DNS. PATH is then a viewer's or resolver's IP address."
 )
 @click.option("--zone", default="", metavar="NAME", help="Zone of the viewer.")
 @click.option(
@@ -33,7 +33,7 @@ _REFUSED = 1  # exit status if no node accepts the viewer
 @click.option("--node", default="", metavar="NAME", help="Node that serves the viewer now.")
 @click.option("--explain", is_flag=True, help="List all nodes or zones, and why each was chosen or not.")
 @node_options
-def route(path: str | None, dns: str | None, explain: bool, output: str, **query: str | None) -> None:
+def route(path: str, dns: bool, explain: bool, output: str, **query: str | None) -> None:
     """Show which node a viewer would be sent to, and why.
 
     PATH is what the viewer requests, e.g. /live/main.m3u8. No viewer is moved. The answer comes from the
@@ -41,14 +41,12 @@ def route(path: str | None, dns: str | None, explain: bool, output: str, **query
     """
     admin, token_file = query.pop("admin") or "", query.pop("token_file")
     if dns:
-        if path or any(query.values()):
+        if any(query.values()):
             raise click.UsageError(
-                "An answer in DNS depends only on the address: give --dns without PATH or a place."
+                "An answer in DNS depends only on the address: give --dns without a place."
             )
-        _show_dns(request(admin, "/v1/dns?" + urlencode({"address": dns}), token_file), explain, output)
+        _show_dns(request(admin, "/v1/dns?" + urlencode({"address": path}), token_file), explain, output)
         return
-    if path is None:
-        raise click.UsageError("Missing argument 'PATH'.")
     data = request(admin, "/v1/route?" + urlencode({"path": path, **query}), token_file)
     if output == "json":
         result = data if explain else {key: data[key] for key in ("query", "answer", "reason")}

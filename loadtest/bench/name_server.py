@@ -67,7 +67,7 @@ def flood() -> Iterator[Row]:
     """`dns.flood`: junk, and queries with random names and subnets, as fast as one process sends them."""
     with tempfile.TemporaryDirectory() as name, _name_server(Path(name), 2000) as (nodes, port):
         process, rng = _dns_process(nodes[0]), random.Random(1)
-        _send_junk(port, rng)  # until the cache of subnets is full, and has rebuilt its table
+        _send_junk(port, rng)  # fills the caches
         before = process.memory_info().rss
         sent = _send_junk(port, rng)
         after = process.memory_info().rss

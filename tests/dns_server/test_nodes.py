@@ -180,11 +180,13 @@ async def test_a_zone_keeps_viewers_of_other_places_until_an_event_needs_its_roo
     answers = [texts(await zones.ask("@", "A", f"10.1.{number}.0/24")) for number in range(100)]
     assert 35 < answers.count([PUNE]) == 100 - answers.count([MUMBAI]) < 65
     for address in (PUNE, MUMBAI):
-        result = await run_edge("route", f"--dns=10.1.{answers.index([address])}.7", "--output=json", admin)
+        result = await run_edge(
+            "route", "--dns", f"10.1.{answers.index([address])}.7", "--output=json", admin
+        )
         assert json.loads(result.output)["answer"]["addresses"] == [address]
-    result = await run_edge("route", "--dns=10.1.1.7", "--explain", admin)
+    result = await run_edge("route", "--dns", "10.1.1.7", "--explain", admin)
     assert "pune 0.00 50% 50% expects 2,000 viewers for an event" in " ".join(result.output.split())
-    assert "is not an IP address" in (await run_edge("route", "--dns=pune", admin)).output
+    assert "is not an IP address" in (await run_edge("route", "--dns", "pune", admin)).output
 
 
 async def test_a_token_for_the_entry_is_valid_at_the_name_of_a_zone(zones, http, tmp_path):

@@ -20,14 +20,21 @@ from helm.alerts import alerts
 from helm.render import CHART, merged
 from kube.commands import get, kubectl, until
 from kube.releases import SMALL, Release
-from monitoring.boards import BOARDS, ONLY_IN_LARGE_ZONES, ONLY_WITH_FAULTS, ONLY_WITH_SERVICES, filled
+from monitoring.boards import (
+    BOARDS,
+    ONLY_IN_LARGE_ZONES,
+    ONLY_WITH_DNS,
+    ONLY_WITH_FAULTS,
+    ONLY_WITH_SERVICES,
+    filled,
+)
 from monitoring.prometheus import Prometheus
 
 PULLS_IMAGES = not os.environ.get("E2E_PROMETHEUS_IMAGE")
 READY_S = 120.0
 ATTEMPTS = 30  # rates need two samples, which takes a while on slow machines
 # The release has one node in each zone, no services and no other CDN.
-WITHOUT_DATA = ONLY_WITH_FAULTS | ONLY_IN_LARGE_ZONES | ONLY_WITH_SERVICES
+WITHOUT_DATA = ONLY_WITH_FAULTS | ONLY_IN_LARGE_ZONES | ONLY_WITH_DNS | ONLY_WITH_SERVICES
 
 
 def enable_monitoring(release):

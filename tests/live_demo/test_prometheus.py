@@ -20,6 +20,7 @@ from helm.alerts import alerts
 from monitoring.boards import (
     BOARDS,
     ONLY_IN_LARGE_ZONES,
+    ONLY_WITH_DNS,
     ONLY_WITH_FAULTS,
     ONLY_WITH_SERVICES,
     filled,
@@ -43,6 +44,7 @@ WITH_JUNK_AND_HANGING_ORIGIN = {
 WITHOUT_DATA = {
     *ONLY_WITH_FAULTS,
     *ONLY_IN_LARGE_ZONES,
+    *ONLY_WITH_DNS,
     *ONLY_WITH_SERVICES,
     # The demo has no nginx.
     ("nginx, by what its cache did", "{{reason}}"),
