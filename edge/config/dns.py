@@ -84,7 +84,8 @@ class DnsConfig:
     queries_per_s: Annotated[
         int,
         setting(
-            "UDP queries per second from one network (/24 or /56). Further ones are told to use TCP.",
+            "Rate limit for UDP queries from one network (/24 or /56). Above it, responses are truncated, so "
+            "that resolvers retry over TCP.",
             ge=1,
             le=10_000_000,
         ),

@@ -42,7 +42,7 @@ class Zone:
     viewers: int  # also those of draining nodes; without capacity, all that it had at last
     expected: float  # viewers at the peak of the scheduled events that are near
     intake: float = 0.0
-    overflow_intake: float = 0.0  # for viewers whom a nearer zone has not taken; 0 before `intake` falls
+    overflow_intake: float = 0.0  # for overflow from other zones; it reaches 0 before `intake` falls
     reason: str = "has no node that takes viewers"  # for the intake
 
     @property
@@ -125,7 +125,7 @@ class ZoneChoice:
         self._layout: Layout | None = None
 
     def keeps(self, here: str, place: Place) -> bool:
-        """Whether a viewer who has arrived in a zone begins the session there, although another one may be nearer."""
+        """Whether the zone `here` serves a new viewer from `place`, and does not redirect them to a nearer zone."""
         zone, home = self.zones.get(here), self.zones.get(place.zone)
         return zone is not None and (zone.intake == 1 or zone.intake > (home.intake if home else 0))
 

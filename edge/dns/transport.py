@@ -1,4 +1,4 @@
-"""Receives queries and sends responses, by UDP and TCP. Memory does not grow with the traffic."""
+"""Receives queries and sends responses, by UDP and TCP."""
 
 import asyncio
 import socket

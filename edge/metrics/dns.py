@@ -31,7 +31,7 @@ def dns_metrics(server: NameServer, choice: ZoneChoice) -> Iterator[Metric]:
     )
     yield gauge(
         "edge_dns_intake_ratio",
-        "Share that a zone takes of the viewers whom DNS would lead to it.",
+        "Share of a zone's own viewers that DNS sends to it; it falls as the zone fills.",
         {name or "-": zone.intake for name, zone in choice.zones.items()},
         "to_zone",
     )
