@@ -17,6 +17,7 @@ from edge.dns import wire
 from edge.dns.clients import group_of, locate
 from edge.dns.wire import AAAA, A, Answer, Code, Name, Query
 from edge.public.geo import Locator
+from edge.state.bounded import sharded_cache
 
 ADDRESSES_MAX = 8  # in one answer
 _CACHED_CLIENTS, _CACHED_ANSWERS = 65_536, 4096
@@ -64,7 +65,7 @@ class Responder:
         self.counts = Counts()
         self._apex, self._ttl_s = wire.name_of(config.apex), config.ttl_s
         self._locator, self._files_version = locator, locator.version
-        self._locate = lru_cache(_CACHED_CLIENTS)(partial(locate, locator))
+        self._locate = sharded_cache(partial(locate, locator), _CACHED_CLIENTS)
         self._split = ZoneChoice(()).split
         self._records: StaticRecords | None = None
         self._targets: dict[Name, Target] = {}
@@ -77,7 +78,7 @@ class Responder:
             return
         if (snapshot.sites, version := self._locator.version) != (self._locator.sites, self._files_version):
             self._locator.set_sites(snapshot.sites)
-            self._locate.cache_clear()
+            self._locate = sharded_cache(partial(locate, self._locator), _CACHED_CLIENTS)
             self._files_version = version
         self._split = lru_cache(_CACHED_ANSWERS)(ZoneChoice(snapshot.zones).split)
         self._targets = {wire.name_of(name): target for name, target in snapshot.names.items()}

@@ -9,8 +9,8 @@ import logging
 import os
 import pathlib
 import tempfile
-from collections.abc import Sequence
-from functools import lru_cache, partial
+from collections.abc import Callable, Sequence
+from functools import partial
 from itertools import islice
 from typing import IO, Any
 
@@ -18,6 +18,7 @@ from edge.decide.networks import parse_address
 from edge.decide.sites import Location, parse_position
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
+from edge.state.bounded import sharded_cache
 
 log = logging.getLogger(__name__)
 
@@ -105,7 +106,7 @@ class Databases:
         self.has_countries = self.has_places = False
         self.digest = b""
         self._loaded: list[Database | None] = [None] * len(names)
-        self.lookup = lru_cache(maxsize=0)(partial(self._lookup, ()))
+        self.lookup: Callable[[str], Location] = partial(self._lookup, ())
         for index, name in enumerate(names):
             files.add((name,), partial(self._read, index, name), must_exist=must_exist)
 
@@ -119,8 +120,8 @@ class Databases:
             raise _unusable(name, "it has no countries, unlike the file that it replaces")
         self._loaded[index] = new
         loaded = tuple(filter(None, self._loaded))
-        # A new cache, because a lookup in the event loop's thread could store an old result after `cache_clear`.
-        self.lookup = lru_cache(maxsize=CACHED_ADDRESSES)(partial(self._lookup, loaded))
+        # A new cache, because a lookup in the event loop's thread could store an old result in a cleared one.
+        self.lookup = sharded_cache(partial(self._lookup, loaded), CACHED_ADDRESSES)
         self.has_countries = any(one.has_countries for one in loaded)
         self.has_places = any(one.has_places for one in loaded)
         self.digest = b"".join(one.digest for one in loaded)
