@@ -118,7 +118,7 @@ class SteeringApi:
         if not (self.enabled and request.key.service.steering and form in (Format.MULTIVARIANT, Format.MPD)):
             return body
         # Routing has chosen a zone address for the viewer, perhaps because the nearest one was full.
-        zone = "" if self._has_zone_address() else self._locator.place(request).zone
+        zone = "" if self._zone_url() else self._locator.place(request).zone
         shard = Shard(
             zone if self.shards.table.has_zone(zone) and zone else self._own_zone(),
             shard_number(request, self.shards.policy.shards, self._rng),
@@ -152,14 +152,16 @@ class SteeringApi:
         if manifest_id.format == "dash" and pathways:  # dash.js resolves a relative URL by that of its page
             server = server or pathways[0].url
         server_uri = server + manifest_id.path
-        if manifest_id.format == "hls" and self._has_zone_address():
+        if manifest_id.format == "hls" and self._zone_url():
             # The first manifest comes with the playlist. Requesting it would delay the start by a round trip.
             server_uri = DATA_URI + b64encode(self._manifest(manifest_id, steering)[0]).decode()
         steered = SteeringInfo(server_uri, pathways + fallbacks, self._clone_bases(pathways))
         if manifest_id.format == "hls":
             return add_hls_steering(body, path, steered)
         target = f"{path}?{f'{query}&{QUERY}={manifest_id.shard.number}'.lstrip('&')}"
-        reload_uris = (self._server + target, *(one.url + target for one in pathways))
+        # A player that knew this zone by a second name, that of all zones, would wait twice for it when it is lost.
+        urls = dict.fromkeys((self._server or self._zone_url(), *(one.url for one in pathways)))
+        reload_uris = tuple(url + target for url in urls)
         return add_mpd_steering(body, path, steered, reload_uris)
 
     def _manifest(self, manifest_id: ManifestId, steering: SteeringAnswer) -> tuple[bytes, str]:
@@ -200,9 +202,9 @@ class SteeringApi:
         view = self._view()
         return view.node(view.self_name)
 
-    def _has_zone_address(self) -> bool:
+    def _zone_url(self) -> str:
         node = self._this_node()
-        return bool(node and node.member.zone_url)
+        return node.member.zone_url if node else ""
 
     def _own_zone(self) -> str:
         node = self._this_node()

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import time
 
 import dns.asyncquery
@@ -18,6 +19,9 @@ from edge.dns import transport
 from edge.model import ConfigError
 from edge.net.sockets import has_ipv6
 from http_client import fetch, metric_lines
+from monitoring import prometheus
+from monitoring.boards import BOARDS, filled
+from needs import needs
 from programs import has_ended, run_edge
 from public.signing.signer import Signer
 from running_node import joined
@@ -196,6 +200,60 @@ async def test_a_token_for_the_entry_is_valid_at_the_name_of_a_zone(zones, http,
         signed = await run_edge("sign-url", f"https://{host}/live/main.m3u8", f"--key-file={keys}")
         url = signed.stdout.strip().replace(f"https://{host}", node.member.public)
         assert (await fetch(http, url, headers={"Host": f"pune.{DOMAIN}"})).status == status
+
+
+async def test_a_service_has_its_own_name_in_the_domain(zones, http, origin, tmp_path):
+    file, host = tmp_path / "services.toml", f"sport.{DOMAIN}"
+    file.write_text(f'[[services]]\nname = "sport"\nhosts = ["{host}"]\norigin_path = "/live"\n')
+    delhi, pune = await zones.start("delhi", "pune", cache__services_file=str(file))
+    assert texts(await zones.ask("sport", "A", "10.1.1.0/24")) == [PUNE]
+    url, how = (
+        f"{pune.member.public}/v1/route/main.m3u8",
+        {"headers": {"Host": host}, "allow_redirects": False},
+    )
+    assert (await fetch(http, url, **how)).status == 200
+    location = (await fetch(http, f"{url}?zone=delhi", **how)).headers["Location"]
+    url = delhi.member.public + location.removeprefix(f"https://delhi.{DOMAIN}")
+    assert (await fetch(http, url, headers={"Host": f"delhi.{DOMAIN}"}, allow_redirects=False)).status == 200
+
+
+async def test_a_steered_mpd_at_the_entry_names_each_zone_once(zones, http, origin):
+    origin.serve("/live/main.mpd", b'<MPD type="dynamic"><Period/></MPD>')
+    _, pune = await zones.start("delhi", "pune", steering__enabled="true")
+    async with http.get(f"{pune.member.public}/v1/route/live/main.mpd", headers={"Host": DOMAIN}) as response:
+        locations = re.findall(r"<Location>(.*?)/live/main.mpd", await response.text())
+    assert locations == [f"https://pune.{DOMAIN}", f"https://delhi.{DOMAIN}"]
+
+
+async def test_after_a_restart_of_all_nodes_no_name_is_denied(zones, running):
+    await zones.start("delhi", "pune")
+    await running.end()
+    running.nodes.clear()
+    await zones.start("delhi")
+    assert await zones.for_pune() == texts(await zones.ask("pune")) == [DELHI]
+    await zones.start("pune")
+    assert await zones.for_pune() == texts(await zones.ask("pune")) == [PUNE]
+
+
+@pytest.mark.integration
+@needs("prometheus")
+async def test_the_panels_show_the_answers(zones, http, tmp_path):
+    [node] = await zones.start("delhi")
+    seen = await prometheus.seen_by(http, node.member.admin)
+    queries = [one for board in BOARDS for one in board.expressions() if "edge_dns_" in one]
+    values = {"cluster": seen.cluster, "zone": ".*", "__rate_interval": "15s"}
+
+    async def are_shown():
+        await zones.for_pune()
+        series = [one for query in queries for one in await server.ask(filled(query, **values))]
+        rising = [one["metric"] for one in series if float(one["value"][1]) > 0]
+        return rising == [{"to_zone": "delhi"}, {"code": "NOERROR"}]
+
+    async with prometheus.started(http, seen, prometheus.Settings(tmp_path, reserve_port(), 1)) as (
+        server,
+        _,
+    ):
+        await until(are_shown, every_s=0.5)
 
 
 @pytest.mark.integration

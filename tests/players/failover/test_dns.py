@@ -4,6 +4,7 @@ FAILOVER_RUNS=1 adds hls.js, whose browser keeps an address for a minute, and ha
 """
 
 import asyncio
+import math
 import re
 import sys
 import time
@@ -32,7 +33,7 @@ RECOVERY_MAX_S = 150
 
 
 @asynccontextmanager
-async def three_zones(folder):
+async def three_zones(folder, **more):
     """Mumbai has nginx."""
     (folder / "places").write_text(PLACES)
     settings = {
@@ -40,6 +41,7 @@ async def three_zones(folder):
         "dns_servers": ",".join(one.address for one in NAME_SERVERS),
         "dns_ttl_s": TTL_S,
         "routing_places_file": folder / "places",
+        **more,
     }
     async with run_data_centre(
         folder, (PUNE, MUMBAI, DELHI, IN_MUMBAI, IN_DELHI, RESOLVER, ROOT_SERVER)
@@ -170,3 +172,19 @@ async def test_one_name_leads_to_the_nearest_zone_that_works(tmp_path, speed_lim
             f"Add these records to it: ns1.{DOMAIN}. IN A {PUNE.address}\n",
             f"has the record ns1.{DOMAIN}. IN A {MUMBAI.address},",
         )
+
+
+async def test_with_steering_players_who_began_at_the_entry_go_on_in_another_zone(tmp_path):
+    report = watching.Report(stall_max_s=0 if watching.RUNS else math.inf)  # as in test_lost_zone.py
+    async with (
+        three_zones(tmp_path, steering_enabled="true") as centre,
+        run_browser(centre, {}) as open_viewer,
+    ):
+        await until(lambda: all_are_served_at_home(centre))
+        viewers = await watching.start_steered_viewers(
+            open_viewer, f"https://{ENTRY}", PUNE, with_options=True
+        )
+        await centre.cut_power(PUNE)
+        await report.watch("With steering and the published options, Pune lost power", viewers)
+    report.assert_no_stall()
+    assert PUNE.name not in {viewer.latest_node for viewer in viewers}

@@ -12,7 +12,7 @@ import pytest
 from loadtest.nodes.network import PROGRAMS
 from needs import CHROMIUM, needs
 from players.failover import watching
-from players.failover.machines import host, run_data_centre
+from players.failover.machines import host, run_data_centre, zone_url
 from players.failover.viewers import run_browser
 from wait import until
 
@@ -33,7 +33,7 @@ async def lose_machines(centre, address, find_machine, wait_until_whole, report)
     async with run_browser(centre, {"pune.cdn.test": address}) as open_viewer:
         await wait_until_whole()
         for _ in range(watching.RUNS or 1):
-            viewers = await watching.start_viewers(open_viewer, "pune", PLAYERS)
+            viewers = await watching.start_viewers(open_viewer, zone_url("pune"), PLAYERS)
             await watching.wait_until_steady(viewers)
             for index, in_the_middle in ALL_AIMS if watching.RUNS else SHORT_AIMS:
                 if lost:

@@ -10,33 +10,18 @@ import pytest
 from loadtest.nodes.network import PROGRAMS
 from needs import CHROMIUM, needs
 from players.failover import watching
-from players.failover.machines import host, run_data_centre
+from players.failover.machines import host, run_data_centre, zone_url
 from players.failover.viewers import run_browser
 
 pytestmark = [needs("curl", "npm", CHROMIUM, *PROGRAMS), pytest.mark.timeout(300 + 400 * watching.RUNS)]
 
 # Each zone has one machine, whose address is that of the zone.
 PUNE, MUMBAI = ZONES = (host("pune-1", "pune", 1), host("mumbai-1", "mumbai", 2))
-PLAYERS = (
-    ("hls.js", "hls"),
-    ("hls.js", "hls without audio"),
-    ("Shaka Player", "hls"),
-    ("Shaka Player", "dash"),
-    ("dash.js", "dash"),
-)
-ALL_AIMS = [(index, in_the_middle) for index in range(len(PLAYERS)) for in_the_middle in (True, False)]
-
-
-async def start_in_pune(open_viewer, with_options):
-    """Viewers who watch in Pune. On a busy machine the short timeouts can make some leave; then all begin anew."""
-    for _ in range(3):
-        viewers = await watching.start_viewers(open_viewer, "pune", PLAYERS, with_options=with_options)
-        await watching.wait_until_steady(viewers)
-        if all(viewer.latest_node == PUNE.name for viewer in viewers):
-            return viewers
-        for viewer in viewers:
-            await viewer.page.context.close()
-    pytest.fail("players leave Pune without a fault")
+ALL_AIMS = [
+    (index, in_the_middle)
+    for index in range(len(watching.STEERED_PLAYERS))
+    for in_the_middle in (True, False)
+]
 
 
 async def lose_pune(centre, open_viewer, report, aim, *, with_options):
@@ -46,7 +31,9 @@ async def lose_pune(centre, open_viewer, report, aim, *, with_options):
         return PUNE
 
     await centre.wait_for_nodes()
-    viewers = await start_in_pune(open_viewer, with_options)
+    viewers = await watching.start_steered_viewers(
+        open_viewer, zone_url("pune"), PUNE, with_options=with_options
+    )
     index, in_the_middle = aim
     await watching.cut_power_during_segment(centre, viewers[index], pune, in_the_middle=in_the_middle)
     options = "published options" if with_options else "defaults"

@@ -6,27 +6,46 @@ import time
 from contextlib import suppress
 from urllib.parse import urlsplit
 
-from players.failover.machines import ROUND_TRIP_S, zone_url
+from players.failover.machines import ROUND_TRIP_S
 from players.failover.origin import PART_OF_A_SEGMENT_BYTES, SEGMENT_S, Hold
 from wait import until
 
 RUNS = int(os.environ.get("FAILOVER_RUNS", "0"))  # for each player and moment; 0 is the short run of CI
 PLAYLISTS = {"hls": "main.m3u8", "hls without audio": "video.m3u8", "dash": "main.mpd"}
 MOMENTS = {False: "during a request", True: "in the middle of a segment"}
+STEERED_PLAYERS = (
+    ("hls.js", "hls"),
+    ("hls.js", "hls without audio"),
+    ("Shaka Player", "hls"),
+    ("Shaka Player", "dash"),
+    ("dash.js", "dash"),
+)
 _GIVE_UP_S = 30
 # A busy machine of CI can use up a player's margin. A request that waits for the player's timeout stalls it for 4 s.
 _STALL_MAX_S = 0 if RUNS else 1.5
 
 
-async def start_viewers(open_viewer, zone, players, *, with_options=False):
-    """A playing viewer for each pair of player and format, at the address that the documentation recommends."""
+async def start_viewers(open_viewer, server, players, *, with_options=False):
+    """A playing viewer for each pair of player and format, at the path that the documentation recommends."""
     viewers = []
     for number, (player, protocol) in enumerate(players):
         viewer = await open_viewer(player, f"{protocol.replace(' ', '-')}-{number}")
-        url = f"{zone_url(zone)}/v1/route/{viewer.stream}/{PLAYLISTS[protocol]}"
+        url = f"{server}/v1/route/{viewer.stream}/{PLAYLISTS[protocol]}"
         await viewer.play(url, with_options=with_options)
         viewers.append(viewer)
     return viewers
+
+
+async def start_steered_viewers(open_viewer, server, machine, *, with_options):
+    """Viewers who watch at one machine. If it is busy, the short timeouts can make some leave; then all begin anew."""
+    for _ in range(3):
+        viewers = await start_viewers(open_viewer, server, STEERED_PLAYERS, with_options=with_options)
+        await wait_until_steady(viewers)
+        if all(viewer.latest_node == machine.name for viewer in viewers):
+            return viewers
+        for viewer in viewers:
+            await viewer.page.context.close()
+    raise AssertionError(f"players leave {machine.name} without a fault")
 
 
 async def wait_until_steady(viewers):
