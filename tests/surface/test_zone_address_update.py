@@ -1,4 +1,4 @@
-"""Signed, capped and steered sessions go on while nodes of a release are replaced by nodes with a zone address."""
+"""Signed, capped and steered sessions go on during the update to nodes with a zone address and DNS."""
 
 import json
 import re
@@ -6,8 +6,10 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from urllib.parse import urljoin, urlsplit
 
+import dns.query
 import pytest
 
+from dns_server.queries import DOMAIN, query, texts
 from edge.demo.reserved_ports import reserve_port, reserve_ports
 from leaks.catalogue import steering_server
 from needs import needs
@@ -18,6 +20,7 @@ from surface.sessions import SETTINGS, flags_of, signed
 
 pytestmark = [pytest.mark.integration, needs("haproxy", "nginx")]
 
+ADDRESSES = {"a": "192.0.2.1", "b": "192.0.2.2"}  # only named in answers
 HAPROXY = """defaults
  mode http
  timeout connect 30s
@@ -83,18 +86,20 @@ def test_sessions_survive_the_rolling_update_to_a_zone_address(
     backend, released, origin_url, tmp_path_factory
 ):
     folder, port = tmp_path_factory.mktemp("nodes"), reserve_port()
-    zone, ports = f"http://127.0.0.1:{port}", {name: reserve_ports(5) for name in "ab"}
+    zone, ports = f"http://127.0.0.1:{port}", {name: reserve_ports(6) for name in "ab"}
     (folder / "haproxy.cfg").write_text(HAPROXY.format(port=port, a=ports["a"][2], b=ports["b"][2]))
     settings = SETTINGS | {"cache__origin": origin_url, "steering__enabled": "true"}
-    nodes, sessions = {}, []
+    nodes, sessions, updated = {}, [], set()
 
     def start(name, code):
-        own = settings | ({"public__zone_advertise": zone} if code == ROOT else {})
+        new = {"public__zone_advertise": zone, "dns__domain": DOMAIN, "dns__servers": "192.0.2.1"}
+        new |= {"dns__zone_addresses": ADDRESSES[name], "dns__bind": f"127.0.0.1:{ports[name][5]}"}
+        own = settings | (new if code == ROOT else {})
         own |= {} if backend == "nginx" else {"cache__disk_path": folder / name}
         seeds = ",".join(f"127.0.0.1:{one[0]}" for one in ports.values())
         how = {"nginx_folder": folder / name} if backend == "nginx" else {}
         stacks[name].close()
-        started = node(name, *flags_of(own), seeds=seeds, ports=ports[name], code=code, **how)
+        started = node(name, *flags_of(own), seeds=seeds, ports=ports[name][:5], code=code, **how)
         nodes[name] = stacks[name].enter_context(started)
 
     def begin_sessions_and_play_all():
@@ -126,4 +131,9 @@ def test_sessions_survive_the_rolling_update_to_a_zone_address(
         for name in ports:
             start(name, ROOT)
             begin_sessions_and_play_all()
+            updated.add(ADDRESSES[name])
+            until(
+                lambda: set(texts(dns.query.udp(query(), "127.0.0.1", 30, ports["a"][5]))) == updated,
+                "wrong answers",
+            )
     assert all(one.steering.startswith(zone) for one in sessions[-8:])
