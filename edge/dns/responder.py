@@ -16,8 +16,8 @@ from edge.decide.zone_choice import Zone, ZoneChoice
 from edge.dns import wire
 from edge.dns.clients import group_of, locate
 from edge.dns.wire import AAAA, A, Answer, Code, Name, Query
+from edge.net.sharded_cache import sharded_cache
 from edge.public.geo import Locator
-from edge.state.bounded import sharded_cache
 
 ADDRESSES_MAX = 8  # in one answer
 _CACHED_CLIENTS, _CACHED_ANSWERS = 65_536, 4096

@@ -18,7 +18,7 @@ from edge.decide.networks import parse_address
 from edge.decide.sites import Location, parse_position
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
-from edge.state.bounded import sharded_cache
+from edge.net.sharded_cache import sharded_cache
 
 log = logging.getLogger(__name__)
 
