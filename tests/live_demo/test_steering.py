@@ -33,7 +33,12 @@ function play(url) {
   hls.loadSource(url);
   hls.attachMedia(video);
   video.addEventListener("playing", () => {
-    video.addEventListener("waiting", () => (seen.stalls += 1));
+    // The video also waits if a busy machine decodes too slowly. Only an empty buffer is the fault of nodes.
+    video.addEventListener("waiting", () => {
+      const { buffered, currentTime } = video;
+      const hasMore = (_, n) => buffered.start(n) <= currentTime && currentTime + 0.5 < buffered.end(n);
+      if (!Array.from(buffered).some(hasMore)) seen.stalls += 1;
+    });
   }, { once: true });
   video.play();
 }
