@@ -1,11 +1,14 @@
 """The keys for private S3 buckets: the file of `s3_keys_file`, or else AWS's environment variables.
 
 The file has the same names as the variables, in any case, so one profile of `~/.aws/credentials` is valid as well.
+So is the output of `aws configure export-credentials`, in any of its formats.
 """
 
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+
+import msgspec
 
 from edge.model import ConfigError
 
@@ -16,9 +19,11 @@ _VALUES = {
     _KEY_ID: re.compile(r"[A-Za-z0-9._:@+=-]{1,256}"),
     _SECRET: re.compile(r"[!#-&(-~]{1,1024}"),  # printable ASCII without spaces and quotes
     _TOKEN: re.compile(r"[!#-&(-~]{1,16384}"),
+    "AWS_CREDENTIAL_EXPIRATION": re.compile(".*"),  # not used
     **dict.fromkeys(_REGIONS, re.compile(r"[A-Za-z0-9_-]{1,63}")),
 }
-_LINE = re.compile(r"""(?:export\s+)?(\w+)\s*=\s*(["']?)(.*)\2""", re.ASCII)
+_LINE = re.compile(r"""(?:export\s+|set\s+|\$Env:)?(\w+)\s*=\s*(["']?)(.*)\2""", re.ASCII)
+_IN_JSON = {"AccessKeyId": _KEY_ID, "SecretAccessKey": _SECRET, "SessionToken": _TOKEN}
 _EXAMPLE = f"use lines such as {_KEY_ID}=…, {_SECRET}=…, {_TOKEN}=… and {_REGIONS[0]}=…"
 
 
@@ -38,6 +43,8 @@ def parse_s3_keys(text: str, where: str) -> S3Keys:
     Raises:
         ConfigError: a line is invalid or missing. The message has its number, but not its text, which may be secret.
     """
+    if text.lstrip().startswith("{"):
+        return _parse_json(text, where)
     values: dict[str, str] = {}
     may_name_profile = True
     for number, line in enumerate(map(str.strip, text.removeprefix("\ufeff").split("\n")), 1):
@@ -67,6 +74,16 @@ def s3_keys_in(environ: Mapping[str, str]) -> S3Keys:
     values = {name: _checked(name, value, "environment") for name, value in given.items()}
     hint = f"an origin is a bucket, so set {_KEY_ID} and {_SECRET}, or name a file in {FIELD}"
     return _keys_of(values, "environment", hint)
+
+
+def _parse_json(text: str, where: str) -> S3Keys:
+    hint = "use the whole output of `aws configure export-credentials`"
+    try:
+        found = msgspec.json.decode(text, type=dict[str, str | int | None])
+    except (msgspec.DecodeError, UnicodeError):
+        raise ConfigError(where, "is not JSON with keys", hint) from None
+    values = {name: _checked(name, str(found.get(key) or ""), where) for key, name in _IN_JSON.items()}
+    return _keys_of(values, where, hint)
 
 
 def _checked(name: str, value: str, place: str) -> str:

@@ -16,6 +16,10 @@ KEYS = "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hunter2/+=\n"
     "text",
     [
         KEYS,
+        KEYS + "AWS_CREDENTIAL_EXPIRATION=2030-01-01T00:00:00+00:00",
+        KEYS.replace("AWS_", "set AWS_"),
+        '$Env:AWS_ACCESS_KEY_ID="id"\n$Env:AWS_SECRET_ACCESS_KEY="hunter2/+="',
+        '{"Version": 1, "AccessKeyId": "id",\n"SecretAccessKey": "hunter2/+=", "Expiration": "2030-01-01"}',
         "# of the bucket\n[video]\naws_access_key_id = id\n\naws_secret_access_key = hunter2/+=",
         "export AWS_ACCESS_KEY_ID='id'\nexport AWS_SECRET_ACCESS_KEY=\"hunter2/+=\" \nAWS_SESSION_TOKEN=\n",
     ],
