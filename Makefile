@@ -178,7 +178,10 @@ $(VENV)/.installed: requirements.lock pyproject.toml | $(BIN)/python
 	@echo >$@
 
 # requirements-dev.lock holds all of the other two, at the same versions.
+# akamai-edgeauth has no wheel, so it is built first, with the locked setuptools.
 $(VENV)/.installed-dev: requirements-dev.lock requirements.lock pyproject.toml | $(BIN)/python
+	@for one in setuptools akamai-edgeauth; do sed -n "/^$$one==/,/# via/p" $< | $(BIN)/python -m pip install --quiet \
+	  --no-compile --no-build-isolation --use-pep517 --require-hashes -r /dev/stdin || exit; done
 	$(call install-from,requirements-dev.lock,--no-compile)
 	@echo >$(VENV)/.installed; echo >$@
 endif
