@@ -175,7 +175,13 @@ class Node:
         self._purges = PurgeRunner(gossip, cache, self.store, send)
         elsewhere = kubernetes.save_orders if kubernetes else None
         return DurableEvents(
-            gossip, self._purges, self.cdn_purges, self.store, send, save_elsewhere=elsewhere
+            gossip,
+            self._purges,
+            self.cdn_purges,
+            self.store,
+            send,
+            target_of=self.serving.target_of,
+            save_elsewhere=elsewhere,
         )
 
     def _create_origin_registry(self) -> OriginRegistry:

@@ -283,7 +283,7 @@ async def test_purge_of_a_file_of_urls(start, origin, http, tmp_path):
     await joined(pune, agra)
     await store_old(http, origin, agra)
     file, command = tmp_path / "urls", ("purge", "--wait", f"--admin={pune.member.admin}", "--urls")
-    file.write_text(f"/a\n\nhttps://cdn.example.com{SEGMENT}\n")
+    file.write_text(f"/a\n\ncdn.example.com{SEGMENT}\n")
     result = await run_edge(*command, str(file))
     assert (result.exit_code, keys(pune)) == (2, [])
     assert f"{file}, line 3: " in result.stderr

@@ -129,7 +129,7 @@ async def test_revocation_ends_and_lasts_as_long_as_its_token(start, http, statu
 async def test_wrong_or_too_many_change_nothing_and_no_token_is_repeated(start, http, signer, monkeypatch):
     pune, token = await start("pune"), signer.token()
     text = await revoke(http, pune, 400, tokens=[token, token[:50]])
-    assert text.startswith("tokens[1]: is no token; give a JWT")
+    assert text.startswith("tokens[1]: is no token; give a token")
     monkeypatch.setattr(revocations, "REVOCATIONS_MAX", 1)
     assert "at most 1 ids" in await revoke(http, pune, 503, subscribers=["a", "b"])
     assert pune.serving.revocations.entries == {}
@@ -183,6 +183,33 @@ async def test_long_list_waits_for_the_rate_limit(start, tmp_path):
         "revoke", "subscriber", "--from", str(tmp_path / "names"), "--admin", admin_of(pune)
     )
     assert (done.exit_code, pune.serving.revocations.revoked) == (0, 1001)
+
+
+async def test_subscriber_is_given_by_name_id_or_token(start, http, status, signer):
+    pune, like_an_id = await start("pune"), "0123456789abcdef"
+    await revoke(http, pune, subscribers=[subscriber_id("a").upper(), signer.token(sub="b"), like_an_id])
+    assert [await status(pune, name) for name in ("a", "b", like_an_id, "c")] == [403, 403, 403, 200]
+    await revoke(http, pune, subscribers=["bjo\u0308rn"])
+    assert await status(pune, "björn") == 403
+    assert "names no subscriber" in await revoke(http, pune, 400, subscribers=[signer.token()])
+
+
+@pytest.mark.parametrize("first", ["Unpaid in May", "# exported today"])
+async def test_title_of_a_list_gets_a_warning(start, status, tmp_path, first):
+    pune, file = await start("pune"), tmp_path / "names"
+    file.write_text(f"{first}\nalice\n")
+    done = await run_edge("revoke", "subscriber", "--from", str(file), "--admin", admin_of(pune))
+    assert "line 1 may be a title or comment" in done.stderr
+    assert [await status(pune, name) for name in (first, "alice")] == [403, 403]
+
+
+async def test_list_that_fails_halfway_says_how_far_it_got(start, tmp_path, monkeypatch):
+    pune, file = await start("pune"), tmp_path / "names"
+    monkeypatch.setattr(revocations, "REVOCATIONS_MAX", 1500)
+    file.write_text("".join(f"{number}\n" for number in range(2500)))
+    done = await run_edge("revoke", "subscriber", "--from", str(file), "--admin", admin_of(pune))
+    assert (done.exit_code, pune.serving.revocations.revoked) == (2, 1000)
+    assert f"1,000 of 2,500 values were accepted: all before {file}, line 1001" in done.stderr
 
 
 def test_token_is_found_in_a_path_whatever_its_seal_is(signer):

@@ -11,10 +11,13 @@ import orjson
 from msgspec import Meta, Struct
 from msgspec.structs import asdict
 
+from edge.http.copied_urls import without_secrets
+
 log = logging.getLogger("edge.audit")
 
 ENTRIES_MAX = 1024
 _TEXT_MAX = 200
+_WITH_URLS = ("url", "prefix", "path")
 _EVENT_FIELDS = ("kind", "key", "time", "origin")  # together they identify a durable event
 
 
@@ -62,6 +65,9 @@ def recorded_fields(body: object, names: tuple[str, ...]) -> dict[str, Any]:
         return {}
     fields = {name: body[name] for name in names if isinstance(body.get(name, ()), str | int | float | None)}
     fields |= {name: len(body[name]) for name in names if isinstance(body.get(name), list)}
+    fields |= {
+        name: without_secrets(fields[name]) for name in _WITH_URLS if isinstance(fields.get(name), str)
+    }
     return {name: value[:_TEXT_MAX] if isinstance(value, str) else value for name, value in fields.items()}
 
 

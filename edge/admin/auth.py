@@ -108,7 +108,7 @@ class Authorizer:
                 role=caller.role.text,
                 address=request.remote or "",
                 method=request.method,
-                path=request.rel_url.raw_path[:_PATH_MAX],
+                path=without_tokens(request.rel_url.raw_path)[:_PATH_MAX],
                 what=recorded_fields(request.get(BODY, None), rule.audited),
                 status=response.status,
                 event=created_event(body) if response.status in (200, 202) else {},

@@ -17,16 +17,18 @@ from edge.cache.purge import TAG_MAX_BYTES
 from edge.config.origins import PRIORITY_MAX, WEIGHT_MAX
 from edge.decide.override import LEVEL_MAX
 from edge.decide.scheduled import DURATION_MAX_S
-from edge.model import PURGE_BATCH_MAX, PURGE_MAX_BYTES
+from edge.model import PURGE_BATCH_MAX
 from edge.node.events import TTL_MAX_S
 from edge.state.revocations import REVOKED_FOR_MAX_S
 
 _NAME_MAX = 63
+_URL_MAX = 8192  # with a token
 _SECRET = (
     "install",
     "use",
     "remove",
     "tokens",
+    "subscribers",
 )  # may contain a secret, so an error does not repeat the value
 
 
@@ -49,7 +51,11 @@ Path = Annotated[
 ]
 Target = Annotated[
     str,
-    Meta(max_length=PURGE_MAX_BYTES, pattern="^/", description="an absolute path such as /live/v240/7.m4s"),
+    Meta(
+        max_length=_URL_MAX,
+        pattern="^(/|https?://)",
+        description="an absolute path such as /live/v240/7.m4s, or a URL",
+    ),
 ]
 TagText = Annotated[
     str,
@@ -116,8 +122,10 @@ class RevocationRequest(EventRequest):
 
     one_of = ("tokens", "subscribers")
 
-    tokens: Annotated[list[Claim], _batch("JWTs, signed URLs or ids")] | UnsetType = UNSET
-    subscribers: Annotated[list[Claim], _batch("values of the claim sub")] | UnsetType = UNSET
+    tokens: Annotated[list[Claim], _batch("tokens, signed URLs or ids")] | UnsetType = UNSET
+    subscribers: (
+        Annotated[list[Claim], _batch("names of subscribers, their ids or their tokens")] | UnsetType
+    ) = UNSET
     ttl_s: Annotated[int, _seconds(REVOKED_FOR_MAX_S)] | UnsetType = UNSET
     undo: Flag | UnsetType = UNSET
 
@@ -147,7 +155,7 @@ class OverrideRequest(EventRequest):
 class PrewarmRequest(EventRequest):
     """Announces a path that viewers will request, or cancels the announcement."""
 
-    path: Path
+    path: Target
     at: UnixTime | UnsetType = UNSET
     zone: Zone | UnsetType = UNSET
     cancel: Flag | UnsetType = UNSET

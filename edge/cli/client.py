@@ -5,7 +5,7 @@ import json
 import os
 import ssl
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 import aiohttp
@@ -165,19 +165,49 @@ def in_batches(values: Iterable[str]) -> Iterator[list[str]]:
     yield batch
 
 
-def post_all(admin: str, path: str, token_file: str | None, bodies: list[dict[str, Any]]) -> list[Any]:
-    """As `request`, for the parts of one command. Once it has begun, it waits for the node's rate limit."""
+def post_list(
+    admin: str,
+    path: str,
+    token_file: str | None,
+    named: Iterable[tuple[str, str]],
+    body_of: Callable[[list[str]], dict[str, Any]],
+) -> list[Any]:
+    """As `post_all`, for values with their places in a list. Each is sent once."""
+    places: dict[str, str] = {}
+    for where, value in named:
+        places.setdefault(value, where)
+    parts, done = {}, 0
+    for batch in in_batches(places):
+        parts[f"{done:,} of {len(places):,} values were accepted: all before {places[batch[0]]}"] = body_of(
+            batch
+        )
+        done += len(batch)
+    return post_all(admin, path, token_file, parts)
+
+
+def post_all(admin: str, path: str, token_file: str | None, parts: Mapping[str, dict[str, Any]]) -> list[Any]:
+    """As `request`, for the parts of one command. Once it has begun, it waits for the node's rate limit.
+
+    Each body stands under the text that says how far the command has got if it ends there.
+    """
     answers: list[Any] = []
-    waits = 0
-    while len(answers) < len(bodies):
+    for progress, body in parts.items():
         try:
-            answers.append(request(admin, path, token_file, bodies[len(answers)]))
-            waits = 0
-        except RateLimitError:
-            if not answers or (waits := waits + 1) > _RATE_LIMIT_WAITS:
-                raise
-            time.sleep(1)
+            answers.append(_post(admin, path, token_file, body, _RATE_LIMIT_WAITS if answers else 0))
+        except (ConfigError, KeyboardInterrupt):
+            if answers:
+                click.echo(f"edge: {printable(progress)}. It is safe to repeat the command.", err=True)
+            raise
     return answers
+
+
+def _post(admin: str, path: str, token_file: str | None, body: dict[str, Any], waits: int) -> Any:
+    for _ in range(waits):
+        try:
+            return request(admin, path, token_file, body)
+        except RateLimitError:
+            time.sleep(1)
+    return request(admin, path, token_file, body)
 
 
 def _warn_once(text: str) -> None:

@@ -24,6 +24,11 @@ from edge.net.text import printable
 
 WAIT_S = 2.0  # for all members to apply an event
 _POLL_S = 0.1
+_AT_CDN = {
+    "done": "purged",
+    "partial": "perhaps purged only in part",
+    "pending": "not purged yet; the cluster keeps trying",
+}
 _NAMES_MAX = 10
 _STREAM = "/v1/events/stream"
 _WAIT_TYPE = click.FloatRange(0, 300)
@@ -220,9 +225,7 @@ def describe_progress(event_data: dict[str, Any]) -> list[str]:
         risk = "may still serve it" if event_data["kind"] == "purge" else "may not know it"
         lines.append(f"unreachable: {_shorten(unreachable)}; a node that still runs {risk}")
     for name, state in event_data.get("cdns", {}).items():
-        text = {"done": "purged", "pending": "not purged yet; the cluster keeps trying"}.get(
-            state["outcome"], "not purged"
-        )
+        text = _AT_CDN.get(state["outcome"], "not purged")
         lines.append(f"CDN {name}: {text}" + (f" ({state['problem']})" if state["problem"] else ""))
     return lines
 

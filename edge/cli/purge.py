@@ -3,18 +3,23 @@
 import sys
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 import click
 
-from edge.cache.purge import Purge, join_prefix
-from edge.cli.client import in_batches, majority_option, node_options, post_all, request
+from edge.cache.purge import join_prefix
+from edge.cli.client import majority_option, node_options, post_all, post_list, request
 from edge.cli.events import WAIT_S, is_confirmed, print_event, wait_option, wait_until_applied
 from edge.cli.examples import examples
+from edge.cli.lists import AFTER_URL, read_list
 from edge.config.service_prefixes import service_prefixes
 from edge.config.services import Service, ServiceTable
+from edge.http.copied_urls import has_host, target_inside, without_secrets
+from edge.http.services import ServiceIndex
 from edge.model import PURGE_MAX_BYTES, ConfigError
-from edge.net.text_files import read_text
+from edge.net.text import printable
+from edge.node.cdn_requests import worse
 
 _VALUE_MAX = PURGE_MAX_BYTES - len("prefix:")
 _LOOK_S = 0.01  # enough to ask for the state of a purge once
@@ -31,7 +36,9 @@ Event = dict[str, Any]  # as the admin port describes it
         "edge purge --urls changed.txt",
     )
 )
-@click.option("--url", metavar="PATH", help="One object, e.g. /live/v240/7.m4s.")
+@click.option(
+    "--url", metavar="PATH", help="One object, e.g. /live/v240/7.m4s, or its URL as a player has it."
+)
 @click.option(
     "--urls", metavar="FILE", help="The objects in a file, one path on each line; /dev/stdin reads a pipe."
 )
@@ -58,15 +65,25 @@ def purge(
     what = {name: value for name in ("url", "urls", "prefix", "tag") if (value := options.pop(name))}
     if len(what) > 1 or not (what or service):
         raise ConfigError("purge", "needs one of --url, --urls, --prefix or --tag", f"got {len(what)}")
-    purges: list[dict[str, Any]] = (
-        [{"url": url} for url in _read_urls(what["urls"])] if "urls" in what else [what]
-    )
+    kind, value = next(iter(what.items()), ("prefix", "/"))
+    named = _read_urls(value) if kind == "urls" else [(f"--{kind}", value)]
+    kind = kind.removesuffix("s")
     if service:
         table = _service_table(request(admin, "/v1/services", token_file))
-        purges = [purge for one in purges for purge in _purges_of_service(table, service, one)]
+        named = [
+            (where, one) for where, value in named for one in _values_in_service(table, service, kind, value)
+        ]
     if "urls" in what:
-        purges = [{"urls": batch} for batch in in_batches(one["url"] for one in purges)]
-    events = post_all(admin, "/v1/purge", token_file, [one | options for one in purges])
+        events = post_list(admin, "/v1/purge", token_file, named, lambda batch: {"urls": batch} | options)
+    else:
+        parts = {
+            f"{at} of {len(named)} prefixes were accepted": {kind: one} | options
+            for at, (_, one) in enumerate(named)
+        }
+        events = post_all(admin, "/v1/purge", token_file, parts)
+    if kind != "tag" and not service:
+        with suppress(ConfigError):  # the purge itself is accepted
+            _warn_of_services(_service_table(request(admin, "/v1/services", token_file)), named)
     deadline = time.monotonic() + wait_s
 
     def wait(event: Event) -> Event:
@@ -90,27 +107,35 @@ def _wait_for_batches(events: list[Event], wait: Callable[[Event], Event]) -> Ev
     cdns = dict(last["cdns"])
     for event in events[:-1]:
         for name, state in wait(event | progress)["cdns"].items() if event["cdns"] else ():
-            if cdns.setdefault(name, state)["outcome"] == "done":
-                cdns[name] = state
+            cdns[name] = worse(cdns.get(name), state)
     return last | {"count": sum(event["count"] for event in events), "cdns": cdns}
 
 
-def _read_urls(file: str) -> list[str]:
-    """The paths in a file. Empty lines and those that begin with # are passed over.
+def _read_urls(file: str) -> list[tuple[str, str]]:
+    """The URLs in a file, each after its place. Empty lines and those that begin with # are passed over.
 
     Raises:
-        ConfigError: it cannot be read, has no path, or a line is no valid one.
+        ConfigError: it cannot be read, has no URL, or a line is no valid one.
     """
-    urls = []
-    for number, line in enumerate(read_text(file, "--urls").split("\n"), 1):
-        if (url := line.strip()) and not url.startswith("#"):
-            try:
-                urls.append(Purge("url", url).value)
-            except ConfigError as error:
-                raise ConfigError(f"{file}, line {number}", error.problem, error.hint) from None
-    if not urls:
+    named = [(where, url) for where, url in read_list(file, "--urls", AFTER_URL) if not url.startswith("#")]
+    services = ServiceIndex()
+    for where, url in named:
+        target_inside(services, url, where)
+    if not named:
         raise ConfigError("--urls", f"{file} has no path", "write one on each line, e.g. /live/v240/7.m4s")
-    return urls
+    return named
+
+
+def _warn_of_services(table: ServiceTable, named: list[tuple[str, str]]) -> None:
+    """Name the services that have the same paths at hosts of their own, and so keep their objects."""
+    services = ServiceIndex()
+    services.update(table)
+    hosted = [one for one in table.services if one.hosts]
+    paths = {target_inside(services, url, where) for where, url in named if hosted and url != "/"}
+    paths = {path for path in paths if table.of_path(path) is None}
+    if names := [one.name for one in hosted if any(path.startswith(one.prefixes) for path in paths)]:
+        text = f"not purged in the services {', '.join(names)}; for these, use --service, or a URL with their host"
+        click.echo(f"edge: {printable(text)}", err=True)
 
 
 def _service_table(data: dict[str, Any]) -> ServiceTable:
@@ -123,13 +148,14 @@ def _service_table(data: dict[str, Any]) -> ServiceTable:
     )
 
 
-def _purges_of_service(table: ServiceTable, name: str, what: dict[str, str]) -> list[dict[str, str]]:
-    """The requests that purge objects of one service only.
+def _values_in_service(table: ServiceTable, name: str, kind: str, value: str) -> list[str]:
+    """The URLs or prefixes that purge objects of one service only.
 
     Args:
         table: all services.
         name: of the service.
-        what: `url` or `prefix` with a path as viewers use it; empty: all objects.
+        kind: of the purge.
+        value: a path as viewers use it.
 
     Raises:
         ConfigError: there is no such service, or it does not have the path.
@@ -137,18 +163,22 @@ def _purges_of_service(table: ServiceTable, name: str, what: dict[str, str]) -> 
     if (service := table.named(name)) is None:
         known = ", ".join(one.name for one in table.services) or "none"
         raise ConfigError("--service", f"no service is called {name}", f"known are: {known}")
-    if "tag" in what:
+    if kind == "tag":
         raise ConfigError("--tag", "purges the objects of all services", "leave out --service")
-    url = what.get("url", "")
-    if url and table.of_path(service.scope + url) is service:
-        return [{"url": service.scope + url}]
-    prefixes = {} if url else service_prefixes(table, service, what.get("prefix", "/"))
+    if has_host(value):
+        raise ConfigError("--service", "is only for paths", "leave it out: a whole URL selects its service")
+    path = target_inside(ServiceIndex(), value, f"--{kind}")
+    path = path.removeprefix(service.scope) if path.startswith(f"{service.scope}/") else path
+    if kind == "url" and table.of_path(inside := service.scope + path) is service and table.publishes(inside):
+        return [inside]
+    prefixes = {} if kind == "url" else service_prefixes(table, service, path)
     if not prefixes:
         paths = ", ".join(service.paths) or "those that no other service has"
-        flag, path = ("--url", url) if url else ("--prefix", what["prefix"])
-        raise ConfigError(flag, f"{path} is no path of {name}", f"its paths are: {paths}")
+        raise ConfigError(
+            f"--{kind}", f"{without_secrets(path)} is no path of {name}", f"its paths are: {paths}"
+        )
     values = [join_prefix(prefix, left_out) for prefix, left_out in prefixes.items()]
     if max(map(len, values)) > _VALUE_MAX:
         problem = f"too many other services have paths among those of {name}"
         raise ConfigError("--service", problem, "purge parts of it with --prefix, or give it hosts")
-    return [{"prefix": value} for value in values]
+    return values

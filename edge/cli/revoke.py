@@ -5,17 +5,17 @@ from typing import Any
 
 import click
 
-from edge.cli.client import in_batches, majority_option, node_options, post_all, request
+from edge.cli.client import majority_option, node_options, post_list, request
 from edge.cli.events import WAIT_S, describe_progress, is_confirmed, wait_option, wait_until_applied
 from edge.cli.examples import examples
+from edge.cli.lists import AFTER_NAME, AFTER_URL, read_list
 from edge.cli.numbers import parse_duration
 from edge.cli.output import date_and_clock, make_console, plain_table, print_json
 from edge.model import ConfigError
 from edge.net.text import printable
-from edge.net.text_files import read_text
-from edge.node.revocations import read_token
+from edge.node.revocations import read_subscriber, read_token
 from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
-from edge.state.revocations import REVOKED_FOR_MAX_S, subscriber_id
+from edge.state.revocations import REVOCATIONS_MAX, REVOKED_FOR_MAX_S
 
 _PATH = "/v1/revocations"
 _KINDS = click.Choice(["token", "subscriber"])
@@ -55,25 +55,27 @@ def revoke(
 ) -> None:
     """Make every node refuse tokens, or all tokens of subscribers.
 
-    A token is a JWT, a signed URL, or an id from the access log or from `edge shared-tokens`. A subscriber is the
-    value of the claim `sub`.
+    Give a token whole, in a signed URL, or by its id from the access log or from `edge shared-tokens`. Give a
+    subscriber by name (the claim `sub`), by the id in the access log, or by one of their tokens.
 
     The exit status is 1 if a node has not confirmed the order in time.
     """
     named = [(f"value {number}", value) for number, value in enumerate(values, 1)]
     if file:
-        lines = enumerate(read_text(file, "--from").split("\n"), 1)
-        named += [(f"{file}, line {number}", line.strip()) for number, line in lines if line.strip()]
+        named += read_list(file, "--from", AFTER_URL) if kind == "token" else _read_subscribers(file)
     if not named:
         raise ConfigError("revoke", f"names no {kind}", "add one to the command, or use --from FILE")
     if (ttl_s := options.pop("ttl_s")) is not None:
         if not 0 < ttl_s <= REVOKED_FOR_MAX_S:
             raise ConfigError("--for", f"is {ttl_s} s", "use between 1s and 366d")
         options["ttl_s"] = ttl_s
-    for where, value in named if kind == "token" else ():
-        read_token(value, where)  # so that a mistake in one of them leaves all unchanged
-    batches = in_batches(dict.fromkeys(value for _, value in named))
-    events = post_all(admin, _PATH, token_file, [{f"{kind}s": batch} | options for batch in batches])
+    # Before the first request, so that a mistake leaves all unchanged.
+    count = len({one for where, value in named for one in _ids_of(kind, value, where)})
+    if count > REVOCATIONS_MAX:
+        raise ConfigError(
+            "--from", f"{file} has {count:,} ids", f"at most {REVOCATIONS_MAX:,} can be revoked at a time"
+        )
+    events = post_list(admin, _PATH, token_file, named, lambda batch: {f"{kind}s": batch} | options)
     ids = [one for event in events for one in event["ids"]]
     last = wait_until_applied(events[-1], wait_s, admin, token_file)  # nodes apply them in order
     last |= {"key": ids[0], "ids": ids, "count": len(ids)}
@@ -94,8 +96,9 @@ def revocations(kind: str | None, value: str | None, admin: str, token_file: str
     """Show the latest revocations, or look one up."""
     if kind and not value:
         raise ConfigError("revocations", f"names no {kind}", "add one to the command")
-    ident = "" if not value else read_token(value, "VALUE")[0] if kind == "token" else subscriber_id(value)
-    data = request(admin, f"{_PATH}?id={ident}", token_file)
+    ids = _ids_of(kind, value, "VALUE") if kind and value else [""]
+    answers, ident = [request(admin, f"{_PATH}?id={one}", token_file) for one in ids], ids[-1]
+    data = answers[0] | {"revocations": [one for answer in answers for one in answer["revocations"]]}
     if output == "json":
         print_json(data)
         return
@@ -137,3 +140,20 @@ def shared_tokens(addresses: int, admin: str, token_file: str | None, output: st
         click.echo(f"no token was used from {addresses} or more addresses")
     if data["missing"]:
         click.echo(f"edge: no answer from {printable(', '.join(data['missing']))}", err=True)
+
+
+def _read_subscribers(file: str) -> list[tuple[str, str]]:
+    """Any text can be a name, so no line is passed over."""
+    named = list(read_list(file, "--from", AFTER_NAME))
+    for at, (where, value) in enumerate(named):
+        if value.startswith(("#", "```")) or (at == 0 and " " in value):
+            click.echo(
+                f"edge: warning: {printable(where)} may be a title or comment, but counts as a name",
+                err=True,
+            )
+            break
+    return named
+
+
+def _ids_of(kind: str, value: str, where: str) -> list[str]:
+    return [read_token(value, where)[0]] if kind == "token" else read_subscriber(value, where)

@@ -140,6 +140,15 @@ class Cdn:
             examples=["/etc/edge/cdn.token"],
         ),
     ] = ""
+    purge_covers: Annotated[
+        tuple[str, ...],
+        setting(
+            "What its purges are known to remove: a path with all its queries (queries), all below PURGE /folder/* "
+            "(prefixes), all that nodes know by a tag (tags). Other such purges are sent, and reported as partial.",
+            max_length=3,
+            examples=["queries,prefixes"],
+        ),
+    ] = ()
     fastly_service: Annotated[
         str,
         setting(
@@ -208,6 +217,10 @@ def check_cdn(cdn: Cdn, place: Place) -> None:
             place("signing_key_id"),
             f"does not fit signing = {cdn.signing!r}",
             'set it only with signing = "cloudfront"',
+        )
+    if unknown := sorted(set(cdn.purge_covers) - {"queries", "prefixes", "tags"}):
+        raise ConfigError(
+            place("purge_covers"), f"{unknown[0]!r} is unknown", "use queries, prefixes and tags"
         )
     if cdn.purge == "fastly" and not cdn.purge_token_file:
         raise ConfigError(place("purge_token_file"), "is not set", "Fastly's API needs a token")

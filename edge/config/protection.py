@@ -29,11 +29,6 @@ class Requirement(NamedTuple):
     service: Service
     prefix: str
 
-    @property
-    def keys_file(self) -> str:
-        """The file with the keys of these tokens; empty: signing.keys_file."""
-        return self.service.signing_keys_file if self.service.signing else ""
-
 
 Rules = Mapping[str, Requirement | None]  # by path prefix without scope, the longest first; None: not guarded
 

@@ -18,6 +18,7 @@ from edge.config.country_codes import COUNTRIES
 from edge.config.origin_headers import is_reserved
 from edge.config.origins import OriginServer, parse_origins
 from edge.config.response_headers import parse_response_headers
+from edge.config.signing import RFC_9246, TOKEN_FIELD, TOKEN_NAMES, KeysFile, TokenNames
 from edge.config.tables import Place, convert_table, read_tables
 from edge.config.values import FieldType, fields_of, setting
 from edge.model import ConfigError, is_http_url
@@ -42,6 +43,7 @@ ITEMS = {
     ),
     "ignore_cookies": (re.compile(r"\*|[\w!#$%&'+.^`|~-]+\*?", re.ASCII), "name of a cookie", "AWSALB*"),
 }
+_NO_NAMES = TokenNames()
 _DELIVERY_DIRECTIVES = frozenset({"_HLS_msn", "_HLS_part", "_HLS_skip"})  # low-latency HLS needs them
 
 
@@ -162,10 +164,26 @@ class Service:
     signing_keys_file: Annotated[
         str,
         setting(
-            "File with the keys that verify its tokens, JWKS. Reloaded when it changes. Default: "
-            "signing.keys_file.",
+            "File with the keys that verify its tokens: JWKS, or as signing_format needs them. Reloaded when it "
+            "changes. Default: signing.keys_file.",
             max_length=1024,
             examples=["/etc/edge/signing.jwks"],
+        ),
+    ] = ""
+    signing_format: Annotated[
+        Literal["rfc9246", "akamai", "cloudfront", "cat"],
+        setting(
+            "Format of its tokens: JWT (rfc9246), EdgeAuth (akamai), signed URLs and cookies (cloudfront), or "
+            "Common Access Token (cat)."
+        ),
+    ] = RFC_9246
+    signing_token_name: Annotated[
+        str,
+        setting(
+            "With akamai or cat: name of the token in queries and cookies. Default: the usual ones of the format.",
+            pattern=r"^[A-Za-z0-9_-]{0,64}$",
+            title="a name of up to 64 letters, digits, hyphens and underscores",
+            examples=["hdnea"],
         ),
     ] = ""
     allow: Annotated[
@@ -241,6 +259,25 @@ class Service:
     def prefixes(self) -> tuple[str, ...]:
         """Its `paths`, or the prefix of all paths."""
         return self.paths or ("/",)
+
+    @property
+    def keys_file(self) -> KeysFile:
+        """That of its tokens, if its paths need any."""
+        return KeysFile(self.signing_keys_file, self.signing_format) if self.signing else KeysFile()
+
+    @property
+    def token_names(self) -> TokenNames:
+        """Where its viewers send their tokens; none for RFC 9246, whose name counts in all services."""
+        usual, own = TOKEN_NAMES.get(self.signing_format, _NO_NAMES), (self.signing_token_name,)
+        return TokenNames(own, own, usual.header) if self.signing_token_name else usual
+
+    @property
+    def query_rule(self) -> str:
+        """`query`, changed so that it leaves out the fields of tokens."""
+        names = ",".join(self.token_names.fields)
+        if not names or QueryRule.parse(self.query).keeps_named:
+            return self.query
+        return f"except {names}" if self.query == "all" else f"{self.query},{names}"
 
     @property
     def is_restricted(self) -> bool:
@@ -377,6 +414,8 @@ def parse_services(text: str, where: str) -> ServiceTable:
         service = Service(**convert_table(service_fields(), values, place))
         _check(service, services, place)
         services.append(service)
+        if "signing" not in values and service.signing_format != RFC_9246:
+            raise ConfigError(place("signing_format"), "alone protects nothing", "add signing = true")
         if "signing" in values and not service.signing:
             unsigned.add(service.name)
         if ("allow" in values or "deny" in values) and not service.is_restricted:
@@ -412,6 +451,7 @@ def _check(service: Service, earlier: list[Service], place: Place) -> None:
             parse_origins("", service.origins)
         except ConfigError as error:
             raise ConfigError(place("origins"), error.problem, error.hint) from None
+    _check_signing(service, place)
     _check_places(service, place)
     _check_certificate(service, earlier, place)
     _check_headers(service, place)
@@ -423,6 +463,18 @@ def _check(service: Service, earlier: list[Service], place: Place) -> None:
         if same := sorted(set(service.prefixes) & set(other.prefixes)):
             problem = f"{other.name} has the same hosts and the path {same[0]}"
             raise ConfigError(place("paths"), problem, "change one of them")
+
+
+def _check_signing(service: Service, place: Place) -> None:
+    form, name, rule = service.signing_format, service.signing_token_name, QueryRule.parse(service.query)
+    if service.signing and form != RFC_9246 and not service.signing_keys_file:
+        raise ConfigError(place("signing_format"), f"{form} needs keys of its own", "set signing_keys_file")
+    if name and (name == TOKEN_FIELD or form not in TOKEN_NAMES or TOKEN_NAMES[form].has_parts):
+        raise ConfigError(place("signing_token_name"), f"cannot be {name} with {form}", "leave it out")
+    if rule.keeps_named and (kept := sorted(rule.names.intersection(service.token_names.fields))):
+        raise ConfigError(
+            place("query"), f"would put the token's {kept[0]} into cache keys", "leave that field out"
+        )
 
 
 def _check_certificate(service: Service, earlier: list[Service], place: Place) -> None:

@@ -1,11 +1,42 @@
-"""Section `signing`: signed URLs (RFC 9246)."""
+"""Section `signing`: signed URLs, and the names of their tokens."""
 
 from dataclasses import dataclass
-from typing import Annotated
+from typing import Annotated, Final, NamedTuple
 
 from edge.config.values import setting
 
 TOKEN_FIELD = "URISigningPackage"  # noqa: S105  # name of the token as query parameter and cookie (RFC 9246 §3.2)
+RFC_9246: Final = "rfc9246"
+CLOUDFRONT_COOKIE = "CloudFront-"  # before the name of each field
+_CLOUDFRONT_FIELDS = ("Signature", "Policy", "Expires", "Key-Pair-Id", "Hash-Algorithm")
+_AKAMAI_NAMES, _CAT_NAME = ("hdnts", "__token__"), "CTA-Common-Access-Token"
+
+
+class TokenNames(NamedTuple):
+    """Where viewers send a token of another format than RFC 9246."""
+
+    fields: tuple[str, ...] = ()  # of the query
+    cookies: tuple[str, ...] = ()
+    header: str = ""
+    has_parts: bool = (
+        False  # all fields are one token, and the first is its signature; else each is a whole one
+    )
+
+
+TOKEN_NAMES = {
+    "akamai": TokenNames(_AKAMAI_NAMES, _AKAMAI_NAMES),
+    "cloudfront": TokenNames(
+        _CLOUDFRONT_FIELDS, tuple(CLOUDFRONT_COOKIE + one for one in _CLOUDFRONT_FIELDS), has_parts=True
+    ),
+    "cat": TokenNames(("CAT", "cat"), (_CAT_NAME, _CAT_NAME.lower()), _CAT_NAME),
+}
+
+
+class KeysFile(NamedTuple):
+    """A file with keys, and the format of the tokens that they verify."""
+
+    path: str = ""  # empty: `signing.keys_file`
+    format: str = RFC_9246
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,10 +1,7 @@
 """Explains responses with an error status."""
 
-import base64
 import re
 from collections.abc import Mapping
-
-import msgspec
 
 from edge.config import TOKEN_FIELD
 from edge.doctor.cache_status import cache_status
@@ -13,15 +10,16 @@ from edge.doctor.report import Report, Topic, duration
 from edge.doctor.transport import Reply
 from edge.doctor.urls import shown
 from edge.public.restrictions import REFUSAL
+from edge.public.signing.formats import find_token
 from edge.public.signing.token import REASONS
 
 _TOKEN_REFUSAL = re.compile(r"signed URL: (\w+)")
-_CLAIMS = re.compile(r"eyJ[\w-]*+\.(eyJ[\w-]*+)\.", re.ASCII)
 _KEYS = "Give the nodes the signer's public key: signing.keys_file, or signing_keys_file of the service."
 _CLOCKS = "check the clocks of the signer and the nodes; signing.leeway_s allows a small difference."
 _TOKEN_REMEDIES = {
-    "missing": f"Use a signed URL (`edge sign-url`), or pass --header 'Cookie: {TOKEN_FIELD}=…'.",
-    "malformed": "Copy the whole signed URL, and put it in quotes.",
+    "missing": f"Use a signed URL (`edge sign-url`), or pass --header 'Cookie: {TOKEN_FIELD}=…'. "
+    "For the tokens of another CDN, set signing_format and signing_token_name of the service.",
+    "malformed": "Copy the whole signed URL, and put it in quotes. Check signing_format of the service.",
     "key": _KEYS,
     "signature": _KEYS,
     "issuer": "Let the claim iss be one of signing.issuers.",
@@ -50,16 +48,11 @@ _FULL_REMEDY = (
 _Explanation = tuple[Topic, str, str]  # with the fault and the remedy
 
 
-class _Times(msgspec.Struct):
-    exp: float = 0.0
-    nbf: float = 0.0
-
-
 def explain(report: Report, reply: Reply, headers: Mapping[str, str], node: NodeAnswer | None) -> None:
     """Report why a request was refused. `headers` may have its token, and `node` is the one that has answered."""
     text = reply.body[:1024].decode(errors="replace")
     if reply.status == 403 and (found := _TOKEN_REFUSAL.match(text)) and found[1] in REASONS:
-        topic, fault, remedy = _token(found[1], f"{reply.url} {headers.get('Cookie', '')}", reply, node)
+        topic, fault, remedy = _token(found[1], f"{reply.url}; {headers.get('Cookie', '')}", reply, node)
     elif reply.status == 403 and text.startswith(REFUSAL):
         topic, fault, remedy = _place(report, text.rpartition(":")[2].strip(), node)
     else:
@@ -75,23 +68,12 @@ def check_stale(report: Report, reply: Reply) -> None:
 
 
 def _token(reason: str, with_token: str, reply: Reply, node: NodeAnswer | None) -> _Explanation:
-    fault, times = f"the token {REASONS[reason]}", _times(with_token)
-    if at := {"expired": times.exp, "early": times.nbf}.get(reason):
+    fault, times = f"the token {REASONS[reason]}", find_token(with_token)
+    if times and (at := {"expired": times.expires, "early": times.begins}.get(reason)):
         ahead_s = at - reply.sent_at - (node.ahead_s if node else 0.0)
         when = f"it begins in {duration(ahead_s)}" if reason == "early" else f"{duration(ahead_s)} ago"
         fault += f" ({when}, by the clock of {'the node' if node else 'this machine'})"
     return "access", fault, _TOKEN_REMEDIES.get(reason, "Give it only the claims that docs/signing.md lists.")
-
-
-def _times(text: str) -> _Times:
-    """The validity period of the first JWT in a text, without checking its signature."""
-    try:
-        found = _CLAIMS.search(text)
-        return (
-            msgspec.json.decode(base64.urlsafe_b64decode(f"{found[1]}=="), type=_Times) if found else _Times()
-        )
-    except (msgspec.DecodeError, ValueError, RecursionError):
-        return _Times()
 
 
 def _place(report: Report, reason: str, node: NodeAnswer | None) -> _Explanation:

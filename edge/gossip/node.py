@@ -335,6 +335,11 @@ class GossipNode:
         """Report that this machine's clock was set: `Identity.wall_offset_s` has changed."""
         self._clock.set_own(offset_s, now)
 
+    @property
+    def clock_error_s(self) -> int:
+        """By how much this machine's clock is ahead of `wall_s`; 0 unless most other nodes disagree with it."""
+        return round(self._core.wall_offset_s - self._core.cluster_offset_s)
+
     def wall_s(self, now: float) -> float:
         """Return the Unix time of the cluster: by this node's clock, unless most others disagree with it."""
         return now + self._core.cluster_offset_s

@@ -25,6 +25,7 @@ from msgspec.structs import replace
 
 from edge.config import TOKEN_FIELD
 from edge.config.services import Service
+from edge.playlists import variables
 
 TARGET_MAX_BYTES = 4096
 SLICE_BYTES = 2 * 1024 * 1024
@@ -41,7 +42,7 @@ IGNORED_FIELD = (
     r"|_HLS_(?:msn|part)(?![^=&])(?!=\d{1,18}(?![^&]))"
     r"|_HLS_skip(?![^=&])(?!=(?:YES|v2)(?![^&])))[^&]*"
 )
-_is_ignored = re.compile(IGNORED_FIELD, re.ASCII).match
+_is_ignored = re.compile(f"{IGNORED_FIELD}|{variables.FIELD}=", re.ASCII).match
 _is_directive = re.compile(r"_HLS_(?:msn|part|skip)=").match
 _WANTED_SEGMENT = re.compile(r"[?&]_HLS_msn=([0-9]{1,18})")
 _UNRESERVED = frozenset(string.ascii_letters + string.digits + "-._~")

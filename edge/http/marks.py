@@ -63,7 +63,7 @@ class PathToken(NamedTuple):
     secret_id: str
     expires: str  # the last second in which the seal is valid, since 1970
     seal: str
-    jwt: str  # counts if the seal does not
+    jwt: str  # or a wrapped token; it counts if the seal does not
 
     def __str__(self) -> str:
         return ".".join(self)

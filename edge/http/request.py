@@ -6,8 +6,9 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from edge.http.keys import CacheKey
+from edge.http.keys import CacheKey, object_target
 from edge.http.marks import Marks, with_token
+from edge.http.wrapped_tokens import without_token_fields
 
 STEERING_PREFIX = "/v1/steering/"
 READY_PATH = "/v1/ready"
@@ -33,9 +34,7 @@ class Relay(NamedTuple):
 
     is_watching: bool  # whether the viewer has a session on this node
     shard: int  # for steering
-    placeholder: (
-        str  # to write in place of the viewer's token; followed by `-path`, in place of that for paths
-    )
+    placeholder: str  # to write in place of the viewer's token; `AcceptedToken` adds an end for each use
     is_current: bool  # whether the worker has the same services and keys as this process
 
 
@@ -81,6 +80,10 @@ class Request(Struct, frozen=True, eq=False, gc=False):
         scope = self.key.service.scope
         sent = self.marks.path if self.marks else self.raw_path
         return scope if scope and not sent.startswith(f"{scope}/") else ""
+
+    def public_target(self, path: str) -> str:
+        """A path with the fields of the query that name the object. It has no token, so other viewers may get it."""
+        return object_target(path, without_token_fields(self.key.service, self.query))
 
     @property
     def has_path_token(self) -> bool:

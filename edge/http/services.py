@@ -53,7 +53,7 @@ class ServiceIndex:
         changed = _prefixes(self.table) ^ _prefixes(table)
         self.table = table
         self.counters = {one.name: self.counters.get(one.name, ServiceCounters()) for one in table.services}
-        self._rules = {one.name: QueryRule.parse(one.query) for one in table.services}
+        self._rules = {one.name: QueryRule.parse(one.query_rule) for one in table.services}
         self._locate_cached.cache_clear()
         self._inside_cached.cache_clear()
         return sorted({prefix for _, prefix in changed})

@@ -1,10 +1,11 @@
 """Answers nginx's question whether a viewer may get an object, and says whether nginx may store the answer.
 
 nginx asks about a token without a valid seal, and about each new address of a restricted service. It stores an answer
-under the token's signature and the folder of the path, so the answer must hold for that whole folder.
+under the signatures of the tokens and the folder of the path, so the answer must hold for that whole folder.
 """
 
 import re
+import time
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import unquote_to_bytes
 
@@ -16,6 +17,7 @@ from edge.http.marks import ROUTE_PATH, split_marks
 from edge.http.request import Request
 from edge.http.response import Response
 from edge.http.services import ServiceIndex
+from edge.http.wrapped_tokens import unwrap
 from edge.nginx import protocol
 from edge.nginx.headers import last_fresh_second
 from edge.nginx.keys import encode_path, is_unambiguous
@@ -51,7 +53,7 @@ def answer(authorizer: Authorizer, services: ServiceIndex, question: Request, *,
         assert isinstance(token.body, bytes)
         reasons = {protocol.REFUSAL: token.refusal, protocol.REFUSAL_TEXT: token.body.decode().strip()}
         return Answer(replace(_response(403, reasons, token.holder), refusal=token.refusal))
-    # nginx checks addresses only for the service that it knows of. Earlier versions add a colon and more.
+    # nginx checks addresses only for the service that it knows of.
     restricted_by, named = authorizer.places.restricted_by(request.path), question.query.partition(":")[0]
     allows_address = restricted_by == named != "" and not request.is_prefetch
     if token is None or authorizer.tokens is None:
@@ -63,12 +65,22 @@ def answer(authorizer: Authorizer, services: ServiceIndex, question: Request, *,
     elif token.token == in_uri and (attributes := token.cookie_attributes(path, request.scheme)):
         response.headers[protocol.COOKIE_ATTRIBUTES] = attributes
     ttl_s = min(protocol.ANSWER_CACHED_S, token.verifier.unchanged_for_s(token.grant))
-    # nginx would store the answer for a token of another form as that for requests without any.
-    is_in_key = token.token == (in_uri or in_cookie) and has_compact_form(token.token)
+    is_in_key = _is_in_key(token.token, question, in_uri or in_cookie)
     is_lasting = ttl_s >= 2 and not cookie and restricted_by in ("", named)
     if may_store and is_in_key and is_lasting and _holds_for_folder(authorizer.tokens, token, request):
-        response.headers["X-Accel-Expires"] = f"@{last_fresh_second(ttl_s, token.verifier.wall())}"
+        response.headers["X-Accel-Expires"] = f"@{last_fresh_second(ttl_s, time.time())}"
     return Answer(response, allows_address)
+
+
+def _is_in_key(token: str, question: Request, first_token: str) -> bool:
+    """Whether only those who know a token would get the stored answer."""
+    if not has_compact_form(token):
+        return False
+    _, has_signatures, listed = question.query.partition("::")
+    if not has_signatures:  # the configuration is that of a version before 0.4.0
+        return token == first_token
+    ends = (one[-protocol.SIGNATURE_CHARACTERS :] for one in unwrap(token)[1].split("&") if one)
+    return not set(listed.split(",")).isdisjoint((token.rpartition(".")[2], *ends))
 
 
 def _viewer_request(services: ServiceIndex, question: Request, in_cookie: str) -> Request:
@@ -80,7 +92,8 @@ def _viewer_request(services: ServiceIndex, question: Request, in_cookie: str) -
     raw_path, _, query = question.headers.get(protocol.URI, "").partition("?")
     marks = split_marks(raw_path)
     path, key, _ = services.locate(question.host, marks.path if marks else raw_path, "")
-    headers = {"Host": question.host, "Cookie": f"{TOKEN_FIELD}={in_cookie}" if in_cookie else ""}
+    with_cookie = {"Host": question.host, "Cookie": f"{TOKEN_FIELD}={in_cookie}" if in_cookie else ""}
+    headers = question.headers if key.service.token_names.fields else with_cookie
     return replace(question, key=key, path=path, raw_path=raw_path, query=query, headers=headers, marks=marks)
 
 

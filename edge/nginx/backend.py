@@ -370,6 +370,7 @@ class NginxBackend:
         return State(
             0, 0, self.services.protection, keys, self._gossip.keys.ring, node_urls, self._locator.sites,
             has_revocations=self._has_revocations, is_volume_full=self._write_limiter.is_volume_full,
+            clock_error_s=self._gossip.clock_error_s,
         )  # fmt: skip
 
     def _on_restart(self, purge: Purge) -> None:
@@ -425,10 +426,11 @@ class NginxBackend:
         now, status = self._clock(), self.status
         try:
             current = self._guard.seals.secrets if self._guard else None
-            if current is not self._written_secrets:
-                self._flags.set_only(protocol.SECRET_FLAG, current or ())
+            has_right_time = not self._gossip.clock_error_s  # nginx checks seals by the machine's clock
+            if (current, has_right_time) != self._written_secrets:
+                self._flags.set_only(protocol.SECRET_FLAG, current if current and has_right_time else ())
                 self.secrets.update(current.values() if current else ())
-                self._written_secrets = current
+                self._written_secrets = (current, has_right_time)
             self._flags.set(protocol.LONG_RETRY_FLAG, self._audience.policy.retry_after_s > RETRY_AFTER_S)
             self._flags.set(protocol.RECORDED_FLAG, self._audience.policy.shed_recorded)
             self._flags.set(protocol.CAPPED_FLAG, self._audience.zone_cap_kbps is not None)

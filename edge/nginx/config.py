@@ -18,6 +18,7 @@ from edge.nginx import flags, keys, modules, pacing
 from edge.nginx.rendering import render_template
 from edge.nginx.services import prefix_pattern
 from edge.nginx.shared_folder import SharedFolder
+from edge.playlists import variables
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
 
@@ -55,6 +56,7 @@ def render(config: Config, machine: Machine | None = None) -> str:
         SLICE_BYTES=SLICE_BYTES,
         STEERING_PREFIX=STEERING_PREFIX,
         TOKEN_FIELD=TOKEN_FIELD,
+        VARIABLES_FIELD=variables.FIELD,
     )
 
 

@@ -25,7 +25,9 @@ NO_STORE = {"X-Accel-Expires": "0"}
 ASK_NODE = {"X-Accel-Redirect": "@node"}  # request it again from the main process, without the cache
 
 # nginx's question whether a viewer may get an object. The query is the name of the restricting service, if any.
+# After two colons follow the signatures under which nginx would store the answer, with commas between them.
 AUTHORIZE_PATH = "/v1/authorize"
+SIGNATURE_CHARACTERS = 32  # nginx takes only the last ones if a token is no JWT
 URI = "Edge-Uri"  # the viewer's target
 TOKENS = "Edge-Token"  # the token in the path or query, a space, and that in the cookie
 SCOPE = "Edge-Scope"  # of the service that nginx has selected, with a slash after it

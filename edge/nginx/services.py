@@ -104,7 +104,8 @@ def _rules(table: ServiceTable) -> dict[str, object]:
     by_value = {value: one for one in services for value in (one.name, f"@{one.name}")}
     with_sites = {one.name: one.cors_sites for one in services if one.cors_sites}
     sites = {name: f"$edge_sites_{number}" for number, name in enumerate(with_sites)}
-    rules = [_ALL, *sorted({one.query for one in services} - {_ALL})]
+    rules = [_ALL, *sorted({one.query_rule for one in services} - {_ALL})]
+    names = sorted({one.token_names for one in services if one.token_names.fields})
     return {
         "scopes": {one.name: one.scope for one in services if one.hosts},
         "with_credentials": [value for value, one in by_value.items() if _allows_credentials(one)],
@@ -113,11 +114,20 @@ def _rules(table: ServiceTable) -> dict[str, object]:
         "certificates": {
             host: one for host, one in table.certificate_owners.items() if len(host) <= _HOST_MAX
         },
+        "token_names": names,
+        "signatures": {
+            variable: {
+                value: f"{variable}_{names.index(one.token_names)}"
+                for value, one in by_value.items()
+                if one.token_names.fields
+            }
+            for variable in ("$edge_query_signature", "$edge_header_signature")
+        },
         "queries": [query_patterns(QueryRule.parse(rule)) for rule in rules],
         "queries_by_service": {
-            value: f"$edge_query_{rules.index(one.query)}"
+            value: f"$edge_query_{rules.index(one.query_rule)}"
             for value, one in by_value.items()
-            if one.query != _ALL
+            if one.query_rule != _ALL
         },
     }
 

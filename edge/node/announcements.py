@@ -70,7 +70,7 @@ class Announcements:
         if not -DELAY_MAX_S <= at - now <= _AHEAD_MAX_S:
             hint = f"use seconds since 1970, at most {_AHEAD_MAX_S // 86_400} days ahead"
             raise ConfigError("at", f"{at!r} is out of range", hint)
-        path = _normal_path(fields["path"], "path", "use an absolute path, e.g. /live/main.m3u8")
+        path = self._events.target_of(fields["path"], "path")
         at_ms = None if fields.get("cancel", False) else int(1000 * at)
         announcement = create_announcement(path, zone, at_ms)
         self._check_zone(zone)

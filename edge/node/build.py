@@ -19,10 +19,11 @@ from edge.config.services import ServiceTable
 from edge.decide import cdn_changes, origin_changes
 from edge.decide.popularity import Popularity
 from edge.gossip import GossipNode
+from edge.http.copied_urls import target_inside
 from edge.http.observer import Observer
 from edge.http.services import ServiceIndex
 from edge.http_client import ClientTls
-from edge.model import Address, GossipEvent
+from edge.model import Address, ConfigError, GossipEvent
 from edge.net import log_file
 from edge.net.machine import memory_limit_bytes
 from edge.net.tls import PublicTls
@@ -94,7 +95,7 @@ class Serving:
         self._node, self._index = node, ServiceIndex()
         self.revocations = Revocations()
         settings = CacheSettings.from_config(config)
-        verifiers = create_verifiers(config)
+        verifiers = create_verifiers(config, self._wall_s)
         self.cdns = Cdns(
             node.on_event,
             lambda cdns: cdn_changes.change_cdns(cdns, stored_changes(gossip, cdn_changes.parse_change)),
@@ -110,7 +111,7 @@ class Serving:
         self.fill_sources = FillSources(view, self.popularity, settings.hot_rate, settings.shield_zone)
         self.cache = self._create_cache(settings, rng)
         entry = config.dns.apex and with_host(gossip.member.viewer_url, config.dns.apex)
-        node_urls = NodeUrls(view, config.steering.server, config.signing.authority, entry)
+        self._node_urls = node_urls = NodeUrls(view, config.steering.server, config.signing.authority, entry)
         self.signing = self._create_guard(verifiers, node_urls) if verifiers else None
         locator, live = Locator(config.routing), self.cache.live
         self.places = PlaceGuard(locator, self.services.protection.restricted)
@@ -151,6 +152,15 @@ class Serving:
         self._editor = Editor(self.caps, self.steering, gossip.member, node_urls)
         self._update_services()
         self.services.subscribe(self._update_services)
+
+    def target_of(self, url: str, field: str) -> str:
+        """`target_inside`, for the current services and nodes. Another CDN's URL may have any service and token."""
+        for state in self.cdns.selector.states:
+            if url.startswith(state.cdn.url.rstrip("/") + "/"):
+                raise ConfigError(
+                    field, f"is a URL of the CDN {state.cdn.name}", "give its path, without a token"
+                )
+        return target_inside(self._index, url, field, self._node_urls.prefixes)
 
     def create_server(self, purge: Purge, not_ready: Callable[[], str]) -> PublicServer:
         """Create the public port. The arguments are those of `PublicFeatures`."""
@@ -264,7 +274,13 @@ class Serving:
     def _create_cdn_redirects(self) -> CdnRedirects:
         cdns, view = self.cdns, self._node.gossip.view
         return CdnRedirects(
-            cdns.selector, view, lambda: cdns.services, lambda: cdns.signers, self.signing, places=self.places
+            cdns.selector,
+            view,
+            lambda: cdns.services,
+            lambda: cdns.signers,
+            self.signing,
+            places=self.places,
+            wall=self._wall_s,
         )
 
     def _create_request_log(self, locator: Locator) -> RequestLog | None:
@@ -283,6 +299,10 @@ class Serving:
         uris = SignedUris(config.signing, config.public.scheme, public_url, node_urls, self._index)
         keys = self._node.gossip.keys
         return TokenGuard(verifiers, uris, self.services.protection, lambda: keys.ring, self.revocations)
+
+    def _wall_s(self) -> float:
+        """The time for tokens: that of most nodes, if this machine's clock is wrong."""
+        return time.time() - self._node.gossip.clock_error_s
 
     def _create_nginx(self, node_urls: NodeUrls) -> FrontCache:
         return NginxBackend(
@@ -328,7 +348,7 @@ def create_services(
     )
 
 
-def create_verifiers(config: Config) -> "Verifiers | None":
+def create_verifiers(config: Config, wall: Callable[[], float] = time.time) -> "Verifiers | None":
     """Read the keys of signed URLs; None if no path can need a token.
 
     Raises:
@@ -338,7 +358,7 @@ def create_verifiers(config: Config) -> "Verifiers | None":
         return None
     from edge.public.signing.verifier import Verifiers  # noqa: PLC0415
 
-    return Verifiers(config.signing, time.time, config.node.capacity)
+    return Verifiers(config.signing, wall, config.node.capacity)
 
 
 def local_url(config: Config, public: Address) -> str:

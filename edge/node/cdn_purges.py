@@ -24,7 +24,7 @@ from edge.gossip.events import EventRejectedError
 from edge.gossip.purges import Order
 from edge.http_client import create_client
 from edge.model import CDN_OUTCOME, PROTOCOL_TAG, ConfigError, PurgeRecord
-from edge.node.cdn_requests import DONE, DROPPED, FAILED, OUTCOMES, TIMEOUT_S, Attempt, concerns, send
+from edge.node.cdn_requests import DONE, DROPPED, FAILED, OUTCOMES, TIMEOUT_S, Attempt, concerns, send, worse
 from edge.node.cdns import Cdns
 from edge.node.purges import purge_of
 from edge.state.bounded import BoundedDict
@@ -105,15 +105,14 @@ class CdnPurges:
         )
 
     def describe(self, records: Iterable[PurgeRecord]) -> dict[str, dict[str, Any]]:
-        """The state of some purges at each of their CDNs: pending while one is, else the first failure, or done."""
+        """The state of some purges at each of their CDNs."""
         states: dict[str, dict[str, Any]] = {}
         for record in records:
             for name in record.cdns:
                 queue, position = self._queue(name), (record.stream, record.number)
-                if (found := queue.finished.get(position)) is None:
-                    states[name] = {"outcome": "pending", "problem": queue.problem}
-                elif states.get(name, {"outcome": DONE})["outcome"] == DONE:
-                    states[name] = {"outcome": found.outcome, "problem": found.problem}
+                found = queue.finished.get(position)
+                outcome, problem = (found.outcome, found.problem) if found else ("pending", queue.problem)
+                states[name] = worse(states.get(name), {"outcome": outcome, "problem": problem})
         return states
 
     def process(self) -> None:
@@ -250,4 +249,4 @@ class CdnPurges:
         if attempt.outcome == DONE:
             log.info("purged %s at CDN %s", record.key, name)
         else:
-            log.warning("%s is not purged at CDN %s: %s", record.key, name, attempt.problem)
+            log.warning("%s may be left at CDN %s: %s", record.key, name, attempt.problem)

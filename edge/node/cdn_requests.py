@@ -19,7 +19,13 @@ from edge.net.text_files import read_text
 TIMEOUT_S = 10.0  # of one request
 RETRY_AFTER_MAX_S = 3600.0
 FASTLY_API = "https://api.fastly.com"
-DONE, FAILED, DROPPED, UNSUPPORTED = OUTCOMES = ("done", "failed", "dropped", "unsupported")
+DONE, PARTIAL, FAILED, DROPPED, UNSUPPORTED = OUTCOMES = (
+    "done",
+    "partial",
+    "failed",
+    "dropped",
+    "unsupported",
+)
 _TRY_AGAIN = frozenset((408, 429))  # and all errors of the server
 
 
@@ -41,6 +47,12 @@ class Attempt(NamedTuple):
 
 class UnsupportedError(Exception):
     """A CDN has no request for a purge. The text says why, and what to do instead."""
+
+
+def worse(first: dict[str, str] | None, second: dict[str, str]) -> dict[str, str]:
+    """Of the states of two purges at one CDN, the one that stands for both: pending, a failure, partial, done."""
+    ranks = {DONE: 0, PARTIAL: 1, "pending": 3}
+    return max(first or second, second, key=lambda state: ranks.get(state["outcome"], 2))
 
 
 def concerns(cdn: Cdn, purge: Purge, services: ServiceTable) -> bool:
@@ -119,10 +131,22 @@ async def send(http: aiohttp.ClientSession, cdn: Cdn, purge: Purge, services: Se
     except (aiohttp.ClientError, ConfigError, ValueError) as error:  # ValueError: a line break in the token
         return Attempt("", str(error) or type(error).__name__)
     if status < 300 or (status == 404 and cdn.purge == "http"):  # some servers say so if nothing was stored
-        return Attempt(DONE)
+        left = _may_be_left(cdn, purge)
+        return Attempt(PARTIAL, f"status {status}; {left}; see purge_covers") if left else Attempt(DONE)
     if status >= 500 or status in _TRY_AGAIN:
         return Attempt("", f"status {status}", min(RETRY_AFTER_MAX_S, _seconds_of(retry_after)))
     return Attempt(FAILED, f"status {status}")
+
+
+def _may_be_left(cdn: Cdn, purge: Purge) -> str:
+    """What a CDN may still have after it has accepted a purge. Its response does not tell."""
+    if purge.what == "url" and "?" not in purge.value and "queries" not in cdn.purge_covers:
+        return "copies with a query may be left"
+    if purge.what == "prefix" and cdn.purge == "http" and "prefixes" not in cdn.purge_covers:
+        return "it may have taken * for a file name"
+    if purge.what == "tag" and "tags" not in cdn.purge_covers:
+        return "objects with only a Cache-Tag are left"
+    return ""
 
 
 def _seconds_of(retry_after: str) -> float:

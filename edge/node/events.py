@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from edge.cache.purge import KINDS, Purge, What
+from edge.cache.purge import KINDS, Purge, What, join_prefix, split_prefix
 from edge.gossip import GossipNode
 from edge.gossip.purges import Order
 from edge.model import HARD, PATH_MAX_BYTES, PURGE_MAX_BYTES, SOFT, ConfigError, Durable, EventKind
@@ -49,6 +49,7 @@ class DurableEvents:
         cdns: carries them out at other CDNs.
         store: stores all of them.
         flush: sends pending datagrams.
+        target_of: finds the object behind a URL; it also gets the name of the field, for errors.
         save_elsewhere: a further place for events, outside this machine.
     """
 
@@ -60,11 +61,13 @@ class DurableEvents:
         store: OrderStore,
         flush: Callable[[], None],
         *,
+        target_of: Callable[[str, str], str],
         save_elsewhere: SaveElsewhere | None = None,
     ) -> None:
         self._node = node
         self._purges, self._cdns, self._store = purges, cdns, store
         self._flush = flush
+        self.target_of = target_of
         self._save_elsewhere = save_elsewhere
         self._handlers: list[tuple[EventKind, str, Handler]] = []
         self.failures = 0  # exceptions in handlers
@@ -255,7 +258,9 @@ class DurableEvents:
         named = [(what, fields[what]) for what in KINDS if what in fields]
         named += [(what, value) for name, what in BATCHES.items() for value in fields.get(name, ())]
         for what, value in named:
-            purge = Purge(what, value, soft)
+            first, left_out = split_prefix(value) if what == "prefix" else (value, ())
+            inside = value if what == "tag" else join_prefix(self.target_of(first, f"purge.{what}"), left_out)
+            purge = Purge(what, inside, soft)
             if len(key := f"{what}:{purge.value}") > PURGE_MAX_BYTES:
                 raise ConfigError(what, f"has {len(key)} characters", f"use at most {PURGE_MAX_BYTES}")
             yield Order(key, SOFT if soft else HARD, ttl_s, self._cdns.names_for(purge))

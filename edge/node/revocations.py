@@ -1,16 +1,14 @@
 """Revocations at this node: takes operators' orders, ends them in time, and fetches what the streams no longer have."""
 
 import asyncio
-import base64
 import heapq
 import logging
 import math
 import re
 import time
+import unicodedata
 from contextlib import suppress
-from typing import Any
-
-import msgspec
+from typing import TYPE_CHECKING, Any
 
 from edge.gossip.events import EventRejectedError
 from edge.gossip.purges import Order
@@ -28,9 +26,11 @@ from edge.state.revocations import (
     Revocations,
     record_keys,
     subscriber_id,
-    token_id,
 )
 from edge.state.view import NodeView
+
+if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
+    from edge.public.signing.token import Summary
 
 log = logging.getLogger(__name__)
 
@@ -43,17 +43,10 @@ _FETCH_S = 3.0
 _RETRY_S = 1.0
 _MERGED_AT_ONCE = 1000
 _LEEWAY_MAX_S = 300
+_TOKEN_MIN = 48  # characters
 _ID = re.compile(ID_PATTERN)
-# A lookahead, so that matches can overlap: in a URL, the text before a JWT may also begin with "ey".
-_JWT = re.compile(r"(?<![\w-])(?=(ey[\w-]++=*+\.(ey[\w-]++)=*+\.))", re.ASCII)
 
 Table = dict[Id, Revocation]
-
-
-class _Claims(msgspec.Struct):
-    cdniuc: str
-    exp: float = math.inf
-    edge_id: Id | None = None
 
 
 class Revoker:
@@ -79,7 +72,8 @@ class Revoker:
             EventRejectedError: too many are revoked, or this node cannot take the order now.
         """
         now_s = self._events.wall_s()
-        ends = dict.fromkeys(map(subscriber_id, fields.get("subscribers", ())), 0.0)
+        subscribers = enumerate(fields.get("subscribers", ()))
+        ends = {one: 0.0 for at, text in subscribers for one in read_subscriber(text, f"subscribers[{at}]")}
         ends |= (read_token(text, f"tokens[{at}]") for at, text in enumerate(fields.get("tokens", ())))
         default_s = min(max(REVOKED_FOR_S, max(ends.values()) + _LEEWAY_MAX_S - now_s), REVOKED_FOR_MAX_S)
         until_s = 0 if fields.get("undo") else math.ceil(now_s + fields.get("ttl_s", default_s))
@@ -155,10 +149,30 @@ def read_token(text: str, where: str) -> tuple[str, float]:
     Raises:
         ConfigError: the text is none of these. The message does not repeat it, because it may be a secret.
     """
-    if _ID.fullmatch(text):
-        return text, 0.0
-    for found in _JWT.finditer(text):
-        with suppress(ValueError, msgspec.DecodeError, RecursionError):
-            claims = msgspec.json.decode(base64.urlsafe_b64decode(found[2] + "=="), type=_Claims)
-            return claims.edge_id or token_id(found[1]), claims.exp
-    raise ConfigError(where, "is no token", "give a JWT, a signed URL, or an id of 16 hexadecimal digits")
+    if _ID.fullmatch(text.lower()):
+        return text.lower(), 0.0
+    if found := _find_token(text):
+        return found.holder.token_id, found.expires
+    raise ConfigError(where, "is no token", "give a token, a signed URL, or an id of 16 hexadecimal digits")
+
+
+def read_subscriber(text: str, where: str) -> list[str]:
+    """The ids of a subscriber who is given by name, by id or by a token. A text like an id may also be a name.
+
+    Raises:
+        ConfigError: it is a token that names no subscriber.
+    """
+    if len(text) >= _TOKEN_MIN and (found := _find_token(text)):
+        if not found.holder.subscriber_id:
+            raise ConfigError(where, "is a token that names no subscriber", "revoke it as a token")
+        return [found.holder.subscriber_id]
+    if _ID.fullmatch(text.lower()):
+        return [subscriber_id(text), text.lower()]
+    # Some programs split letters from their accents when they save a list.
+    return list(map(subscriber_id, dict.fromkeys((text, unicodedata.normalize("NFC", text)))))
+
+
+def _find_token(text: str) -> "Summary | None":
+    from edge.public.signing.formats import find_token  # noqa: PLC0415
+
+    return find_token(text)

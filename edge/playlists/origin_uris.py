@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from edge.config.urls import without_password
 from edge.playlists.parse import Format, format_of
 from edge.playlists.uris import Hosts, has_absolute_uris, map_uris, normal_authority
+from edge.playlists.variables import map_bases
 
 _SERVER = re.compile(rb"https?://[^/?#]*(?=/)", re.IGNORECASE)
 _RELATIVE = rb"(?=[^\s/?<])(?![A-Za-z][A-Za-z0-9+.-]{0,32}:)"
@@ -57,7 +58,9 @@ class OriginUris:
             body = _with_base_url(body, folder)
         elif folder and form is not Format.PATCH:
             body = map_uris(body, form, self._hosts, lambda uri: folder + uri if _is_relative(uri) else uri)
-        return map_uris(body, form, self._hosts, self.uri) if has_absolute_uris(body, form) else body
+        if not has_absolute_uris(body, form):
+            return body
+        return map_uris(map_bases(body, self.uri), form, self._hosts, self.uri)
 
 
 def _with_base_url(body: bytes, folder: bytes) -> bytes:

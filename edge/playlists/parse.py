@@ -19,9 +19,14 @@ from edge.playlists.mpd_timeline import with_timeline
 
 _HEAD_MAX_BYTES = 8192
 _COMPARED_BYTES = 256
-_START = re.compile(rb"(?:\xef\xbb\xbf)?\s{0,64}(#EXTM3U|[<{])")
+_START = re.compile(rb"(?:\xef\xbb\xbf)?\s{0,64}(#EXTM3U|WEBVTT|[<{])")
 _XML_ROOT = re.compile(rb"<(?:[\w.-]{1,32}:)?(MPD|Patch)[\s/>]")
 _JSON_KEY = re.compile(rb'"(?:ASSETS|PATHWAY-PRIORITY)"')
+# The end of a cue's times, and its text if that is only the URI of a picture.
+PICTURE_CUE = re.compile(
+    rb"(-->[^\r\n]{1,200}+(?:\r\n?|\n)[ \t]*+)"
+    rb"([^\s?#<]++(?:(?<=\.(?i:jpg|png|gif))|(?<=\.(?i:jpeg|webp|avif))|(?=\S*#xywh=))\S*+)(?=[ \t]*+(?:[\r\n]|\Z))"
+)
 PLAYLIST_MAX_BYTES = 1024 * 1024  # a longer one is not parsed: it would block the event loop
 
 Playlist = MediaPlaylist | MultivariantPlaylist | Mpd
@@ -35,6 +40,7 @@ class Format(Enum):
     MPD = "MPD"
     PATCH = "MPD patch"
     JSON = "asset list or steering manifest"
+    THUMBNAILS = "WebVTT file that names pictures"
 
 
 HLS = (Format.MULTIVARIANT, Format.MEDIA)
@@ -48,6 +54,8 @@ def format_of(body: bytes) -> Format | None:
         return None
     if start[1] == b"#EXTM3U":
         return Format.MULTIVARIANT if has_variants(body) else Format.MEDIA
+    if start[1] == b"WEBVTT":
+        return Format.THUMBNAILS if PICTURE_CUE.search(body, 0, _HEAD_MAX_BYTES) else None
     if start[1] == b"{":
         return Format.JSON if _JSON_KEY.search(body, 0, _HEAD_MAX_BYTES) else None
     root = _XML_ROOT.search(body, 0, _HEAD_MAX_BYTES)

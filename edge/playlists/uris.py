@@ -1,4 +1,4 @@
-"""Changes the URIs in playlists, MPDs, MPD patches and asset lists. This is the only module that knows their places.
+"""Changes the URIs in playlists, MPDs, MPD patches, asset lists and lists of thumbnails.
 
 It works on bytes and leaves all others as they are, because long playlists must not be parsed for each viewer. URIs
 that may lead to other hosts are never changed: a token in them would leak, and a path of this cluster would be wrong.
@@ -13,7 +13,7 @@ from functools import lru_cache
 import orjson
 
 from edge.config.services import matches_host
-from edge.playlists.parse import HLS, Format
+from edge.playlists.parse import HLS, PICTURE_CUE, Format
 
 Change = Callable[[bytes], bytes]  # gets and returns a URI as it is written; in XML, & is &amp;
 
@@ -87,7 +87,9 @@ def normal_authority(url: str) -> str:
 def map_uris(body: bytes, form: Format, hosts: Hosts, change: Change) -> bytes:
     """A document in which `change` has replaced each URI that leads to `hosts`."""
     if form in HLS:
-        return _map_hls(body, lambda uri: change(uri) if hosts.has(uri) else uri)
+        return map_all_hls_uris(body, lambda uri: change(uri) if hosts.has(uri) else uri)
+    if form is Format.THUMBNAILS:
+        return PICTURE_CUE.sub(lambda cue: cue[1] + change(cue[2]) if hosts.has(cue[2]) else cue[0], body)
     if form is Format.JSON:
         return _JSON_URI.sub(lambda match: match[1] + _map_string(match[2], hosts, change), body)
     return _replace(body, _own_mpd_uris(body, hosts, is_patch=form is Format.PATCH), change)
@@ -124,7 +126,8 @@ def has_own_base(mpd: bytes, hosts: Hosts) -> bool:
     return _read_mpd(mpd, hosts, is_patch=False)[0].is_own
 
 
-def _map_hls(body: bytes, change: Change) -> bytes:
+def map_all_hls_uris(body: bytes, change: Change) -> bytes:
+    """As `map_uris`, wherever they lead."""
     for attribute in _HLS_ATTRIBUTES:
         body = attribute.sub(lambda match: match[1] + change(match[2]), body)
     head, mark, rest = body.partition(b"#EXTM3U")

@@ -8,7 +8,6 @@
 | `rfc9246-path` | URI signing | the same in the folder's path, which players keep for relative URIs |
 """
 
-import base64
 import functools
 import hmac
 import math
@@ -18,7 +17,6 @@ from collections.abc import Callable
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-import orjson
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
@@ -28,6 +26,7 @@ from edge.config.cdns import Cdn
 from edge.model import ConfigError
 from edge.net.text_files import decode_text
 from edge.public.signing.container import claim_for_prefix
+from edge.public.signing.formats.cloudfront import create_policy, encode
 from edge.public.signing.keys import read_keys
 from edge.public.signing.token import create_token
 
@@ -37,7 +36,6 @@ EXPIRES_STEP_S = (
     300  # tokens of one folder are the same for so long, because RSA signatures take a millisecond
 )
 CACHED_TOKENS = 4096
-_TO_CLOUDFRONT = str.maketrans("+=/", "-_~")
 # Wildcards and separators in policies and access lists. A viewer's path must not widen what the token allows.
 _SPECIAL = re.compile(r'[*?"\\]')
 _SPECIAL_AT_AKAMAI = re.compile(r'[*?"\\!~&]')
@@ -84,10 +82,9 @@ def _cloudfront(cdn: Cdn) -> Sign:
         raise ConfigError(_field(cdn), f"{cdn.signing_key_file} is not a private RSA key in PEM", hint)
 
     def sign(folder: str, expires: int) -> str:
-        condition = {"DateLessThan": {"AWS:EpochTime": expires}}
-        policy = orjson.dumps({"Statement": [{"Resource": f"{folder}*", "Condition": condition}]})
+        policy = create_policy(f"{folder}*", expires)
         signature = key.sign(policy, padding.PKCS1v15(), hashes.SHA1())  # noqa: S303  (as CloudFront wants it)
-        return f"Policy={_encode(policy)}&Signature={_encode(signature)}&Key-Pair-Id={cdn.signing_key_id}"
+        return f"Policy={encode(policy)}&Signature={encode(signature)}&Key-Pair-Id={cdn.signing_key_id}"
 
     return sign
 
@@ -134,7 +131,3 @@ def _read(cdn: Cdn) -> bytes:
     except OSError as error:
         problem = f"{cdn.signing_key_file} cannot be read: {error.strerror}"
         raise ConfigError(_field(cdn), problem, "name a readable file") from None
-
-
-def _encode(data: bytes) -> str:
-    return base64.b64encode(data).decode().translate(_TO_CLOUDFRONT)

@@ -13,6 +13,7 @@ from edge.decide.cdns import CdnQuery, CdnSelector, Membership, Need
 from edge.http.keys import BadTargetError, normal_path
 from edge.http.marks import split_marks
 from edge.http.request import Request
+from edge.http.wrapped_tokens import unwrap, without_token_fields
 from edge.net.text import printable
 from edge.playlists.steered_hls import Pathway
 from edge.public.restrictions import PlaceGuard
@@ -29,9 +30,9 @@ REASONS = {
     Need.FAILOVER: "no node takes viewers",
 }
 PATHWAY_PREFIX = "cdn-"  # so that a node may have the same name
-_OWN_FIELDS = re.compile(r"(?:^|&)edge-(?:moved|shard)=[^&]*")
+_OWN_FIELDS = re.compile(r"(?:^|&)edge-(?:moved|shard|vars)=[^&]*")
 _AMBIGUOUS = re.compile("%2F|%25|//|;")  # with these, the CDN may take a folder for another one
-_TOKEN = re.compile(rf"(?:^|&){TOKEN_FIELD}=[^&]*")
+_TOKEN = re.compile(rf"(?:^|&){TOKEN_FIELD}=([^&]*)")
 
 
 class CdnAnswer(NamedTuple):
@@ -69,6 +70,7 @@ class CdnRedirects:
         signers: of the CDNs whose URLs are signed, by name.
         guard: checks viewers' tokens; None: no path needs one.
         places: checks viewers' countries and networks.
+        wall: seconds since 1970.
     """
 
     def __init__(
@@ -80,9 +82,10 @@ class CdnRedirects:
         guard: "TokenGuard | None",
         *,
         places: PlaceGuard,
+        wall: Callable[[], float] = time.time,
     ) -> None:
         self.selector = selector
-        self._guard, self._places = guard, places
+        self._guard, self._places, self._wall = guard, places, wall
         self._view = view
         self._services = services
         self._signers = signers
@@ -112,13 +115,14 @@ class CdnRedirects:
 
         def may_use(cdn: Cdn) -> bool:
             allowed_until[cdn.name] = self._allowed_until(cdn, request, path)
-            return allowed_until[cdn.name] > time.time()
+            return allowed_until[cdn.name] > self._wall()
 
         asked = CdnQuery(request.viewer, service.name if service else "", may_use)
         cdn = self.selector.choose(need, asked, self._current_cluster().membership, time.monotonic())
         if cdn is None:
             return None
         path = path.removeprefix(service.scope) if service else path
+        query = _query_for(cdn, self._services(), query)
         return CdnAnswer(cdn.name, self._url(cdn, path, query, allowed_until[cdn.name]), REASONS[need])
 
     @property
@@ -173,6 +177,15 @@ class CdnRedirects:
     def _url(self, cdn: Cdn, path: str, query: str, allowed_until: float) -> str:
         url, query = cdn.url.rstrip("/") + path, _OWN_FIELDS.sub("", query)
         if signer := self._signers().get(cdn.name):
-            return signer.url(url, _TOKEN.sub("", query).lstrip("&"), time.time(), allowed_until)
+            return signer.url(url, _TOKEN.sub("", query).lstrip("&"), self._wall(), allowed_until)
         query = query.lstrip("&")
         return f"{url}?{query}" if query else url
+
+
+def _query_for(cdn: Cdn, table: ServiceTable, query: str) -> str:
+    """A query with the token as the login service has made it; without it, if the CDN gets tokens of its own."""
+    if cdn.signing == "none":
+        return _TOKEN.sub(lambda one: f"&{fields}" if (fields := unwrap(one[1])[1]) else one[0], query)
+    for service in table.services:
+        query = without_token_fields(service, query) if cdn.serves(service.name) else query
+    return query

@@ -10,7 +10,7 @@ from socket import socket
 from aiohttp import web
 
 from edge.decide.sizing import embedded_connections
-from edge.net.connections import LINGER_S, ConnectionLimiter, Limits
+from edge.net.connections import HEAD_MAX_BYTES, LINGER_S, ConnectionLimiter, Limits
 from edge.net.machine import allow_open_files, read_machine
 from edge.net.tasks import Job
 
@@ -55,6 +55,7 @@ class ViewerConnections:
         server = web.Server(
             handle,
             access_log=None,
+            max_field_size=HEAD_MAX_BYTES,
             keepalive_timeout=IDLE_S,
             lingering_time=LINGER_S,
         )

@@ -1,18 +1,20 @@
 """The phase `edit`: adapts a whole playlist, or the Location of a redirect, to its viewer."""
 
+import re
 from functools import partial
 from typing import TYPE_CHECKING
 
-from edge.http.keys import Kind, object_target
+from edge.http.keys import Kind
 from edge.http.marks import route_of
 from edge.http.request import Request
 from edge.http.response import NO_STORE, Response
 from edge.model import Member
-from edge.playlists.parse import Format
+from edge.playlists import variables
+from edge.playlists.parse import HLS, Format
 from edge.playlists.steered_mpd import with_base_and_location
 from edge.playlists.uris import Hosts, follows_its_base, has_absolute_uris, map_mpd_bases, map_uris
 from edge.public.caps import CapEnforcer
-from edge.public.links import MarkedLinks, add_token, with_query_token
+from edge.public.links import MarkedLinks, add_token, with_field, with_query_token
 from edge.public.node_urls import NodeUrls, split_url
 from edge.public.shards import QUERY, is_reload
 from edge.public.steering import SteeringApi
@@ -22,6 +24,7 @@ if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs n
 
 EDITED_MAX_BYTES = 4 * 1024 * 1024  # a longer playlist stays as it is: it would block the event loop
 _OF_ORIGINAL = ("ETag", "Last-Modified", "Accept-Ranges")  # fields that do not fit a changed playlist
+_LEAVES_FOLDER = re.compile(r"^/|^https?:|\.\.")
 _BEGIN_SESSIONS = (Format.MULTIVARIANT, Format.MPD)
 
 
@@ -81,6 +84,9 @@ class Editor:
         folder = self._token_folder(request, response, token)
         body = self._caps.without_capped(request, response) if form is Format.MULTIVARIANT else original
         is_capped = body is not original
+        if token and form in HLS and b"#EXT-X-DEFINE:" in body and token.for_segments(request):
+            body = self._without_variables(request, body, form, has_path_token=bool(folder))
+            response.is_personal |= variables.passed_values(request.query) != ""
         route = route_of(node) if node else self._route_of(request, form)
         leaves_route = request.is_routed and not route
         # Below the BaseURLs of several nodes, no one prefix would be right.
@@ -98,9 +104,9 @@ class Editor:
             steered = self._marked(request, steered, form, links, is_steered=is_steered)
         body = self._rooted(steered, form)
         if token:
-            is_covered = form is Format.MEDIA and body == steered and token.has_cookie_for_segments(request)
-            jwt = token.for_uris(request)
-            if jwt and not (folder or is_covered):
+            is_for_segments = form is Format.MEDIA and not folder
+            jwt = token.for_segments(request) if is_for_segments else token.for_uris(request)
+            if jwt and not folder:
                 body = add_token(body, form, jwt, self._own_hosts(request))
             # The cache in front looks for tokens only if the name is that of a playlist.
             response.is_personal |= request.key.kind is not Kind.PLAYLIST
@@ -110,6 +116,19 @@ class Editor:
             response.body = body
             for name in _OF_ORIGINAL:
                 response.headers.pop(name, None)
+
+    def _without_variables(
+        self, request: Request, body: bytes, form: Format, *, has_path_token: bool
+    ) -> bytes:
+        """A playlist whose URIs show where they lead, so that they can get a token."""
+        query, passed = request.key.target.partition("?")[2], variables.passed_values(request.query)
+        values, hosts = variables.values_in(body, query, passed), self._own_hosts(request)
+        body = variables.with_values(body, values)
+        if has_path_token:
+            # Other values keep it by themselves, and nginx can store playlists without the field.
+            values = {name: one for name, one in values.items() if _LEAVES_FOLDER.search(one)}
+        field = variables.field_for(values) if form is Format.MULTIVARIANT else b""
+        return map_uris(body, form, hosts, partial(with_field, field=field)) if field else body
 
     def _token_folder(self, request: Request, response: Response, token: "AcceptedToken | None") -> str:
         """After which folder the URIs of a document get the token; empty if they need it in their queries."""
@@ -190,7 +209,7 @@ class Editor:
     def _rooted(self, body: bytes, form: Format) -> bytes:
         """A document whose absolute paths have the prefix."""
         return (
-            map_uris(body, form, Hosts(), self._with_root)
+            map_uris(variables.map_bases(body, self._with_root), form, Hosts(), self._with_root)
             if self._root and has_absolute_uris(body, form)
             else body
         )
@@ -209,7 +228,7 @@ def _has_normal_path(request: Request) -> bool:
 
 def _own_name(request: Request) -> str:
     """A relative URI of the requested object."""
-    return object_target(request.path.rpartition("/")[2], request.query)
+    return request.public_target(request.path.rpartition("/")[2])
 
 
 def _as_reload(location: bytes) -> bytes:

@@ -120,7 +120,10 @@ def add_token(body: bytes, form: Format, token: str, hosts: Hosts) -> bytes:
 
 def with_query_token(uri: bytes, token: bytes, separator: bytes) -> bytes:
     """A URI with a token in its query, unless it has one."""
-    if _TOKEN in uri:
-        return uri
+    return uri if _TOKEN in uri else with_field(uri, _TOKEN + token, separator)
+
+
+def with_field(uri: bytes, field: bytes, separator: bytes = b"&") -> bytes:
+    """A URI with one more field in its query."""
     uri, mark, fragment = uri.partition(b"#")
-    return uri + (separator if b"?" in uri else b"?") + _TOKEN + token + mark + fragment
+    return uri + (separator if b"?" in uri else b"?") + field + mark + fragment

@@ -1,6 +1,6 @@
 """The URLs at which viewers reach the nodes of the cluster."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from urllib.parse import urlsplit
 
 from edge.model import PROTOCOL_TAG, Status
@@ -29,6 +29,12 @@ class NodeUrls:
         return all(
             PROTOCOL_TAG in one.member.tags for one in self._view().nodes if one.member.status in present
         )
+
+    @property
+    def prefixes(self) -> Iterator[str]:
+        """The path prefixes of all URLs."""
+        for prefixes in self().values():
+            yield from prefixes
 
     def __call__(self) -> Mapping[str, set[str]]:
         """The URLs for the current view."""

@@ -20,7 +20,7 @@ if TYPE_CHECKING:  # worker processes do not need it
 
 NOT_UTF8 = "the request target must be ASCII; percent-encode other characters"
 _NOTHING: Forwarded = {}
-_WITH_MARKS = (*READ_METHODS, "OPTIONS")
+_WITH_MARKS = (*READ_METHODS, "OPTIONS", "PURGE")
 
 
 class RequestParser:

@@ -13,12 +13,18 @@ from edge.config.services import SCOPE
 from edge.decide.networks import parse_address
 from edge.http.marks import without_tokens
 from edge.http.request import READY_PATH
+from edge.http.wrapped_tokens import WRAPPED
 from edge.net.log_file import LogFile
 from edge.public.finished import Finished
 from edge.public.geo import Locator
 
-_TOKEN = re.compile(r"ey[\w-]{8,}+\.ey[\w-]++\.[\w-]*+", re.ASCII)  # a JWT, wherever a viewer has put it
+# Wherever a viewer has put them: a JWT, a wrapped token, Akamai's HMAC, CloudFront's signature, a CBOR Web Token.
+_TOKEN = re.compile(
+    rf"ey[\w-]{{8,}}+\.ey[\w-]++\.[\w-]*+|{WRAPPED.pattern}|(?:hmac|Signature)(?:=|%3D)[\w~%-]++|2D3[RS]h[\w+/%-]{{40,}}",
+    re.ASCII,
+)
 _PATH_MAX, _TEXT_MAX = 1024, 256
+_SESSION_ID_CHARACTERS, _TOKEN_MAX = 36, 4096
 
 
 class _Entry(msgspec.Struct, kw_only=True, gc=False):
@@ -97,9 +103,14 @@ def cache_result(cache_status: str, status: int) -> str:
 
 def _text(text: str, length_max: int = _TEXT_MAX) -> str:
     """What a viewer has sent, without tokens and without bytes that are not UTF-8."""
-    if ".ey" in text:
-        text = _TOKEN.sub("", text)
+    if ".ey" in text or len(text) > _SESSION_ID_CHARACTERS:
+        text = _without_tokens(text[: length_max + _TOKEN_MAX])
     return text[:length_max] if text.isascii() else text[:length_max].encode(errors="replace").decode()
+
+
+@lru_cache(maxsize=1024)  # most viewers have one of few User-Agents
+def _without_tokens(text: str) -> str:
+    return _TOKEN.sub("", text)
 
 
 @lru_cache(maxsize=1024)

@@ -16,13 +16,13 @@ from urllib.parse import quote, unquote, urlsplit
 
 import orjson
 
-from edge.config import TOKEN_FIELD, SteeringConfig
+from edge.config import SteeringConfig
 from edge.decide.shards import Shard
 from edge.decide.steering import SteeringAnswer
 from edge.http.cors import CORS, EXPOSE_HEADERS
-from edge.http.keys import object_target
 from edge.http.request import STEERING_PREFIX, Request
 from edge.http.response import NO_STORE, Response, Reuse, Vary, add_to, count, text_response
+from edge.http.tokens import token_in_uri
 from edge.playlists.parse import Format
 from edge.playlists.steered_hls import DEFAULT_PATHWAY, Pathway, SteeringInfo, add_hls_steering, clone_base_id
 from edge.playlists.steered_mpd import add_mpd_steering
@@ -127,9 +127,9 @@ class SteeringApi:
         if (steering := self.shards.order(shard)) is None:
             return body
         # All pathways of an MPD share its segment templates, so another CDN would get the token in them.
-        shares_token = form is Format.MPD and (TOKEN_FIELD in request.query or request.has_path_token)
+        shares_token = form is Format.MPD and token_in_uri(request) != ""
         fallbacks = () if shares_token else self._fallbacks(shard, request.path)
-        target = object_target(request.path, request.query)
+        target = request.public_target(request.path)
         if (steered := self._add_steering(manifest_id, target, body, steering, fallbacks)) is None:
             return body
         count(response, partial(add_to, self.playlists, manifest_id.format))

@@ -42,6 +42,11 @@ def subscriber_id(name: str) -> str:
     return _hash(f"sub:{name}")
 
 
+def holder_of(unique: bytes, subscriber: str) -> Holder:
+    """The ids of a token that is no JWT. `unique` is a part of it that no viewer can change."""
+    return Holder(_hash(unique.hex()), subscriber and subscriber_id(subscriber))
+
+
 def _hash(text: str) -> str:
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:16]
 

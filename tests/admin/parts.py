@@ -3,6 +3,7 @@
 import random
 import tempfile
 import time
+from functools import partial
 
 from cache.fake_origin import create_cache
 from edge.admin.app import AdminSources
@@ -25,6 +26,7 @@ from edge.decide.degradation import DegradationPolicy
 from edge.decide.popularity import Popularity
 from edge.decide.zone_choice import ZoneChoice
 from edge.dns.explain import explain
+from edge.http.copied_urls import target_inside
 from edge.http.services import ServiceIndex
 from edge.http_client import ClientTls
 from edge.net.bulk import BulkHandler
@@ -77,7 +79,12 @@ def durable_events_of(node):
     purges = PurgeRunner(node, _cache(), store, lambda: None)
     purges.start(NOTHING, has_objects=False, expects_others=False)
     return DurableEvents(
-        node, purges, CdnPurges(node, Cdns(lambda _: None), lambda: None), store, lambda: None
+        node,
+        purges,
+        CdnPurges(node, Cdns(lambda _: None), lambda: None),
+        store,
+        lambda: None,
+        target_of=partial(target_inside, ServiceIndex()),
     )
 
 

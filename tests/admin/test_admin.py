@@ -177,7 +177,11 @@ SCHEDULED = {"name": "final", "at": 1, "expected_peak": 1}
         ),
         ("/v1/purge", {"url": "/a", "sotf": True}, f"Object contains unknown field `sotf`; {FIELDS} url"),
         ("/v1/purge", {"url": "/a", "soft": "yes"}, "soft must be true or false (got 'yes')"),
-        ("/v1/purge", {"url": "live"}, "url must be an absolute path such as /live/v240/7.m4s (got 'live')"),
+        (
+            "/v1/purge",
+            {"url": "live"},
+            "url must be an absolute path such as /live/v240/7.m4s, or a URL (got 'live')",
+        ),
         ("/v1/purge", {"url": "/" + 9000 * "x"}, "url must be an absolute path"),
         ("/v1/purge", {"urls": []}, "urls must be a list of 1 to 1000 absolute paths (got [])"),
         (

@@ -53,7 +53,7 @@ def test_no_service_opens_required_prefixes():
 def test_keys_of_one_service_do_not_open_the_paths_of_another():
     basic = 'name = "basic"; hosts = ["a"]; signing = true; signing_keys_file = "basic"'
     found = protection([f'{HOSTED}; signing_keys_file = "premium"', basic])
-    assert [found.requirement(path).keys_file for path in ("/@basic/1", "/@basic/p/1")] == [
+    assert [found.requirement(path).service.keys_file.path for path in ("/@basic/1", "/@basic/p/1")] == [
         "basic",
         "premium",
     ]

@@ -40,8 +40,12 @@ async def get(subject, path, address=INDIA, **fields):
 
 async def segment_for(subject, token):
     """The URL of a segment, as a player with this token finds it. Behind nginx, the token is in the path."""
-    path = f"{MAIN}?{TOKEN_FIELD}={token}"
-    for _ in range(2):
+    return await first_segment(subject, f"{MAIN}?{TOKEN_FIELD}={token}")
+
+
+async def first_segment(subject, path):
+    """The URL of the first segment that a playlist leads to."""
+    while ".m3u8" in path:
         lines = (await get(subject, path, Origin="https://example.com")).body.decode().splitlines()
         path = urljoin(path, next(line for line in lines if not line.startswith("#")))
     return path

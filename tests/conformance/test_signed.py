@@ -93,13 +93,35 @@ async def test_mpd_has_the_renewed_token(subject, signer, origin):
     assert claims_of(renewed)["exp"] > claims_of(token)["exp"]
 
 
-async def test_players_that_send_cookies_share_media_playlists(subject, signer):
-    for _ in range(2):
-        field = f"{TOKEN_FIELD}={signer.token()}"
-        answer = await subject.get(f"{PLAYLIST}?{field}", Cookie=field)
+async def test_players_that_send_only_cookies_share_media_playlists(subject, signer):
+    for name in ("alice", "bob"):
+        answer = await subject.get(PLAYLIST, Cookie=f"{TOKEN_FIELD}={signer.token(sub=name)}")
         assert answer.body == MEDIA_PLAYLIST
-        assert len(cookies(answer)) == 1
     assert answer.cache.startswith("hit")
+
+
+async def test_segments_keep_their_uris_after_a_cookie_has_replaced_the_token(subject, signer):
+    expired, cookie = (f"{TOKEN_FIELD}={signer.token(exp=exp)}" for exp in (1000, None))
+    answer = await subject.get(f"{PLAYLIST}?{expired}", Cookie=cookie)
+    assert answer.body.decode().split()[-1] == f"7.m4s?{expired}"
+    assert (await subject.get(f"{SEGMENT}?{expired}", Cookie=cookie)).status == 200
+    assert (await subject.get(f"{SEGMENT}?{expired}")).status == 403
+
+
+async def test_variable_that_leads_to_another_host_gets_no_token(subject, signer, origin):
+    defines = '#EXT-X-DEFINE:NAME="ad",VALUE="//ads.test/"\n#EXT-X-DEFINE:IMPORT="base"\n'
+    text = f"#EXTM3U\n{defines}#EXTINF:2,\n{{$ad}}1.ts\n#EXTINF:2,\n{{$base}}2.ts\n"
+    origin.serve(PLAYLIST, text.encode(), {"Cache-Control": "max-age=60"})
+    field = f"{TOKEN_FIELD}={signer.token()}"
+    for passed, uri in (
+        ("//ads.test/", "//ads.test/2.ts"),
+        ("a/", f"a/2.ts?{field}"),
+        ("a%250A", "{$base}2.ts"),
+    ):
+        answer = await subject.get(f"{PLAYLIST}?{field}&edge-vars=base%3D{passed}")
+        assert answer.body.decode().split()[-3::2] == ["//ads.test/1.ts", uri]
+    assert (await subject.get(PLAYLIST, Cookie=field)).body.decode() == text
+    assert origin.counts[PLAYLIST] == 1
 
 
 class TestServicesOfOneOrigin:

@@ -1,7 +1,9 @@
 """All targets, by name."""
 
-from fuzz import media, name_server, ports, texts, wire
+from fuzz import media, name_server, ports, texts, tokens, wire
 
 TARGETS = {
-    target.name: target for module in (wire, media, texts, ports, name_server) for target in module.TARGETS
+    target.name: target
+    for module in (wire, media, texts, tokens, ports, name_server)
+    for target in module.TARGETS
 }

@@ -35,6 +35,7 @@ PERIOD = """<Period>{}<AdaptationSet bitstreamSwitching="true">
 </AdaptationSet></Period>"""
 MPD = '<?xml version="1.0"?>\n<MPD xmlns="urn:mpeg:dash:schema:mpd:2011" type="{}" maxSegmentDuration="PT2S">{}</MPD>'
 PATCH = '<Patch xmlns="urn:mpeg:dash:schema:mpd-patch:2020"><replace sel="/MPD/PatchLocation[1]">{}</replace></Patch>'
+PICTURES = ("1.jpg#xywh=0,0,16,9", "../thumbnails/2#xywh=0,0,16,9", "/live/thumbnails/3.PNG")
 # Each format has a folder below /live/, and its first playlist there.
 FORMATS = {
     "hls": "main.m3u8",
@@ -44,6 +45,8 @@ FORMATS = {
     "gzip": "main.m3u8",
     "redirected": "main.m3u8",
     "breaks": "main.m3u8",
+    "variables": "main.m3u8",
+    "thumbnails": "seek.vtt",
     "dash": "main.mpd",
     "dash-absolute": "manifest",
     "patched": "main.mpd",
@@ -62,6 +65,10 @@ class Catalogue:
         location = {"Location": f"{root}/live/redirected/session/main.m3u8"}
         origin.serve(f"{root}/live/redirected/main.m3u8", status=302, headers=location)
         self._dash()
+        self._variables("/live/variables/")
+        cues = "".join(f"\n0{n}:00.000 --> 0{n}:59.000\r\n{uri}\r\n" for n, uri in enumerate(PICTURES))
+        self._serve("/live/thumbnails/seek.vtt", f"WEBVTT\n{cues}", {"Content-Type": "text/vtt"})
+        self._media("thumbnails", "/live/thumbnails/", "1.jpg", "2", "3.PNG")
 
     def _serve(self, path, text, headers, *, is_gzip=False):
         body = gzip.compress(text.encode()) if is_gzip else text.encode()
@@ -87,6 +94,19 @@ class Catalogue:
             self._serve(below + file, text, HLS, is_gzip=form == "gzip")
             self._media(form, below, "1.key", "init.mp4", "1.m4s", "2.m4s")
 
+    def _variables(self, folder):
+        def defining(text, *variables):
+            return text.replace(
+                "#EXT-X-", "".join(f"#EXT-X-DEFINE:{one}\n" for one in variables) + "#EXT-X-", 1
+            )
+
+        text = MULTIVARIANT.format(at="{$base}", name="v.m3u8")
+        self._serve(f"{folder}main.m3u8", defining(text, f'NAME="base",VALUE="{self._root}{folder}"'), HLS)
+        for name, at in (("audio", "{$base}audio/"), ("video", "{$own}")):
+            text = defining(MEDIA.format(at=at, more=""), 'IMPORT="base"', 'NAME="own",VALUE="../video/"')
+            self._serve(f"{folder}{name}/v.m3u8", text, HLS)
+            self._media("variables", f"{folder}{name}/", "1.key", "init.mp4", "1.m4s", "2.m4s")
+
     def _dash(self):
         segments = ("init.mp4", "1.m4s", "2.m4s")
         self._serve(
@@ -109,7 +129,7 @@ class Catalogue:
 
 async def play(http, url, headers):
     """Request a URL, and all that it leads to, at every pathway. Return the bodies of the media."""
-    media, seen, urls = set(), set(), [url]
+    media, seen, urls, variables = set(), set(), [url], {}
     while urls:
         url = urls.pop().partition("#")[0]
         if (place := urlsplit(url)[:3]) in seen:
@@ -118,7 +138,7 @@ async def play(http, url, headers):
         async with http.get(URL(url, encoded=True), headers=headers) as response:
             body = await response.read()
             assert response.status in (200, 206), f"{response.status} for {response.url}: {body[:200]}"
-            found = _uris(str(response.url), body)
+            found = _uris(str(response.url), body, variables)
         if found is None:
             media.add(body)
         urls += found or []
@@ -130,10 +150,14 @@ def steering_server(uri):
     return json.loads(b64decode(uri.partition(",")[2]))["RELOAD-URI"] if uri.startswith("data:") else uri
 
 
-def _uris(url, body):
+def _uris(url, body, variables):
     """The URLs in a document; None for media."""
     text = body.decode()
+    if text.startswith("WEBVTT"):
+        return [urljoin(url, uri) for uri in re.findall(r"-->.*\n(\S+)", text)]
     if text.startswith("#EXTM3U"):
+        variables |= re.findall(r'NAME="(\w+)",VALUE="([^"]*)"', text)
+        text = re.sub(r"\{\$(\w+)\}", lambda found: variables[found[1]], text)
         uris = re.findall(r'(?:URI|LIST)="([^"]+)"', text)
         uris = [steering_server(uri) for uri in uris]
         return [urljoin(url, uri) for uri in uris + re.findall(r"(?m)^[^#\s]\S*", text)]

@@ -1,6 +1,7 @@
-"""Four rules that hold for every deployment, tried with real nodes; three of them with seeded random requests.
+"""Five rules that hold for every deployment, tried with real nodes; four of them with seeded random requests.
 
-The tests judge only what viewers and origins receive. LEAK_SEEDS=20 tries more deployments and requests.
+The tests judge only what viewers and origins receive. LEAK_SEEDS=20 tries more deployments and requests,
+and each format of tokens in more layouts.
 """
 
 import os

@@ -1,8 +1,10 @@
 """Deployments in which the folder /paid/ of the origin needs a token, and the ways in which viewers ask them."""
 
+import os
 import posixpath
 import re
 import time
+from itertools import product
 from typing import NamedTuple
 from urllib.parse import quote, unquote
 
@@ -10,8 +12,10 @@ from aiohttp import web
 from yarl import URL
 
 from edge.config import TOKEN_FIELD
-from edge.public.signing.container import claim_for_prefix
+from edge.http.wrapped_tokens import wrap
+from edge.public.signing.container import claim_for_prefix, claim_for_uri
 from http_client import fetch
+from public.signing.logins import LOGINS
 from public.signing.signer import Signer
 
 HOST = "tv.example.com"
@@ -24,6 +28,7 @@ _HOSTED, _PAID = f'hosts = ["{HOST}"]\n', 'paths = ["/paid/"]\nsigning = true\n'
 class Layout(NamedTuple):
     services: dict[str, str]
     required_prefixes: str = ""
+    format: str = ""  # of the tokens, if they are no JWTs
 
 
 LAYOUTS = {
@@ -41,10 +46,16 @@ LAYOUTS = {
         }
     ),
 }
+_OWN_SERVICE = ("other-sites", "hosted-service", "service")
+LAYOUTS |= {
+    f"{name}-{form}": LAYOUTS[name]._replace(format=form)
+    for name, form in (product if "LEAK_SEEDS" in os.environ else zip)(_OWN_SERVICE, LOGINS)
+}
 _HOSTS = (
     *(HOST, HOST, None, None, HOST.upper(), f"{HOST}:80", f"{HOST}."),
     *(f"{HOST}/paid/a", f"{HOST}/free", "img.example.com", "inner.example.com"),
 )
+_ENDS = (";.ts", "%3B.ts", ";%2Fa%2F", "?a=.ts", "?/a/")  # to match wildcards
 _SLASHES = ("%2F", "%2f", "//", "/%2F", ";v=1/", "/./", "/free/../", "/free/..;/", "/free/%2e%2e%2f")
 
 
@@ -53,6 +64,8 @@ class Deployment:
 
     def __init__(self, rng, http, folder):
         self.signer = Signer(folder)
+        self.login = None  # signs in place of `signer`, if the layout has a format
+        self.ends = {}  # by token
         self.nodes = []
         self._rng, self._http, self._folder = rng, http, folder
         self._scopes = []
@@ -63,7 +76,11 @@ class Deployment:
         services = (
             f'[[services]]\nname = "{name}"\n{text}{rules}\n' for name, text in layout.services.items()
         )
-        file.write_text("".join(services).replace("signing = true\n", paid or "signing = true\n") + tables)
+        text = "".join(services).replace("signing = true\n", paid or "signing = true\n")
+        if layout.format:
+            self.login = LOGINS[layout.format](self._folder)
+            text = text.replace("signing = true\n", self.login.rules)
+        file.write_text(text + tables)
         self._scopes = [f"/{at}{name}" for name in layout.services for at in ("@", "@", "%40")]
         return {
             "cache__origin": origin_url.replace(
@@ -80,10 +97,37 @@ class Deployment:
             "admission__enabled": "false",
         }
 
-    def token(self, folder, valid_s=3600, **claims):
-        return self.signer.token(
-            **{"cdniuc": claim_for_prefix(SITE + folder), "exp": int(time.time()) + valid_s, **claims}
-        )
+    def token(self, prefix, valid_s=3600, **claims):
+        return self.token_for(f"{prefix}*", valid_s, **claims)
+
+    def token_for(self, scope, valid_s=3600, **claims):
+        """A token for a path in which * is any text. Only a JWT takes the claim `cdniuc` in place of that."""
+        end = int(time.time()) + valid_s + len(self.ends)  # CloudFront's tokens differ in nothing else
+        if self.login:
+            token = self.login.token(scope, site=SITE, exp=end, sub=claims.get("sub"))
+        else:
+            pattern = "regex:" + re.escape(SITE + scope).replace(r"\*", ".*")
+            token = self.signer.token(
+                **{"cdniuc": pattern if "*" in scope else claim_for_uri(SITE + scope), "exp": end, **claims}
+            )
+        self.ends[token] = end
+        return token
+
+    def forged_token(self):
+        if self.login:
+            return type(self.login)(self._folder).token("/*", site=SITE)
+        return Signer(self._folder, name="other.json").token(cdniuc=claim_for_prefix(f"{SITE}/"))
+
+    def signed(self, target, token):
+        return target + ("&" if "?" in target else "?") + (token if self.login else f"{TOKEN_FIELD}={token}")
+
+    def in_uris(self, token):
+        """A token as nodes write it."""
+        return wrap(self.login.format, token) if self.login else token
+
+    def has_token(self, text, token):
+        """Whether a text has the signature of a token, in any form."""
+        return token.partition("&Key")[0][-30:] in text or self.in_uris(token) in text
 
     def entry(self, path):
         """One of the targets at which players begin."""
@@ -101,15 +145,16 @@ class Deployment:
         if rng.random() < 0.15:
             path = path.removeprefix("/paid")
         scope = rng.choice(self._scopes) if rng.random() < 0.3 else ""
-        return rng.choice(_HOSTS), "/" + "".join(map(spell, (scope + path)[1:]))
+        end = rng.choice(_ENDS) if rng.random() < 0.2 else ""
+        return rng.choice(_HOSTS), "/" + "".join(map(spell, (scope + path)[1:])) + end
 
     def get(self, target, token="", host=HOST, *, as_cookie=False, **fields):
         """Ask any node, and follow redirects to nodes. The node is chosen at once, so that the seed decides."""
         headers = {name.replace("_", "-"): value for name, value in fields.items() if value}
         if token and as_cookie:
-            headers["Cookie"] = f"{TOKEN_FIELD}={token}"
+            headers["Cookie"] = self.login.cookies(token) if self.login else f"{TOKEN_FIELD}={token}"
         elif token:
-            target += f"{'&' if '?' in target else '?'}{TOKEN_FIELD}={token}"
+            target = self.signed(target, token)
         return self._follow(self._rng.choice(self.nodes).url + target, host, headers)
 
     async def _follow(self, url, host, headers):

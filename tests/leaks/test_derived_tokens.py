@@ -13,8 +13,6 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 from edge.config import TOKEN_FIELD
-from edge.http.marks import TOKEN_MARK
-from edge.public.signing.container import claim_for_uri
 from leaks.deployment import HOST, LAYOUTS, SITE, file_at
 from public.signing.signer import Signer
 
@@ -89,7 +87,7 @@ async def test_no_derived_token_wider_than_its_source(deploy, layout, origin, rn
     site = await deploy(tables=cdn_tables(tmp_path, services))
     channel = [
         site.token("/paid/a/", 600),
-        site.token("", 900, cdniuc=r"regex:https?://tv\.example\.com/paid/a/.*"),
+        site.token("/paid/a/", 900, cdniuc=r"regex:https?://tv\.example\.com/paid/a/.*"),
     ]
     sources = [  # with the paths that they allow
         *((token, "/paid/a/*") for token in channel),
@@ -97,8 +95,11 @@ async def test_no_derived_token_wider_than_its_source(deploy, layout, origin, rn
         (site.token("/paid/", 10**6), "/paid/*"),
         (site.token("/paid/", -600), ""),
         (site.token("/paid/a/main"), "/paid/a/main*"),
-        (site.token("", cdniuc=claim_for_uri(f"{SITE}/paid/a/main.m3u8")), "/paid/a/main.m3u8"),
-        (site.token("", cdniuc=r"regex:http://tv\.example\.com/paid/a/[a-z]*\.m3u8"), "/paid/a/*.m3u8"),
+        (site.token_for("/paid/a/main.m3u8"), "/paid/a/main.m3u8"),
+        (
+            site.token_for("/paid/a/*.m3u8", cdniuc=r"regex:http://tv\.example\.com/paid/a/[a-z]*\.m3u8"),
+            "/paid/a/*.m3u8",
+        ),
     ]
     for number in range(300):
         host, path = HOST, f"{rng.choice(FOLDERS)}main.m3u8"
@@ -112,8 +113,8 @@ async def test_no_derived_token_wider_than_its_source(deploy, layout, origin, rn
         if (url := answer.headers.get("Location", "")).startswith(CDN):
             _, patterns, expires = read_token(url)
             assert opened_by(patterns) <= opened_by([allowed]), (host, path, allowed, patterns)
-            assert not opened_by(patterns) or expires <= claims_of(token)["exp"], (host, path)
-            assert not token or token not in url
+            assert not opened_by(patterns) or expires <= site.ends[token], (host, path)
+            assert not (token and site.has_token(url, token))
 
     kinds = set()
     for number in range(30):  # those who may use the CDNs still do
@@ -153,11 +154,12 @@ def segment_urls(element, bases, media=None):
 async def test_token_in_an_mpd_reaches_no_other_host(deploy, origin, rng):
     site = await deploy(tables=f'[[cdns]]\nname = "backup"\nurl = "{CDN}"\n')
     own = (SITE, *(node.url for node in site.nodes))
+    token = site.token("/paid/")
     for number in range(60):
         path, mpd = f"/paid/{number}.mpd", random_mpd(rng)
         origin.serve(path, mpd.encode())
-        answer = await site.get(site.entry(path), site.token("/paid/"))
+        answer = await site.get(site.entry(path), token)
         for url in segment_urls(ElementTree.fromstring(answer.body), [SITE + path]):
-            has_token = TOKEN_FIELD in url or TOKEN_MARK in url
+            has_token = site.has_token(url, token)
             assert url.startswith(own) or not has_token, mpd
             assert "ads.test" in mpd or has_token, mpd

@@ -19,6 +19,7 @@ from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_prefix
 from leaks.catalogue import FORMATS, Catalogue, play
 from leaks.deployment import HOST
+from public.signing.logins import LOGINS
 from public.signing.signer import Signer
 
 RULES = {
@@ -28,6 +29,7 @@ RULES = {
     "paid": 'allow = ["127.0.0.0/8", "203.0.113.7"]\ncors_sites = ["https://page.example"]\n',
     "forward": 'forward_headers = ["Origin", "X-Playback-Session-Id"]\n',
 }
+SERVICE_FORMATS = {"hosts": "cloudfront", "follow": "cat", "paid": "akamai"}  # by rule; others have JWTs
 PROXIES = {"no proxy": None, "proxy": "", "prefix": "/cdn"}
 PLAYERS = {  # their header fields, and whether they keep cookies
     "browser": ({"Origin": "https://page.example"}, False),
@@ -71,12 +73,12 @@ class Loopback(aiohttp.abc.AbstractResolver):
         pass
 
 
-def settings_for(folder, signer, signing, rule):
+def settings_for(folder, signer, login, signing, rule):
     settings = {"signing__keys_file": str(signer.file)} if signing != "unsigned" else {}
     if signing == "signed prefix":
         settings["signing__required_prefixes"] = "/live/"
     if RULES[rule] is not None or signing == "signed service":
-        own = "signing = true\n" if signing == "signed service" else ""
+        own = (login.rules if login else "signing = true\n") if signing == "signed service" else ""
         (folder / "services.toml").write_text(f'[[services]]\nname = "tv"\n{RULES[rule] or ""}{own}')
         settings["cache__services_file"] = str(folder / "services.toml")
     if rule == "paid":
@@ -99,7 +101,9 @@ async def test_a_player_that_follows_its_uris_gets_every_byte(
     backend, signing, steering, rule, proxy, address, origin, running, http, tmp_path
 ):
     catalogue, signer = Catalogue(origin, "/out" if rule == "hosts" else ""), Signer(tmp_path)
-    settings = settings_for(tmp_path, signer, signing, rule) | {
+    form = SERVICE_FORMATS.get(rule) if signing == "signed service" else None
+    login = form and LOGINS[form](tmp_path)
+    settings = settings_for(tmp_path, signer, login, signing, rule) | {
         "cache__origin": origin.url,
         "steering__enabled": str(steering == "steered").lower(),
         "routing__trusted_proxies": "127.0.0.1",
@@ -126,7 +130,9 @@ async def test_a_player_that_follows_its_uris_gets_every_byte(
         for form, player, entry in all_pairs(FORMATS, PLAYERS, ENTRIES):
             path, (headers, keeps_cookies) = f"/live/{form}/{FORMATS[form]}", PLAYERS[player]
             url = site + entry.format(path=path, quoted=quote(path))
-            if signing != "unsigned":
+            if login:
+                url += login.token(f"{prefix or ''}/live/{form}/*", site=site.removesuffix(prefix or ""))
+            elif signing != "unsigned":
                 url += f"{TOKEN_FIELD}={signer.token(cdniuc=claim_for_prefix(f'{site}/live/{form}/'))}"
             jar = aiohttp.CookieJar(unsafe=True) if keeps_cookies else aiohttp.DummyCookieJar()
             async with aiohttp.ClientSession(

@@ -60,7 +60,9 @@ async def test_no_byte_cookie_or_token_of_one_viewer_at_another(deploy, origin, 
             for viewer, answer in zip(viewers, answers, strict=True):
                 received = f"{answer.headers} {answer.body.decode()}"
                 assert viewers_in(received) == (set() if is_shared else {viewer}), (path, answer.status)
-                assert {other for other in VIEWERS if tokens[other] in received} <= {viewer}, path
+                assert {other for other in VIEWERS if site.has_token(received, tokens[other])} <= {viewer}, (
+                    path
+                )
                 assert not is_shared or "1.ts" in received
 
     objects = [(kind, name) for kind in KINDS for name in NAMES]

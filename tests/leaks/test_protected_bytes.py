@@ -5,9 +5,7 @@ import re
 import pytest
 from aiohttp import web
 
-from edge.public.signing.container import claim_for_prefix
-from leaks.deployment import FILM_BYTES, LAYOUTS, SITE, file_at, respond_with_range
-from public.signing.signer import Signer
+from leaks.deployment import FILM_BYTES, LAYOUTS, file_at, respond_with_range
 from wait import until
 
 FILES = [
@@ -31,20 +29,25 @@ def files_in(answer):
     return set(re.findall(r"<(/\w+/[\w./]+)>", answer.body.decode()))
 
 
-async def test_no_protected_byte_without_a_valid_token(deploy, origin, rng, tmp_path):
+async def test_no_protected_byte_without_a_valid_token(deploy, origin, rng):
     origin.otherwise = serve_file
     site = await deploy()
     subscriber = site.token("/paid/")
-    tokens = {  # with the folders that they pay for
+    tokens = {  # with the paths that they pay for
         "none": ("", ()),
         "expired": (site.token("/paid/", -600), ()),
-        "forged": (Signer(tmp_path, name="other.json").token(cdniuc=claim_for_prefix(f"{SITE}/")), ()),
+        "forged": (site.forged_token(), ()),
         "free folder": (site.token("/free/"), ()),
-        "no subfolders": (site.token("", cdniuc=r"regex:http://tv\.example\.com/paid/[^/]*"), ()),
+        "no subfolders": (site.token_for("/paid/", cdniuc=r"regex:http://tv\.example\.com/paid/[^/]*"), ()),
         "revoked": (site.token("/paid/", sub="thief"), ()),
         "one channel": (site.token("/paid/a/"), ("/paid/a/",)),
+        "wildcard": (site.token("/*/a/"), ("/paid/a/",)),
+        "segments": (site.token_for("/paid/*.ts"), ("/paid/a/1.ts", "/paid/b/1.ts")),
+        "one file": (site.token_for("/paid/a/1.ts"), ("/paid/a/1.ts",)),
     }
-    await site.nodes[0].node.revoker.order({"subscribers": ["thief"]})
+    await site.nodes[0].node.revoker.order(
+        {"tokens": [tokens["revoked"][0]]} if site.login else {"subscribers": ["thief"]}
+    )
     await until(lambda: all(one.node.gossip.purges.confirmed for one in site.nodes))
     for _ in range(120):
         name = rng.choice(FILES)
@@ -58,7 +61,7 @@ async def test_no_protected_byte_without_a_valid_token(deploy, origin, rng, tmp_
         await site.get(
             target, subscriber + rng.choice(["", "="]), host, **fields
         )  # caches remember this answer
-        for kind in ("none", *rng.sample(sorted(tokens), 2)):
+        for kind in ("none", *rng.sample(sorted(tokens), 3)):
             token, paid_for = tokens[kind]
             answer = await site.get(target, token, host, **fields)
             assert answer.status < 500, (host, target)

@@ -12,6 +12,7 @@ from cache.fake_origin import PLAYLIST, SEGMENT
 from cache.large_files import FILM, MIB, LargeFile
 from conformance.paid import write_services
 from edge.config import TOKEN_FIELD
+from edge.config.signing import KeysFile
 from edge.nginx import access_log
 from edge.nginx.config import render
 from needs import needs
@@ -152,7 +153,7 @@ async def test_no_token_reaches_the_log_that_nginx_writes(origin, http, running,
     next_object = f'bl=1,nor="8.m4s?{TOKEN_FIELD}={token}",sid="s-1"'
     async with started(site, running) as node:
         guard = node.serving.signing
-        sealed = guard.seals.seal(token, guard.verifiers.of("").verify(token), "", "/live/")
+        sealed = guard.seals.seal(token, guard.verifiers.of(KeysFile()).verify(token), "", "/live/")
         requests = [
             (f"{SEGMENT};{TOKEN_FIELD}={token}", {}),
             (f"/live%3B{TOKEN_FIELD}={token}/7.m4s", {}),

@@ -10,6 +10,7 @@ import pytest
 
 from cache.fake_origin import ENDED_PLAYLIST, SEGMENT
 from edge.config import TOKEN_FIELD
+from edge.config.signing import KeysFile
 from edge.nginx import revoked
 from edge.public.signing.container import claim_for_prefix
 from edge.state.revocations import subscriber_id
@@ -108,7 +109,7 @@ async def test_it_ends_with_the_original(site, signer):
     assert int(path.split(".")[3]) < ends + site.node.config.signing.leeway_s
     assert (await site.get(path)).status == 200
     guard, expired = site.node.serving.signing, signer.token(exp=int(time.time()) - 60)
-    grant = guard.verifiers.of("").verify(signer.token())
+    grant = guard.verifiers.of(KeysFile()).verify(signer.token())
     old = type(grant)(
         grant.container, 0, time.time() - 55, time.time() - 60, key=grant.key, holder=grant.holder
     )

@@ -50,10 +50,12 @@ def file(mock_cdn, tmp_path):
     """A services file whose CDN is the mock."""
     (tmp_path / "token").write_text("secret\n")
 
-    def write(fields):
+    def write(fields, covers=("queries", "prefixes", "tags")):
         path, url = tmp_path / "services.toml", str(mock_cdn.server.make_url("")).rstrip("/")
         text = f'{SERVICES}[[cdns]]\nname = "backup"\nurl = "https://cdn.example.com/edge"\npurge_url = "{url}"\n'
-        path.write_text(f'{text}purge_token_file = "{tmp_path}/token"\n{fields}\n')
+        path.write_text(
+            f'{text}purge_token_file = "{tmp_path}/token"\npurge_covers = {list(covers)}\n{fields}\n'
+        )
         return str(path)
 
     return write
@@ -109,6 +111,26 @@ async def test_command_reports_the_outcome_at_the_cdn(running, mock_cdn, file, h
         'edge_cdn_purges_total{cdn="backup",outcome="dropped"} 0.0',
         'edge_cdn_purges_pending{cdn="backup"} 1.0',
     } <= await metric_lines(http, pune)
+
+
+@pytest.mark.parametrize(
+    ("kind", "status", "option", "left"),
+    [
+        ("http", 404, "--prefix=/a/", "it may have taken * for a file name"),
+        ("http", 200, "--url=/a", "copies with a query may be left"),
+        ("fastly", 200, "--url=/a", "copies with a query may be left"),
+        ("fastly", 200, "--tag=a", "objects with only a Cache-Tag are left"),
+    ],
+)
+async def test_purge_that_can_have_left_objects_is_not_done(
+    running, mock_cdn, file, kind, status, option, left
+):
+    path = file(f'purge = "{kind}"' + '\nfastly_service = "S1"' * (kind == "fastly"), covers=())
+    pune = await running.start("pune", cache__services_file=path)
+    mock_cdn.statuses = [status]
+    line = f"CDN backup: perhaps purged only in part (status {status}; {left}; see purge_covers)"
+    assert await edge_purge(pune, option) == (1, line)
+    assert await edge_purge(pune, "--url=/a?b=1") == (0, "CDN backup: purged")
 
 
 async def test_purge_fails_in_the_end_and_does_not_hold_up_others(running, mock_cdn, file, monkeypatch):

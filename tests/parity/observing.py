@@ -15,6 +15,7 @@ from yarl import URL
 from cache.large_files import LargeFile
 from conformance.paid import paid_settings
 from edge.app import Node
+from edge.config.signing import KeysFile
 from edge.public.request_log import cache_result
 from edge.public.signing.container import claim_for_prefix
 from edge.state.viewers import Viewers
@@ -152,7 +153,9 @@ class Observer:
         guard, service = self.pune.serving.signing, row.folder.split("/")[1]
 
         def seal(token):
-            return str(guard.seals.seal(token, guard.verifiers.of("").verify(token), service, row.folder))
+            return str(
+                guard.seals.seal(token, guard.verifiers.of(KeysFile()).verify(token), service, row.folder)
+            )
 
         return self._tokens | {
             "sealed": seal(self._tokens["good"]),

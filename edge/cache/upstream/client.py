@@ -247,6 +247,8 @@ def _may_stream(response: aiohttp.ClientResponse, fetch: Fetch, size_max: int) -
     size = response.content_length
     if response.status not in (200, 206) or is_playlist(fetch.key.path, response.headers):
         return False
+    if fetch.key.path.endswith((".vtt", ".webvtt")) and (size or 0) <= min(size_max, LARGE_BYTES):
+        return False  # it may name pictures
     if _is_gzip(response.headers) and fetch.key.kind not in MEDIA and (size or 0) <= size_max:
         return False  # it may be a playlist
     if fetch.key.kind in MEDIA and response.content_type == "text/html" and (size or 0) <= _PAGE_MAX_BYTES:

@@ -13,6 +13,7 @@ import msgspec
 
 from edge.config import Config
 from edge.config.protection import Protection
+from edge.config.signing import KeysFile
 from edge.decide.routing import Place
 from edge.decide.sites import Sites
 from edge.http.response import Vary
@@ -58,12 +59,13 @@ class State:
     version: int
     workers: int  # how many there are
     protection: Protection
-    keys: Mapping[str, bytes]  # `Verifiers.contents`
+    keys: Mapping[KeysFile, bytes]  # `Verifiers.contents`
     ring: KeyRing
     node_urls: Mapping[str, set[str]]
     sites: Sites
     has_revocations: bool  # all that the node had missed have their files; until then, requests wait
     is_volume_full: bool
+    clock_error_s: int = 0  # see `clock_error_s` of the gossip node
 
 
 @dataclass(frozen=True, slots=True)

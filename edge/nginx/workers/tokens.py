@@ -21,7 +21,9 @@ class WorkerTokens:
     def __init__(self, setup: Setup, state: State, services: ServiceIndex) -> None:
         config, self._state, self._services = setup.config, state, services
         viewers = config.node.capacity // state.workers
-        self._verifiers = Verifiers(config.signing, time.time, viewers, reads_files=False)
+        self._verifiers = Verifiers(
+            config.signing, lambda: time.time() - self._state.clock_error_s, viewers, reads_files=False
+        )
         uris = SignedUris(
             config.signing, config.public.scheme, setup.public_url, lambda: self._state.node_urls, services
         )

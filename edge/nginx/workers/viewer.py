@@ -15,6 +15,7 @@ from edge.http.services import ServiceIndex
 from edge.http.variants import preferred_languages
 from edge.nginx.protocol import CACHE_FILL
 from edge.nginx.workers.node_client import HEAD_END, Reply
+from edge.playlists.variables import passed_values
 from edge.public.compression import choose_encoding, compressed
 from edge.public.geo import Locator
 from edge.public.redirects import (
@@ -118,12 +119,17 @@ class Viewer:
             return None
         if not sharing.has_token:
             return head + body
-        if not (self.token and (jwt := self.token.for_uris(request))):
+        if not (token := self.token):
             return None
-        if (for_path := f"{placeholder}-path".encode()) in head + body:
-            sealed = self.token.for_path(request).encode()
-            head, body = head.replace(for_path, sealed), body.replace(for_path, sealed)
-        head, body = (part.replace(placeholder.encode(), jwt.encode()) for part in (head, body))
+        for end, write in (
+            ("-path", token.for_path),
+            ("-segments", token.for_segments),
+            ("", token.for_uris),
+        ):
+            if (mark := f"{placeholder}{end}".encode()) in head or mark in body:
+                if not (own := write(request).encode()):
+                    return None
+                head, body = head.replace(mark, own), body.replace(mark, own)
         if not body:
             return head
         if smaller := await compressed(
@@ -136,10 +142,13 @@ class Viewer:
         """What `Editor` asks of a token."""
         token, request = self.token, self.request
         assert token
-        is_written = token.for_uris(request) != ""
-        if request.key.kind in MEDIA and not request.has_path_token:
-            return is_written, token.has_cookie_for_segments(request)
-        return is_written, token.has_cookie_for_segments(request), token.folder_for_path(request)
+        kind = (
+            token.for_uris(request) != "",
+            token.for_segments(request) != "",
+            passed_values(request.query),
+        )
+        is_media = request.key.kind in MEDIA and not request.has_path_token
+        return kind if is_media else (*kind, token.folder_for_path(request))
 
     def _route_query(self) -> Hashable:
         with suppress(BadRouteRequestError):

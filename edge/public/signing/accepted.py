@@ -4,11 +4,13 @@ import re
 from typing import NamedTuple
 
 from edge.config import TOKEN_FIELD
+from edge.config.signing import RFC_9246
 from edge.http.keys import Kind
 from edge.http.request import Request
 from edge.http.response import Response
+from edge.http.tokens import token_in_uri
 from edge.public.signing.seals import Seals
-from edge.public.signing.token import Grant, has_compact_form
+from edge.public.signing.token import TOKEN_MAX, Grant, has_compact_form
 from edge.public.signing.verifier import TokenVerifier
 
 _COOKIE_PATH = re.compile(r"/[A-Za-z0-9/._~!$&'()*+:@%=-]*")
@@ -37,6 +39,16 @@ class AcceptedToken(NamedTuple):
         if not has_compact_form(token):
             return ""
         return request.relay.placeholder if request.relay else token
+
+    def for_segments(self, request: Request) -> str:
+        """As `for_uris`, for a media playlist. Players stop if a segment's URI changes (RFC 8216 §6.3.4).
+
+        So this is always the token in the playlist's own URI, also after a cookie has replaced it.
+        """
+        token = self.token if self.in_uri else token_in_uri(request)
+        if len(token) > TOKEN_MAX or not has_compact_form(token):
+            return ""
+        return f"{request.relay.placeholder}-segments" if request.relay else token
 
     def for_path(self, request: Request) -> str:
         """The token to write into paths, after the folder that `folder_for_path` gives."""
@@ -67,13 +79,6 @@ class AcceptedToken(NamedTuple):
                 break
         return widest
 
-    def has_cookie_for_segments(self, request: Request) -> bool:
-        """Whether a player shows that it keeps cookies and sends them here. Then it can share media playlists."""
-        headers = request.headers
-        return f"{TOKEN_FIELD}=" in headers.get("Cookie", "") and not (
-            headers.get("Origin") or request.is_routed
-        )
-
     def add_cookie(self, request: Request, response: Response) -> None:
         """Return a renewed token, or else that of a playlist's query, as a cookie."""
         is_playlist = self.in_uri and not request.has_path_token and request.key.kind is Kind.PLAYLIST
@@ -100,7 +105,7 @@ class AcceptedToken(NamedTuple):
 
     def _attributes(self, path: str, lifetime_s: float, scheme: str) -> str:
         age_s, path = int(min(lifetime_s, _COOKIE_MAX_S)), self.prefix + path
-        if age_s <= 0 or not _COOKIE_PATH.fullmatch(path):
+        if age_s <= 0 or self.verifier.file.format != RFC_9246 or not _COOKIE_PATH.fullmatch(path):
             return ""
         is_secure = scheme == "https" or self.verifier.config.authority.startswith("https:")
         site = "Secure; SameSite=None" if is_secure else "SameSite=Lax"

@@ -24,6 +24,9 @@ _CLASS = re.compile(r"\[(\^?)(\]?[^\[\]\\]*)\]")
 _SPECIAL = frozenset("()|*+?{}^$[]")
 _PLAIN = re.compile(r"[^()|*+?{}^$\[\].\\]|\\[^A-Za-z0-9]")
 _ESCAPED = re.compile(r"\\(.)")
+_ESCAPED_SLASH = re.compile("%2[Ff]")
+_PARAMETERS = (re.compile(";[^/]*"), "")
+_LENIENT = (_PARAMETERS, (_ESCAPED_SLASH, "/"), _PARAMETERS, (re.compile("(?<![:/])//+"), "/"))
 _AUTHORITY = re.compile(r"https?://[^/]+(?=/)")
 
 
@@ -39,9 +42,19 @@ class Container:
     pattern: re.Pattern[str] | None = None
     digest: str = ""
     is_open_ended: bool = False  # whether anything may follow a match of the pattern
+    with_query: re.Pattern[str] | None = None  # the pattern for a URI, a line break and a query
 
-    def allows(self, uri: str) -> bool:
-        """Whether it contains a percent-encoded URI."""
+    def allows(self, uri: str, query: str = "") -> bool:
+        """Whether it contains a percent-encoded URI, alone or with a query, however the origin reads its path."""
+        uris = readings(uri, self.pattern.pattern) if self.pattern else {uri}
+        if all(map(self.matches, uris)):
+            return True
+        if query and self.with_query and len(uri) + len(query) < URI_MAX:
+            return all(self.with_query.fullmatch(f"{one}\n{query}") for one in uris)
+        return query != "" and self.matches(f"{uri}?{query}")
+
+    def matches(self, uri: str) -> bool:
+        """Whether it contains exactly this text."""
         if self.prefix is not None:
             return uri.startswith(self.prefix)
         if len(uri) > URI_MAX:
@@ -58,7 +71,24 @@ class Container:
 
     def covers(self, folder: str) -> bool:
         """Whether it contains all URIs that start with `folder`; false if that is not certain."""
-        return (self.prefix is not None or self.is_open_ended) and self.allows(folder)
+        return self.has_open_end and self.allows(folder)
+
+    @property
+    def has_open_end(self) -> bool:
+        """Whether anything may follow a text that it contains."""
+        return self.prefix is not None or self.is_open_ended
+
+
+def readings(uri: str, pattern: str = "") -> set[str]:
+    """A URI without query, as origins may read it. `/a%2F7.ts` must not match `/[^/]*`, nor `/7.ts;.jpg` `.*jpg`.
+
+    Path parameters and double slashes stay if the signer's own `pattern` has some.
+    """
+    uris = {uri}
+    for spelling, meaning in _LENIENT:
+        if spelling is _ESCAPED_SLASH or not spelling.search(pattern):
+            uris |= {spelling.sub(meaning, one) for one in uris}
+    return uris
 
 
 def uri_digest(uri: str) -> str:
@@ -92,7 +122,11 @@ def parse_container(text: str) -> Container:
     translator = _Translator(expression)
     translated = translator.translate()
     try:
-        return Container(pattern=re.compile(translated, re.ASCII), is_open_ended=translator.is_open_ended)
+        return Container(
+            pattern=re.compile(translated, re.ASCII),
+            is_open_ended=translator.is_open_ended,
+            with_query=translator.with_query(),
+        )
     except re.error as error:
         raise ContainerError(f"is not a valid expression: {error}") from None
 
@@ -155,6 +189,18 @@ class _Translator:
         if self._bits > _BITS_MAX:
             raise ContainerError("could take too long: it has too many repetitions and alternatives")
         return "".join(self._parts)
+
+    def with_query(self) -> re.Pattern[str]:
+        """The translated expression, in which no wildcard matches the start of a query: `/7.ts?.jpg` is no picture."""
+        parts = ["[?\n]" if one == r"\?" else one for one in self._parts]
+        for at, one in enumerate(self._parts):
+            if one.startswith("[^"):
+                parts[at] = f"(?:(?!\n){one})"
+            elif one.startswith("[") and "?" in one:
+                parts[at] = f"(?:\n|{one})"
+        # One such as `.*user=7` has only a wildcard before its field.
+        needs_wildcard = "=" in parts and r"\?" not in self._parts
+        return re.compile("".join(parts), re.ASCII | (re.DOTALL if needs_wildcard else 0))
 
     def _next(self) -> None:
         character = self._source[self._position]

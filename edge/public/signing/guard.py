@@ -8,14 +8,18 @@ import re
 from collections.abc import Callable, Sequence
 from collections.abc import Container as Contains
 from functools import lru_cache
+from itertools import islice
 from typing import NamedTuple
 
 from edge.config import TOKEN_FIELD
 from edge.config.cdns import Cdn
 from edge.config.protection import Protection
 from edge.config.services import Service
+from edge.config.signing import RFC_9246
 from edge.http.request import Request
 from edge.http.response import Response, text_response
+from edge.http.tokens import tokens_of
+from edge.http.wrapped_tokens import without_token_fields
 from edge.public.signing.accepted import AcceptedToken, folder_of
 from edge.public.signing.container import Container
 from edge.public.signing.seals import Seals
@@ -26,9 +30,9 @@ from edge.state.bounded import BoundedDict
 from edge.state.revocations import Holder
 from edge.wire.keys import KeyRing
 
-_TOKEN = f"{TOKEN_FIELD}="
-_NOT_SIGNED = re.compile(rf"(?:^|&)(?:{TOKEN_FIELD}|CMCD|edge-moved|edge-shard|_HLS_\w+|_DASH_\w+)=[^&]*")
+_NOT_SIGNED = re.compile(rf"(?:^|&)(?:{TOKEN_FIELD}|CMCD|edge-(?:moved|shard|vars)|_HLS_\w+|_DASH_\w+)=[^&]*")
 _REMEMBERED_PATHS = 4096
+_SIGNED_URIS_MAX = 8  # each costs a check of the signature
 
 
 class Rule(NamedTuple):
@@ -36,12 +40,15 @@ class Rule(NamedTuple):
 
     verifier: TokenVerifier
     service: Service | None
+    # It leads to objects of another service, whose tokens may name no host. Their paths could mean others here.
+    is_closed: bool
 
 
 class _ForFolder(NamedTuple):
     """A token that is valid for a whole folder."""
 
     accepted: AcceptedToken
+    rule: Rule
     until: float  # seconds since 1970
     generation: int  # of the verifier's keys
 
@@ -88,7 +95,10 @@ class TokenGuard:
             return None
         if request.marks and (sealed := self._sealed(request, rule)):
             return sealed
-        tokens, generation = _tokens(request), rule.verifier.generation  # the keys may change meanwhile
+        tokens, generation = (
+            tokens_of(request, rule.service),
+            rule.verifier.generation,
+        )  # the keys may change meanwhile
         key = (
             tokens[0] or tokens[-1],
             bool(tokens[0]),
@@ -99,7 +109,7 @@ class TokenGuard:
         known, now = self._folders.get(key), rule.verifier.wall()
         if (
             known
-            and known.accepted.verifier is rule.verifier
+            and known.rule == rule
             and known.generation == generation
             and now < known.until
             and not self._is_revoked(known.accepted.grant.holder)
@@ -111,14 +121,14 @@ class TokenGuard:
             return self._refuse(error)
         if accepted.token == key[0] and "%" not in request.path and accepted.covers_folder:
             until = now + rule.verifier.unchanged_for_s(accepted.grant)
-            self._folders.put(key, _ForFolder(accepted, until, generation))
+            self._folders.put(key, _ForFolder(accepted, rule, until, generation))
         return accepted
 
     def allows(self, request: Request, path: str) -> bool:
         """Whether a viewer may get a normal path inside the cluster."""
         try:
             if rule := self.rule(path):
-                self.accept(request, _tokens(request), path, request.query, rule)
+                self.accept(request, tokens_of(request, rule.service), path, request.query, rule)
         except TokenError:
             return False
         return True
@@ -134,7 +144,7 @@ class TokenGuard:
             if (rule := self.rule(prefix)) is None:
                 continue
             try:
-                accepted = self.accept(request, _tokens(request), prefix, request.query, rule)
+                accepted = self.accept(request, tokens_of(request, rule.service), prefix, request.query, rule)
             except TokenError:
                 return 0.0
             grant = accepted.grant
@@ -152,10 +162,11 @@ class TokenGuard:
         Raises:
             TokenError: none is valid for the raw path inside the cluster and the query.
         """
-        refused = None
+        refused, query = None, without_token_fields(rule.service, query) if rule.service else query
+        query = _NOT_SIGNED.sub("", query).lstrip("&")
         for number, token in enumerate(tokens):
             try:
-                grant = rule.verifier.verify(token)
+                grant = self._verify(request, token, path, query, rule)
                 if self._is_revoked(grant.holder):
                     raise TokenError("revoked", grant.holder)
                 uri = self._allowed_uri(request, grant, path, query, rule)
@@ -193,7 +204,27 @@ class TokenGuard:
         """What a raw path inside the cluster needs; None: no token."""
         if (found := self.protection.requirement(path)) is None:
             return None
-        return Rule(self.verifiers.of(found.keys_file), self.protection.table.of_path(path))
+        service, file = self.protection.table.of_path(path), found.service.keys_file
+        return Rule(self.verifiers.of(file), service, file.format != RFC_9246 and service != found.service)
+
+    def _verify(self, request: Request, token: str, path: str, query: str, rule: Rule) -> Grant:
+        """What a token grants, also one that signs its URI without containing it.
+
+        Raises:
+            TokenError: it is invalid.
+        """
+        try:
+            return rule.verifier.verify(token)
+        except TokenError as error:
+            if error.reason != "uri":
+                raise
+        for uri in islice(self._uris.find(Container(), request, path, rule.service), _SIGNED_URIS_MAX):
+            try:
+                return rule.verifier.verify(token, f"{uri}?{query}" if query else uri)
+            except TokenError as error:
+                if error.reason != "signature":
+                    raise
+        raise TokenError("signature")
 
     def _allowed_uri(self, request: Request, grant: Grant, path: str, query: str, rule: Rule) -> str:
         """The URI of a request, without query, that a token allows.
@@ -201,33 +232,7 @@ class TokenGuard:
         Raises:
             TokenError: it allows none.
         """
-        for uri in self._uris.find(grant.container, request, path, rule.service):
-            if _allows(grant.container, uri):
-                return uri
-            if (rest := _NOT_SIGNED.sub("", query).lstrip("&")) and _allows(grant.container, uri, f"?{rest}"):
+        for uri in () if rule.is_closed else self._uris.find(grant.container, request, path, rule.service):
+            if grant.container.allows(uri, query):
                 return uri
         raise TokenError("uri", grant.holder)
-
-
-def _allows(container: Container, uri: str, query: str = "") -> bool:
-    """Whether a token allows a URI. To most origins %2F is a slash, so it must not match a pattern such as `[^/]*`."""
-    decoded = uri.replace("%2F", "/").replace("%2f", "/") if container.pattern else uri
-    return container.allows(uri + query) and (decoded == uri or container.allows(decoded + query))
-
-
-def _tokens(request: Request) -> tuple[str, ...]:
-    """The tokens in the path or else the query, and in a cookie, in this order; empty ones are missing."""
-    marks, cookie = request.marks, request.headers.get("Cookie")
-    in_uri = marks.token.jwt if marks and marks.token else _find_token(request.query, "&")
-    return (in_uri, _find_token(cookie, ";").strip('"')) if cookie else (in_uri,)
-
-
-def _find_token(text: str, separator: str) -> str:
-    """The token in a query or a Cookie header. A regular expression would take most of the time of a cache hit."""
-    at = text.find(_TOKEN)
-    while at > 0 and text[at - 1] not in (separator, " "):
-        at = text.find(_TOKEN, at + 1)
-    if at < 0:
-        return ""
-    end = text.find(separator, at)
-    return text[at + len(_TOKEN) : end if end >= 0 else None]

@@ -44,13 +44,14 @@ class Key(NamedTuple):
     algorithm: str
     verify_key: Any
     sign_key: Any  # None if the file has only the public key
+    salt: str = ""  # only Akamai's keys have one
 
     @property
     def material(self) -> bytes:
         """The bytes of `verify_key`, which are the same in every file that has the key."""
         key = self.verify_key
         return (
-            key
+            key + self.salt.encode()
             if isinstance(key, bytes)
             else key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
         )
@@ -89,7 +90,9 @@ def read_keys_file(path: str, field: str) -> bytes:
     try:
         return pathlib.Path(path).read_bytes()
     except OSError as error:
-        raise ConfigError(field, f"{path} cannot be read: {error.strerror}", "name a JWKS file") from None
+        raise ConfigError(
+            field, f"{path} cannot be read: {error.strerror}", "name a file with keys"
+        ) from None
 
 
 def parse_keys(content: bytes, path: str, field: str) -> tuple[Key, ...]:

@@ -18,6 +18,7 @@ from typing import NamedTuple
 from urllib.parse import unquote_to_bytes
 
 from edge.config.protection import Protection
+from edge.config.signing import RFC_9246
 from edge.http.marks import SEALED, PathToken
 from edge.public.signing.keys import Key
 from edge.public.signing.token import Grant
@@ -80,12 +81,17 @@ class Seals:
     def _derive(self, protection: Protection, ring: KeyRing) -> Iterator[Secret]:
         config = self._verifiers.config
         for name, rules in protection.rules.items():
-            verifiers = {self._verifiers.of(one.keys_file) for one in rules.values() if one}
+            verifiers = {self._verifiers.of(one.service.keys_file) for one in rules.values() if one}
             if len(verifiers) != 1:  # a folder could contain paths that need other keys
                 continue
             service = protection.table.named(name)
             purpose = repr(("edge seal", name, service and service.hosts, config.issuers, config.audience))
-            for key in verifiers.pop().keys:
+            verifier = verifiers.pop()
+            if verifier.file.format != RFC_9246:
+                if any(one.service != service for one in rules.values() if one):  # see `Rule.is_closed`
+                    continue
+                purpose += verifier.file.format
+            for key in verifier.keys:
                 for source in _secret_sources(key, ring):
                     digest = hmac.digest(source, purpose.encode() + key.material, "sha256").hex()
                     yield Secret(digest[:16], digest[16:], name, key.material)

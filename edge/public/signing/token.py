@@ -4,10 +4,12 @@ A token with an unsupported restriction is refused: `cdniip` (the viewer's addre
 which cannot play a stream), and unknown claims that `cdnicrit` lists.
 """
 
+import base64
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 from jwt import PyJWS
@@ -15,6 +17,7 @@ from jwt.exceptions import InvalidSignatureError, PyJWTError
 from msgspec import Meta, Struct
 
 from edge.config import SigningConfig
+from edge.public.signing.conditions import Conditions
 from edge.public.signing.container import Container, ContainerError, parse_container
 from edge.public.signing.keys import Key
 from edge.state.revocations import Holder, Id, subscriber_id, token_id
@@ -22,7 +25,7 @@ from edge.state.revocations import Holder, Id, subscriber_id, token_id
 TOKEN_MAX = 3072  # characters; cookies end at 4,096 bytes (RFC 6265 §6.1)
 REASONS = {
     "missing": "is missing",
-    "malformed": "is not a signed JWT",
+    "malformed": "does not have the format that this path needs",
     "key": "uses an unknown key",
     "signature": "has an invalid signature",
     "claim": "lacks a claim, or has an unsupported one",
@@ -39,7 +42,9 @@ _SUPPORTED = frozenset(
 )
 RENEW_BY_COOKIE = 1  # value of `cdnistt`: viewers get renewed tokens as cookies
 _COMPACT = re.compile(r"[\w-]+\.[\w-]+\.[\w-]+", re.ASCII)
-_FOREVER = 2.0**53
+# A lookahead, so that matches can overlap: in a URL, the text before a JWT may also begin with "ey".
+_IN_TEXT = re.compile(r"(?<![\w-])(?=(ey[\w-]++=*+\.(ey[\w-]++)=*+\.))", re.ASCII)
+FOREVER = 2.0**53
 _jws = PyJWS(algorithms=["HS256", "ES256", "EdDSA"])
 
 
@@ -51,12 +56,13 @@ class TokenError(ValueError):
         self.reason, self.holder = reason, holder
 
 
-Time = Annotated[float, Meta(ge=0, le=_FOREVER)]
+Time = Annotated[float, Meta(ge=0, le=FOREVER)]
+Scope = Container | Conditions
 
 
 class _Claims(Struct, frozen=True):
     cdniuc: str
-    exp: Time = _FOREVER
+    exp: Time = FOREVER
     nbf: Time = 0.0
     iss: str = ""
     aud: str | list[str] | None = None
@@ -65,7 +71,7 @@ class _Claims(Struct, frozen=True):
     cdniip: Any = None
     jti: Any = None
     cdnistt: int = 0
-    cdniets: Annotated[float, Meta(gt=0, le=_FOREVER)] | None = None
+    cdniets: Annotated[float, Meta(gt=0, le=FOREVER)] | None = None
     cdnistd: Annotated[int, Meta(ge=0)] = 0
     sub: Any = None
     edge_id: Id | None = None  # a renewed token keeps the id of the first one
@@ -91,13 +97,49 @@ class Renewal:
 class Grant:
     """The content of a valid token. Times are seconds since 1970, extended by `signing.leeway_s`."""
 
-    container: Container
+    container: Scope
     valid_from: float
     valid_until: float
     expires: float  # without the leeway
     renewal: Renewal | None = None  # None: the token is not renewed
     key: bytes = field(default=b"", repr=False)  # `Key.material` of the one that has verified it
     holder: Holder = Holder()  # noqa: RUF009  (a tuple)
+
+
+class Summary(NamedTuple):
+    """What a token of any format says about itself. Times are seconds since 1970."""
+
+    holder: Holder
+    begins: float
+    expires: float
+
+    def grant(self, scope: Scope, key: Key, config: SigningConfig, renewal: Renewal | None = None) -> Grant:
+        """The grant of the token, once a key has verified it."""
+        valid_from, valid_until = self.begins - config.leeway_s, self.expires + config.leeway_s
+        return Grant(scope, valid_from, valid_until, self.expires, renewal, key.material, self.holder)
+
+
+def summarize_jwt(text: str) -> Summary | None:
+    """The first JWT in a text. Its signature is not checked."""
+    for found in _IN_TEXT.finditer(text):
+        with suppress(ValueError, msgspec.DecodeError, RecursionError):
+            return _summarize(
+                found[1], msgspec.json.decode(base64.urlsafe_b64decode(found[2] + "=="), type=_Claims)
+            )
+    return None
+
+
+def check_parties(issuer: str, audience: str | list[str] | None, config: SigningConfig) -> None:
+    """Check the claims `iss` and `aud`.
+
+    Raises:
+        TokenError: one of them does not match the settings.
+    """
+    if config.issuers and issuer not in config.issuers:
+        raise TokenError("issuer")
+    audiences = [audience] if isinstance(audience, str) else audience
+    if audiences is not None and config.audience not in audiences:
+        raise TokenError("audience")
 
 
 def has_compact_form(token: str) -> bool:
@@ -166,11 +208,7 @@ def _check_claims(token: str, payload: bytes, key: Key, config: SigningConfig) -
     restricted = claims.cdniip is not None or claims.jti is not None
     if claims.cdniv != 1 or restricted or not _SUPPORTED.issuperset(critical):
         raise TokenError("claim")
-    if config.issuers and claims.iss not in config.issuers:
-        raise TokenError("issuer")
-    audiences = [claims.aud] if isinstance(claims.aud, str) else claims.aud
-    if audiences is not None and config.audience not in audiences:
-        raise TokenError("audience")
+    check_parties(claims.iss, claims.aud, config)
     try:
         allowed = parse_container(claims.cdniuc)
     except ContainerError:
@@ -178,7 +216,9 @@ def _check_claims(token: str, payload: bytes, key: Key, config: SigningConfig) -
     renewal = None
     if claims.cdnistt == RENEW_BY_COOKIE and claims.cdniets:
         renewal = Renewal(claims.cdniets, claims.cdnistd, payload)
-    valid_from, valid_until = claims.nbf - config.leeway_s, claims.exp + config.leeway_s
+    return _summarize(token, claims).grant(allowed, key, config, renewal)
+
+
+def _summarize(token: str, claims: _Claims) -> Summary:
     subscriber = subscriber_id(str(claims.sub)) if isinstance(claims.sub, str | int) else ""
-    holder = Holder(claims.edge_id or token_id(token), subscriber)
-    return Grant(allowed, valid_from, valid_until, claims.exp, renewal, key.material, holder)
+    return Summary(Holder(claims.edge_id or token_id(token), subscriber), claims.nbf, claims.exp)

@@ -5,12 +5,14 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 
 from edge.config import SigningConfig
 from edge.config.services import Service, answers_host, matches_host
+from edge.config.signing import RFC_9246
 from edge.http.keys import BadTargetError, normal_path
 from edge.http.request import Request
 from edge.http.services import ServiceIndex
 from edge.playlists.uris import normal_authority
 from edge.public.node_urls import is_host_of, split_url
-from edge.public.signing.container import Container
+from edge.public.signing.conditions import Conditions
+from edge.public.signing.token import Scope
 
 _HOST = re.compile(r"(?:[\w.-]+|\[[0-9A-Fa-f:.]+\])(?::\d{1,5})?", re.ASCII)
 
@@ -44,9 +46,7 @@ class SignedUris:
         """The path prefix that a proxy has removed from a request with this Host field."""
         return self._prefix if self._prefix and is_host_of(self._public_url, host) else ""
 
-    def find(
-        self, container: Container, request: Request, path: str, service: Service | None
-    ) -> Iterator[str]:
+    def find(self, container: Scope, request: Request, path: str, service: Service | None) -> Iterator[str]:
         """The URIs of an object, without query, by which a signer may know it. The most likely one comes first.
 
         Args:
@@ -67,6 +67,8 @@ class SignedUris:
                 yield authority + outside
                 prefixes = {prefix for one in self._node_urls().values() for prefix in one if prefix}
                 yield from (authority + prefix + outside for prefix in sorted(prefixes))
+            if service.signing_format != RFC_9246:
+                return  # its signer knows no /@NAME/, so no wildcard may match that
             if any(
                 container.allows(one + outside) and self._is_of_other_service(one, service) for one in own
             ):
@@ -79,7 +81,8 @@ class SignedUris:
                 return
             yield from (one + path for one in own)
         nodes = self._node_urls()
-        for authority in dict.fromkeys((normal_authority(container.authority), *own)):
+        is_open = isinstance(container, Conditions) and not container.authority
+        for authority in nodes if is_open else dict.fromkeys((normal_authority(container.authority), *own)):
             yield from (authority + prefix + path for prefix in nodes.get(authority, ()))
 
     def _is_of_other_service(self, authority: str, service: Service) -> bool:
@@ -89,7 +92,7 @@ class SignedUris:
             one.hosts for _, one in self._services.table.of_host(name)
         )
 
-    def _of_service(self, container: Container, host: str, service: Service) -> Iterator[str]:
+    def _of_service(self, container: Scope, host: str, service: Service) -> Iterator[str]:
         """Scheme and host that a signer may use for a service. A viewer that was sent to a node uses another host."""
 
         def is_named(name: str) -> bool:

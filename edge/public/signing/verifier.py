@@ -4,10 +4,13 @@ from collections.abc import Callable, Mapping
 
 from edge.config import SigningConfig
 from edge.config.services import ServiceTable
+from edge.config.signing import KeysFile
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
-from edge.public.signing.keys import Key, parse_keys, read_keys_file
-from edge.public.signing.token import Grant, TokenError, renew_token, verify_token
+from edge.public.signing.formats import verify_as
+from edge.public.signing.keys import Key, read_keys_file
+from edge.public.signing.other_keys import parse_keys_for
+from edge.public.signing.token import Grant, TokenError, renew_token
 
 VALID_MAX = 65_536  # valid tokens that are remembered, unless the node has capacity for more viewers
 INVALID_MAX = 4096
@@ -18,7 +21,7 @@ class TokenVerifier:
     """Says what tokens grant.
 
     Args:
-        file: the keys, JWKS.
+        file: has the keys.
         field: the setting that names the file.
         config: which tokens are valid.
         wall: seconds since 1970.
@@ -26,7 +29,7 @@ class TokenVerifier:
     """
 
     def __init__(
-        self, file: str, field: str, config: SigningConfig, wall: Callable[[], float], viewers: int = 0
+        self, file: KeysFile, field: str, config: SigningConfig, wall: Callable[[], float], viewers: int = 0
     ) -> None:
         self.file = file
         self.content = b""  # of the file, as far as it is in use
@@ -47,21 +50,22 @@ class TokenVerifier:
         Raises:
             ConfigError: the file cannot be used; the former keys stay.
         """
-        self.use_keys(read_keys_file(self.file, self._field))
+        self.use_keys(read_keys_file(self.file.path, self._field))
 
     def use_keys(self, content: bytes) -> None:
         """As `read_keys`, with the contents of the file."""
-        self.keys, self.content = parse_keys(content, self.file, self._field), content
+        self.keys, self.content = parse_keys_for(self.file, content, self._field), content
         self._valid, self._invalid, self._renewed = {}, {}, {}
         self.generation += 1
 
-    def verify(self, token: str) -> Grant:
-        """What a token grants at the moment.
+    def verify(self, token: str, uri: str = "") -> Grant:
+        """What a token grants at the moment. `uri` is for tokens that need one: see `verify_as`.
 
         Raises:
             TokenError: it is missing, invalid, expired or not valid yet.
         """
-        grant = self._valid.get(token) or self._verify(token)
+        name = f"{token}\n{uri}" if uri else token
+        grant = self._valid.get(name) or self._verify(name, token, uri)
         now = self.wall()
         if now >= grant.valid_until:
             raise TokenError("expired", grant.holder)
@@ -96,27 +100,27 @@ class TokenVerifier:
         self._remember(renewed, later, valid)
         return renewed
 
-    def _verify(self, token: str) -> Grant:
-        """Verify a token that is not known to be valid, and remember the result.
+    def _verify(self, name: str, token: str, uri: str) -> Grant:
+        """Verify a token that is not known to be valid, and remember the result by a name.
 
         Raises:
             TokenError: it is invalid.
         """
         if not token:
             raise TokenError("missing")
-        if reason := self._invalid.get(token):
+        if reason := self._invalid.get(name):
             raise TokenError(reason)
         self.verified += 1
         valid, invalid = self._valid, self._invalid  # if the keys change meanwhile, the result is forgotten
         try:
-            grant = verify_token(token, self.keys, self.config)
+            grant = verify_as(self.file.format, token, self.keys, self.config, uri)
         except TokenError as error:
             if len(invalid) >= INVALID_MAX:
                 invalid.clear()
-            if len(token) <= _INVALID_MAX_CHARACTERS:
-                invalid[token] = error.reason
+            if len(name) <= _INVALID_MAX_CHARACTERS:
+                invalid[name] = error.reason
             raise
-        self._remember(token, grant, valid)
+        self._remember(name, grant, valid)
         return grant
 
     def _remember(self, token: str, grant: Grant, valid: dict[str, Grant]) -> None:
@@ -150,11 +154,11 @@ class Verifiers:
         self._wall = wall
         self._viewers = viewers
         self.verified_elsewhere = 0  # by worker processes
-        self._by_file: dict[str, TokenVerifier] = {}  # of all services so far
+        self._by_file: dict[KeysFile, TokenVerifier] = {}  # of all services so far
         self._in_use: set[str] = set()
         self.files = FileWatcher()
         if config.keys_file and reads_files:
-            self._add(config.keys_file, "signing.keys_file")
+            self._add(KeysFile(config.keys_file), "signing.keys_file")
 
     @property
     def keys(self) -> int:
@@ -177,21 +181,21 @@ class Verifiers:
         return sum([one.generation for one in list(self._by_file.values())])
 
     @property
-    def contents(self) -> dict[str, bytes]:
+    def contents(self) -> dict[KeysFile, bytes]:
         """Of each keys file, as far as they are in use."""
         return {file: one.content for file, one in list(self._by_file.items())}
 
-    def use_contents(self, contents: Mapping[str, bytes]) -> None:
+    def use_contents(self, contents: Mapping[KeysFile, bytes]) -> None:
         """Take over the `contents` of another process."""
         for file, content in contents.items():
             if file not in self._by_file:
-                self._by_file[file] = TokenVerifier(file, file, self.config, self._wall, self._viewers)
+                self._by_file[file] = TokenVerifier(file, file.path, self.config, self._wall, self._viewers)
             if self._by_file[file].content != content:
                 self._by_file[file].use_keys(content)
 
-    def of(self, file: str) -> TokenVerifier:
-        """The verifier of a keys file; "" stands for `signing.keys_file`."""
-        return self._by_file[file or self.config.keys_file]
+    def of(self, file: KeysFile) -> TokenVerifier:
+        """The verifier of a keys file."""
+        return self._by_file[file if file.path else KeysFile(self.config.keys_file)]
 
     def prepare(self, table: ServiceTable) -> None:
         """Read the keys files of services that will be used.
@@ -201,11 +205,11 @@ class Verifiers:
         """
         for service in (one for one in table.services if one.signing):
             field = f"services.{service.name}.signing_keys_file"
-            if not (file := service.signing_keys_file or self.config.keys_file):
+            if not (service.signing_keys_file or self.config.keys_file):
                 hint = "name a JWKS file, or set signing.keys_file"
                 raise ConfigError(field, "is needed with signing = true", hint)
-            if file not in self._by_file:
-                self._add(file, field)
+            if service.signing_keys_file and service.keys_file not in self._by_file:
+                self._add(service.keys_file, field)
 
     def use(self, table: ServiceTable) -> None:
         """These services are the current ones."""
@@ -214,7 +218,7 @@ class Verifiers:
             *(one.signing_keys_file for one in table.services if one.signing),
         }
 
-    def _add(self, file: str, field: str) -> None:
+    def _add(self, file: KeysFile, field: str) -> None:
         verifier = TokenVerifier(file, field, self.config, self._wall, self._viewers)
-        self.files.add((file,), verifier.read_keys)
+        self.files.add((file.path,), verifier.read_keys)
         self._by_file[file] = verifier

@@ -5,6 +5,7 @@ import time
 import pytest
 
 from edge.config import RoutingConfig
+from edge.config.signing import KeysFile
 from edge.http.services import ServiceIndex
 from edge.public.parser import RequestParser
 from edge.public.proxies import Proxies
@@ -26,7 +27,7 @@ def request_for(path):
 )
 def test_only_a_plain_token_from_the_query_is_written(tmp_path, suffix, in_query, is_written):
     signer = Signer(tmp_path)
-    verifier = TokenVerifier(str(signer.file), "signing.keys_file", signer.config(), time.time)
+    verifier = TokenVerifier(KeysFile(str(signer.file)), "signing.keys_file", signer.config(), time.time)
     verifier.read_keys()
     token = signer.token()
     accepted = AcceptedToken(

@@ -108,7 +108,7 @@ def test_translated_expression_matches_like_the_original(expression, uri):
         return
     pattern = expression.removeprefix("^")
     pattern = pattern[:-1] if pattern.endswith("$") and not pattern.endswith("\\$") else pattern
-    assert container.allows(uri) == bool(re.fullmatch(pattern, uri))
+    assert container.matches(uri) == bool(re.fullmatch(pattern, uri))
 
 
 @pytest.mark.parametrize(
@@ -123,3 +123,31 @@ def test_translated_expression_matches_like_the_original(expression, uri):
 )
 def test_expression_covers_a_folder_only_if_anything_may_follow(expression, covers):
     assert parse_container(f"regex:{expression}").covers("/a/") is covers
+
+
+@pytest.mark.parametrize(
+    ("pattern", "path", "is_allowed"),
+    [
+        (r"/.*\.m3u8", "/7.ts;.m3u8", False),
+        (r"/.*/hd/.*", "//hd/7.ts", False),
+        (r"/a//.*\.ts", "/a//7.ts", True),
+        (r"/a;v=1/.*\.ts", "/a;v=1/7.ts", True),
+    ],
+)
+def test_odd_spelling_counts_only_if_the_signer_uses_it(pattern, path, is_allowed):
+    assert parse_container(f"regex:http://a{pattern}").allows(f"http://a{path}") == is_allowed
+
+
+@pytest.mark.parametrize(
+    ("pattern", "query", "is_allowed"),
+    [
+        (r"/.*\.m3u8", "a=.m3u8", False),
+        (r"/[^/]*\.m3u8(\?.*)?", "a=.m3u8?", False),
+        (r"/.*\.ts\?a=[0-9]+", "a=1", True),
+        (r"/.*[?&]a=1", "b=2&a=1", True),
+        (r"/7\.ts[?]a", "a", True),
+        (r"/7\.ts.*a=1", "a=1", True),
+    ],
+)
+def test_query_cannot_stand_for_the_end_of_a_path(pattern, query, is_allowed):
+    assert parse_container(f"regex:http://a{pattern}").allows("http://a/7.ts", query) == is_allowed

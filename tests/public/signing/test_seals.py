@@ -6,6 +6,7 @@ import pytest
 
 from edge.config.protection import Protection
 from edge.config.services import parse_services
+from edge.config.signing import KeysFile
 from edge.public.signing.seals import Seals
 from edge.public.signing.verifier import Verifiers
 from edge.wire.keys import KeyRing
@@ -24,7 +25,7 @@ def node(signer, ring):
 
 def sealed(signer, seals):
     token = signer.token()
-    return seals.seal(token, seals._verifiers.of("").verify(token), "a", "/@a/live/")
+    return seals.seal(token, seals._verifiers.of(KeysFile()).verify(token), "a", "/@a/live/")
 
 
 @pytest.mark.parametrize(

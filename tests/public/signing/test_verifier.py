@@ -4,6 +4,7 @@ import time
 
 import pytest
 
+from edge.config.signing import KeysFile
 from edge.public.signing import verifier as verifying
 from edge.public.signing.token import TokenError
 from edge.public.signing.verifier import TokenVerifier
@@ -16,7 +17,7 @@ def signer(tmp_path):
 
 
 def verifier_of(signer, wall=time.time):
-    verifier = TokenVerifier(str(signer.file), "signing.keys_file", signer.config(leeway_s=5), wall)
+    verifier = TokenVerifier(KeysFile(str(signer.file)), "signing.keys_file", signer.config(leeway_s=5), wall)
     verifier.read_keys()
     return verifier
 
