@@ -294,6 +294,15 @@ async def test_purge_of_a_file_of_urls(start, origin, http, tmp_path):
     assert await body(http, agra) == b"new"
 
 
+async def test_purge_names_the_services_that_need_their_host(start, tmp_path):
+    (tmp_path / "services.toml").write_text('[[services]]\nname = "tv"\nhosts = ["tv.example.com"]\n')
+    pune = await start("pune", cache__services_file=str(tmp_path / "services.toml"))
+    command = ("purge", f"--admin={pune.member.admin}", "--url")
+    assert "not purged in the services tv;" in (await run_edge(*command, "/a")).stdout
+    assert "not purged" not in (await run_edge(*command, "https://tv.example.com/a")).stdout
+    assert set(keys(pune)) == {"url:/a", "url:/@tv/a"}
+
+
 async def test_batch_with_an_invalid_path_purges_nothing(running, http):
     pune = await running.start("pune")
     async with http.post(pune.member.admin + "/v1/purge", json={"urls": ["/a", "/../b"]}) as answer:

@@ -53,7 +53,7 @@ Target = Annotated[
     str,
     Meta(
         max_length=_URL_MAX,
-        pattern="^(/|https?://)",
+        pattern="^/|^https?://",
         description="an absolute path such as /live/v240/7.m4s, or a URL",
     ),
 ]

@@ -81,9 +81,6 @@ def purge(
             for at, (_, one) in enumerate(named)
         }
         events = post_all(admin, "/v1/purge", token_file, parts)
-    if kind != "tag" and not service:
-        with suppress(ConfigError):  # the purge itself is accepted
-            _warn_of_services(_service_table(request(admin, "/v1/services", token_file)), named)
     deadline = time.monotonic() + wait_s
 
     def wait(event: Event) -> Event:
@@ -93,6 +90,9 @@ def purge(
     events = [_wait_for_batches(events, wait)] if "urls" in what else [wait(one) for one in events]
     for one in events:
         print_event(one, output)
+    if kind != "tag" and not service and output != "json":
+        with suppress(ConfigError):  # the purge itself is accepted
+            _print_other_services(_service_table(request(admin, "/v1/services", token_file)), named)
     if wait_s and not all(map(is_confirmed, events)):
         sys.exit(1)
 
@@ -126,7 +126,7 @@ def _read_urls(file: str) -> list[tuple[str, str]]:
     return named
 
 
-def _warn_of_services(table: ServiceTable, named: list[tuple[str, str]]) -> None:
+def _print_other_services(table: ServiceTable, named: list[tuple[str, str]]) -> None:
     """Name the services that have the same paths at hosts of their own, and so keep their objects."""
     services = ServiceIndex()
     services.update(table)
@@ -135,7 +135,7 @@ def _warn_of_services(table: ServiceTable, named: list[tuple[str, str]]) -> None
     paths = {path for path in paths if table.of_path(path) is None}
     if names := [one.name for one in hosted if any(path.startswith(one.prefixes) for path in paths)]:
         text = f"not purged in the services {', '.join(names)}; for these, use --service, or a URL with their host"
-        click.echo(f"edge: {printable(text)}", err=True)
+        click.echo(printable(text))
 
 
 def _service_table(data: dict[str, Any]) -> ServiceTable:

@@ -18,9 +18,8 @@ class TokenNames(NamedTuple):
     fields: tuple[str, ...] = ()  # of the query
     cookies: tuple[str, ...] = ()
     header: str = ""
-    has_parts: bool = (
-        False  # all fields are one token, and the first is its signature; else each is a whole one
-    )
+    # All fields are one token, and the first is its signature. Otherwise each is a whole token.
+    has_parts: bool = False
 
 
 TOKEN_NAMES = {

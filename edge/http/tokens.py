@@ -14,10 +14,8 @@ def tokens_of(request: Request, service: Service | None) -> tuple[str, ...]:
     marks = request.marks
     in_uri = marks.token.jwt if marks and marks.token else _find_token(request.query, "&")
     if service and service.signing_format != RFC_9246:
-        in_query, in_headers = (
-            wrapped_from_query(service, request.query),
-            wrapped_from_headers(service, request.headers),
-        )
+        in_query = wrapped_from_query(service, request.query)
+        in_headers = wrapped_from_headers(service, request.headers)
         return (in_uri, in_query, in_headers) if in_uri else (in_query, in_headers)
     cookie = request.headers.get("Cookie")
     return (in_uri, _find_token(cookie, ";").strip('"')) if cookie else (in_uri,)

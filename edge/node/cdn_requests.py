@@ -19,13 +19,8 @@ from edge.net.text_files import read_text
 TIMEOUT_S = 10.0  # of one request
 RETRY_AFTER_MAX_S = 3600.0
 FASTLY_API = "https://api.fastly.com"
-DONE, PARTIAL, FAILED, DROPPED, UNSUPPORTED = OUTCOMES = (
-    "done",
-    "partial",
-    "failed",
-    "dropped",
-    "unsupported",
-)
+OUTCOMES = ("done", "partial", "failed", "dropped", "unsupported")
+DONE, PARTIAL, FAILED, DROPPED, UNSUPPORTED = OUTCOMES
 _TRY_AGAIN = frozenset((408, 429))  # and all errors of the server
 
 

@@ -128,7 +128,7 @@ async def test_it_survives_a_new_key_and_ends_with_its_own_without_a_reload(site
         await until(
             lambda: (
                 workers.reports[0].version == workers._state.version
-                and workers._state.keys[str(signer.file)] == signer.file.read_bytes()
+                and workers._state.keys[KeysFile(str(signer.file))] == signer.file.read_bytes()
             )
         )
 

@@ -92,7 +92,7 @@ async def test_one_node_passes_a_purge_on(running, mock_cdn, file, kind, purge, 
 
 async def edge_purge(node, *arguments):
     result = await run_edge("purge", "--wait", f"--admin={node.member.admin}", *arguments)
-    return result.exit_code, result.stdout.splitlines()[-1]
+    return result.exit_code, next(line for line in result.stdout.splitlines() if line.startswith("CDN"))
 
 
 async def test_command_reports_the_outcome_at_the_cdn(running, mock_cdn, file, http):

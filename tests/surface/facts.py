@@ -23,6 +23,8 @@ def differences(released, today):
                 continue  # it limits only text, which the release did not accept
             if key == "maxLength" and name.startswith("body ") and was and now and now > was:
                 continue  # a request may be longer than before
+            if key == "pattern" and name.startswith("body ") and str(now).startswith(f"{was}|"):
+                continue  # a request may have more forms than before
             if (name, key) == ("value.nginx.image.tag", "default"):
                 continue  # it follows the version of nginx that gets fixes
             if name.startswith("scenario.") and _became_optional(key, fact, today[name]):

@@ -95,10 +95,8 @@ class TokenGuard:
             return None
         if request.marks and (sealed := self._sealed(request, rule)):
             return sealed
-        tokens, generation = (
-            tokens_of(request, rule.service),
-            rule.verifier.generation,
-        )  # the keys may change meanwhile
+        tokens = tokens_of(request, rule.service)
+        generation = rule.verifier.generation  # the keys may change meanwhile
         key = (
             tokens[0] or tokens[-1],
             bool(tokens[0]),

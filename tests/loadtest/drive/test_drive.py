@@ -117,9 +117,10 @@ def test_no_fault_is_caused_in_a_running_cluster():
 LOADED_PACKAGES = """
 import sys
 from importlib.metadata import packages_distributions
+at_start = set(sys.modules)  # .pth files load some
 import loadtest.drive.command, loadtest.drive.play_command
 known = packages_distributions()
-print(*sorted({one for name in sys.modules for one in known.get(name.partition(".")[0], ())}))
+print(*sorted({one for name in sys.modules.keys() - at_start for one in known.get(name.partition(".")[0], ())}))
 """
 
 
