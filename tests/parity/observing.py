@@ -65,7 +65,7 @@ class Origin:
 class Observer:
     """The node pune with one backend, beside the node delhi."""
 
-    def __init__(self, backend, folder, origin, signer, monkeypatch):
+    def __init__(self, backend, folder, origin, signer, logins, monkeypatch):
         self.backend, self._folder, self._volume = backend, folder, folder / "volume"
         self._origin, self._objects = origin, Origin()
         self._running, self._counted = Running(origin.url), Counter()
@@ -76,7 +76,16 @@ class Observer:
             "revoked": signer.token(sub="thief", cdniuc=everything, exp=2**32),
             "expired": signer.token(exp=1000),
         }
-        self._settings = paid_settings(folder, origin, signer, SERVICES) | {
+        services, self._by_format = SERVICES, {}
+        for login in logins:
+            name, query = login.format, login.token("/*", exp=2**32)
+            services += f'[[services]]\nname = "{name}"\npaths = ["/{name}/"]\n{login.rules}'
+            self._by_format[name] = {
+                "query": query,
+                "cookies": login.cookies(query),
+                "value": query.partition("=")[2],
+            }
+        self._settings = paid_settings(folder, origin, signer, services) | {
             "signing__required_prefixes": "/required/",
             "nginx__recorded": "/vod/,/paid/vod/",
             "cache__disk_path": str(self._volume / "disk"),
@@ -158,6 +167,7 @@ class Observer:
             )
 
         return self._tokens | {
+            **self._by_format.get(service, {}),
             "sealed": seal(self._tokens["good"]),
             "sealed_revoked": seal(self._tokens["revoked"]),
         }

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from cache.large_files import MIB
 from conformance.paid import INDIA, USA
 from edge.config import TOKEN_FIELD
+from public.signing.logins import LOGINS
 
 SITE, STRANGER, FILMS = "https://www.example.com", "https://other.example.net", "films.example.com"
 SERVICES = f"""
@@ -60,7 +61,7 @@ class Rule:
     """What decides about a request.
 
     In `target` and `fields`, {folder} and {name} stand for the object, and {good}, {expired}, {revoked}, {sealed} and
-    {sealed_revoked} for tokens.
+    {sealed_revoked} for tokens. Below the name of a format, {query}, {cookies} and {value} have one of its tokens.
     """
 
     name: str
@@ -104,6 +105,10 @@ RULES = (
     Rule("malformed mark", "/paid/", 400, _mark("{good}"), _FROM_SITE),
     Rule("revoked token", "/paid/", 403, _query("{revoked}")),
     Rule("revoked seal", "/paid/", 403, _mark("{sealed_revoked}"), _FROM_SITE),
+    *(Rule(f"{one} in the query", f"/{one}/", 200, "{folder}{name}?{query}") for one in LOGINS),
+    *(Rule(f"{one} in cookies", f"/{one}/", 200, fields={"Cookie": "{cookies}"}) for one in LOGINS),
+    Rule("cat in its header field", "/cat/", 200, fields={"CTA-Common-Access-Token": "{value}"}),
+    Rule("no token for a format", "/akamai/", 403),
     Rule("allowed country", "/india/", 200),
     Rule("other country", "/india/", 403, fields=_ABROAD),
     Rule("other country, no token", "/both/", 403, fields=_ABROAD),
@@ -169,7 +174,8 @@ class Row:
         if self.rule.name.startswith("routed"):  # nginx stores another variant of a playlist for these
             target = self.rule.target
         own = {key: value for key, value in self.rule.fields.items() if key in ("Host", "Origin")}
-        own |= {"User-Agent": "first", "X-Forwarded-For": INDIA, "Cookie": _COOKIE["Cookie"].format(**tokens)}
+        cookies = tokens.get("cookies") or _COOKIE["Cookie"].format(**tokens)
+        own |= {"User-Agent": "first", "X-Forwarded-For": INDIA, "Cookie": cookies}
         return "GET", target.format(folder=self.folder, name=name, **tokens), fields | own
 
 

@@ -8,6 +8,7 @@ from needs import needs
 from parity.differences import DEAD, DIFFERENCES, DRAINING, Case
 from parity.observing import STATES, Observer
 from parity.table import ROWS
+from public.signing.logins import LOGINS
 from public.signing.signer import Signer
 from volumes import small_volume
 
@@ -17,12 +18,12 @@ UNAVAILABLE = {"status": 503, "body": b"this node cannot serve the object now\n"
 
 @pytest.fixture
 def observe(tmp_path, origin, monkeypatch):
-    signer = Signer(tmp_path)
+    signer, logins = Signer(tmp_path), [kind(tmp_path) for kind in LOGINS.values()]
 
     async def observe(backend, state, rows):
         folder = tmp_path / f"{backend}-{STATES.index(state)}"
         with small_volume(folder / "volume", 64), monkeypatch.context() as patch:
-            return await Observer(backend, folder, origin, signer, patch).observe(state, rows)
+            return await Observer(backend, folder, origin, signer, logins, patch).observe(state, rows)
 
     return observe
 
@@ -40,7 +41,8 @@ def forbidden(case):
 def needs_no_node(row):
     """Whether nginx has all that it needs for a row. It may also have stored an answer about the token."""
     has_token = (
-        row.folder.startswith(("/paid/", "/both/", "/required/")) and "{sealed}" not in row.rule.target
+        row.folder.split("/")[1] in ("paid", "both", "required", *LOGINS)
+        and "{sealed}" not in row.rule.target
     )
     is_shared = not (row.rule.is_purged or row.is_live_playlist or has_token or "/forwarded/" in row.folder)
     return row.status in (204, 307) or (row.is_stored and row.status < 300 and is_shared)
