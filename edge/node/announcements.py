@@ -158,11 +158,11 @@ def _parse_entry(entry: str, field: str) -> PrewarmAnnouncement:
         raise ConfigError(field, f"{text!r} is not a time", _EXAMPLE) from None
     if (option and name != "at") or at.tzinfo is None:
         raise ConfigError(field, f"{option!r} is not a time with a time zone", _EXAMPLE)
-    return create_announcement(_normal_path(path, field, _EXAMPLE), "", int(1000 * at.timestamp()))
+    return create_announcement(_normal_path(path, field), "", int(1000 * at.timestamp()))
 
 
-def _normal_path(path: str, field: str, hint: str) -> str:
+def _normal_path(path: str, field: str) -> str:
     try:
         return normal_target(path)
     except BadTargetError as error:
-        raise ConfigError(field, f"{path!r}: {error}", hint) from None
+        raise ConfigError(field, f"{path!r}: {error}", _EXAMPLE) from None

@@ -157,7 +157,7 @@ def read_token(text: str, where: str) -> tuple[str, float]:
 
 
 def read_subscriber(text: str, where: str) -> list[str]:
-    """The ids of a subscriber who is given by name, by id or by a token. A text like an id may also be a name.
+    """The ids to revoke for a subscriber's name, id or token. 16 hexadecimal digits count as both name and id.
 
     Raises:
         ConfigError: it is a token that names no subscriber.
