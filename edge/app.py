@@ -206,7 +206,7 @@ class Node:
             view=self.gossip.view,
             popularity=self.serving.popularity,
             cache=self.cache,
-            front=self.serving.front,
+            backend=self.backend,
             traffic=self.traffic,
             policy=lambda: self.serving.audience.policy,
             events=self.events,
@@ -393,6 +393,8 @@ class Node:
             stack, handler, sockets.public, self._close_s, sockets.proxied
         )
         stack.callback(self._tasks.start("public-connections", accept).cancel)
+        if self.serving.front:
+            stack.push_async_callback(self.serving.front.finish, self._close_s)
         if sockets.agent:
             agent = await serve_agent(sockets.agent, self.gossip.view, self._takes_no_viewers)
             stack.callback(agent.close)
@@ -448,6 +450,8 @@ class Node:
         """Become unready, send viewers away for `node.drain_s`, then leave the cluster."""
         log.info("%s is leaving", self.member.name)
         self._publisher.draining = self._server.draining = True
+        if self.serving.front:
+            self.serving.front.drain()
         self._publisher.publish()
         self.serving.routes.router.refresh()
         self.serving.on_event()

@@ -1,4 +1,4 @@
-"""What a node needs of its caches. With nginx in front, that backend includes the cache of this process."""
+"""What a node needs of its caches. With nginx in front, that backend includes the caches of the workers."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -16,6 +16,8 @@ class Figures:
     totals: dict[str, float] = field(default_factory=dict)  # since the start
     reasons: dict[str, dict[str, int]] = field(default_factory=dict)  # totals by reason
     gauges: dict[str, float] = field(default_factory=dict)  # current values
+    in_flight_bytes: int = 0
+    in_flight_max_bytes: int = 0
 
 
 class Purges(Protocol):

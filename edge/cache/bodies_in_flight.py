@@ -20,8 +20,8 @@ from edge.http.services import DEFAULT_SERVICE, ServiceIndex
 class _Share:
     """A part of the memory, and the bodies that take it."""
 
-    def __init__(self, bytes_max: int) -> None:
-        self.limit = SharedLimit(bytes_max)
+    def __init__(self) -> None:
+        self.limit = SharedLimit(0)
         self._growing: dict[ArrivingBody, Claim] = {}  # those without a Content-Length, the oldest first
 
     @property
@@ -87,18 +87,24 @@ class BodiesInFlight:
     def __init__(
         self, bytes_max: int, store: TieredStore, counters: CacheCounters, services: ServiceIndex
     ) -> None:
-        self.bytes_max = bytes_max
         self._services = services
         self._memory = store.memory
         store.memory.subscribers.append(self._on_removed)
         self._counters = counters
-        self._segments, self._large, self._slices = (_Share(bytes_max // part) for part in (2, 4, 4))
+        self._segments, self._large, self._slices = _Share(), _Share(), _Share()
+        self.limit(bytes_max)
         self._stored: dict[str, ArrivingBody] = {}  # stored bodies that viewers read, by cache key
 
     @property
     def size_bytes(self) -> int:
         """Sum of the sizes."""
         return sum(share.size_bytes for share in (self._segments, self._large, self._slices))
+
+    def limit(self, bytes_max: int) -> None:
+        """Change the limit for the sum of the sizes."""
+        self.bytes_max = bytes_max
+        for share, part in ((self._segments, 2), (self._large, 4), (self._slices, 4)):
+            share.limit.resize(bytes_max // part)
 
     def has_space(self, key: str, body: ArrivingBody, claim: Claim) -> bool:
         """Whether `add` would not wait."""

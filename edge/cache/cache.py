@@ -1,43 +1,36 @@
 """The HTTP cache of a node. It finds stored responses, waits for fills, and serves stale if the origin fails."""
 
 import asyncio
-import logging
 import math
 import time
 from collections.abc import Callable, Container
 from contextlib import suppress
 from dataclasses import replace
-from typing import NamedTuple
 
 from edge.cache.backend import Figures
+from edge.cache.base import NodeCache, PrewarmResult
 from edge.cache.collapse import Fills
-from edge.cache.counters import CacheCounters
 from edge.cache.fill import Filler
-from edge.cache.live import LiveStreams
+from edge.cache.linked_paths import linked_paths
 from edge.cache.lookup import Lookup, is_usable_on_error, look_up
 from edge.cache.purge import Purge
-from edge.cache.purge_log import PurgeLog
 from edge.cache.slices import SlicedBody, SliceReader
-from edge.cache.streams import Streams
 from edge.cache.tiers import TieredStore
 from edge.cache.upstream import peer
 from edge.cache.upstream.fetch import CdnLoop, Failure, Fetch
 from edge.cache.upstream.origin import Origins
-from edge.cache.upstream.remedies import Remedies
 from edge.cache.upstream.sources import Cluster, Sources
 from edge.cache.versions import Versions
 from edge.config import MonsoonConfig
-from edge.config.services import SCOPE, ServiceTable
+from edge.config.services import ServiceTable
 from edge.http.body import BrokenBodyError, ChangedBodyError, LargeBody
 from edge.http.explain import explain_not_stored, reason_not_stored
 from edge.http.keys import MEDIA, CacheKey, Kind, is_slice
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.ranges import ByteSpan, UnsatisfiableError, bytes_needed, is_not_modified, requested_range
 from edge.http.request import Client, Request
-from edge.http.response import Completeness, Response, StoredResponse, text_response
+from edge.http.response import Completeness, Response, StoredResponse, failure_response, text_response
 from edge.http.variants import fits, variant_key
-
-log = logging.getLogger(__name__)
 
 LOOP_MAX_BYTES = 1024  # of a CDN-Loop field; a longer one has passed far too many caches
 _EARLY = Completeness.EARLY
@@ -45,16 +38,8 @@ _ROUNDING_S = 0.001  # of times that were on disk
 _PIECEWISE_BYTES = 1024 * 1024  # larger media is sent in pieces
 
 
-class PrewarmResult(NamedTuple):
-    """The result of fetching an object before a viewer requests it."""
-
-    response: StoredResponse | None  # None: the fill failed
-    filled_bytes: int = 0  # 0: it was stored already
-    reason: str = ""  # why it is not stored; empty if it is
-
-
-class EdgeCache:
-    """The cache of one node.
+class EdgeCache(NodeCache):
+    """The cache of one process.
 
     Args:
         origins: of all services. Their name, settings, services and clock are those of the cache.
@@ -72,13 +57,8 @@ class EdgeCache:
         observer: Observer = NO_OBSERVER,
         monsoon: MonsoonConfig | None = None,
     ) -> None:
-        self.origins, self.services = origins, origins.services
-        self._name, self._clock = origins.client.name, origins.clock
-        self.counters, self.purges = CacheCounters(), PurgeLog()
-        self.live = LiveStreams(self._clock, self.services.text_of)
+        super().__init__(origins, monsoon or MonsoonConfig(), wall)
         self.store = TieredStore(origins.settings, self.counters, self._clock, wall)
-        self.remedies = Remedies(monsoon or MonsoonConfig(), self.live)
-        self.streams = Streams(self._clock, wall, self._on_new_numbers)
         self._versions = Versions(self.store, self.live, self.streams, self._clock, self._purge_front)
         self._sources = Sources(
             origins, self.counters, self.purges, cluster, self.remedies, streams=self.streams
@@ -89,7 +69,6 @@ class EdgeCache:
         self._slices = SliceReader(self.store, self.fills, filler, self._sources)
         self._retained: Container[str] = ()
         self._gap_at = -math.inf  # what has been stale since then may be purged, so viewers wait for its fill
-        self._restart_subscribers: list[Callable[[Purge], object]] = []
 
     def lookup(self, request: Request) -> Response | None:
         """The whole response, if a fresh one is in memory. Otherwise `fill` has to follow."""
@@ -125,7 +104,7 @@ class EdgeCache:
                     if isinstance(response.body, SlicedBody) and (span := _sent_range(request, response)):
                         await response.body.begin(span.first, span.last + 1)
                     return response
-        return _failure_response(502, "the origin's response is incomplete\n")
+        return failure_response(502, "the origin's response is incomplete\n")
 
     async def _find(self, request: Request, key: CacheKey) -> Response:
         stored = self.store.peek(key.text)
@@ -209,7 +188,7 @@ class EdgeCache:
             return self._respond(request, stored, status, self._clock())
         is_busy = failure.status == 503 and failure is not Failure.NOT_YET
         problem = "this node is too busy" if is_busy else "the origin did not answer"
-        response = _failure_response(failure.status, f"{problem} ({failure})\n")
+        response = failure_response(failure.status, f"{problem} ({failure})\n")
         response.headers["Cache-Status"] = status
         return response
 
@@ -239,20 +218,20 @@ class EdgeCache:
         return Response(stored.status, headers, body, stored, stored.cookies)
 
     async def prewarm(self, target: str, only_from: tuple[str, ...] = ()) -> PrewarmResult:
-        """Fill a normal target before a viewer requests it, unless it is fresh; for `only_from` see `Fetch`."""
+        """See `NodeCache.prewarm`."""
         key = self.services.key_of(target)
         stored = self.store.peek(key.text) or await self.store.load(key.text)
         if stored and stored.ttl_s(self._clock()) > 0:
-            return PrewarmResult(stored)
+            return _prewarmed(stored)
         forwarded = dict.fromkeys(map(str.title, key.service.forward_headers))
         fetch = self._versions.describe(Fetch(key, forwarded, only_from=only_from, is_prefetch=True))
         fill = self.fills.start(fetch, stored)
         outcome = fill if isinstance(fill, Failure) else await asyncio.shield(fill.ended)
         if isinstance(outcome, Failure):
-            return PrewarmResult(None, reason=outcome.value)
+            return PrewarmResult(0, reason=outcome.value)
         if isinstance(outcome.response.body, LargeBody):  # nobody knows which slices viewers will need
-            return PrewarmResult(outcome.response, reason="too_large")
-        return PrewarmResult(
+            return PrewarmResult(outcome.response.status, reason="too_large")
+        return _prewarmed(
             outcome.response, len(outcome.response.body), "" if outcome.stored else "not_stored"
         )
 
@@ -261,13 +240,18 @@ class EdgeCache:
         return self.store.holds(self.services.text_of(target))
 
     def retain(self, keys: Container[str]) -> None:
-        """Evict responses for these keys last, and use them longer if `remedies` say so."""
+        """See `NodeCache.retain`."""
         self._retained = keys
         self.store.retain(keys)
 
     def figures(self) -> Figures:
-        """Sizes, for metrics. `counters` has the totals."""
-        return Figures(self.store.tiers, gauges={"cache_disk_full": float(self.store.disk_full)})
+        """See `NodeCache.figures`."""
+        return Figures(
+            self.store.tiers,
+            gauges={"cache_disk_full": float(self.store.disk_full)},
+            in_flight_bytes=self.bodies.size_bytes,
+            in_flight_max_bytes=self.bodies.bytes_max,
+        )
 
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
         """See `Purges.purge`. It takes effect immediately, also for fills in flight and for recent failures.
@@ -306,35 +290,14 @@ class EdgeCache:
         """Call `callback` as soon as all purges so far survive a restart."""
         self.store.when_recorded(callback)
 
-    def update_services(self, table: ServiceTable) -> None:
-        """Use these services from now on, and revalidate what is stored for paths that have changed hands.
-
-        The objects in the scope of a removed service are dropped, because no rule protects them any longer.
-        """
-        scopes = tuple(f"{one.scope}/" for one in table.services if one.hosts)
-        self._sources.update_services(table)
-        for prefix in self.services.update(table):
-            is_removed = prefix.startswith(SCOPE) and not prefix.startswith(scopes)
-            self._on_restart(Purge("prefix", prefix, soft=not is_removed))
-
-    def subscribe_restarts(self, subscriber: Callable[[Purge], object]) -> None:
-        """Call `subscriber` with each purge that the cache makes itself, because paths have new content."""
-        self._restart_subscribers.append(subscriber)
-
-    def _on_new_numbers(self, folder: str) -> None:
-        """Revalidate a live stream, because its objects may have changed under their names."""
-        log.info("the live stream in %s/ has other numbers now; its cached objects are revalidated", folder)
-        self.live.on_restart()
-        if folder:  # else all other streams would be revalidated, too
-            asyncio.get_running_loop().call_soon(self._on_restart, Purge("prefix", f"{folder}/", soft=True))
-
-    def _on_restart(self, purge: Purge) -> None:
-        self.purge(purge)
-        self._purge_front(purge)
+    def use_services(self, table: ServiceTable) -> list[str]:
+        """See `NodeCache.use_services`."""
+        changed = super().use_services(table)
+        self._sources.forget_removed_services()
+        return changed
 
     def _purge_front(self, purge: Purge) -> None:
-        for subscriber in self._restart_subscribers:
-            subscriber(purge)
+        self.on_new_content(purge)
 
     async def start(self) -> None:
         """Open the disk and the connection pool.
@@ -354,6 +317,11 @@ class EdgeCache:
         await self.store.close()
 
 
+def _prewarmed(stored: StoredResponse, filled_bytes: int = 0, reason: str = "") -> PrewarmResult:
+    body = stored.body if stored.status == 200 and isinstance(stored.body, bytes) else None
+    return PrewarmResult(stored.status, filled_bytes, reason, linked_paths(stored.key, body))
+
+
 def _variant_key(request: Request, key: CacheKey, first: StoredResponse) -> CacheKey | None:
     return variant_key(key, first, request.forwarded, request.headers.get("Accept-Language", ""))
 
@@ -369,9 +337,3 @@ def _sent_range(request: Request, response: Response) -> ByteSpan | None:
         with suppress(UnsatisfiableError):
             return requested_range(request, response.stored, response.headers, size) or ByteSpan(0, size - 1)
     return None
-
-
-def _failure_response(status: int, text: str) -> Response:
-    response = text_response(status, text, {"Retry-After": "1"})
-    response.is_failure = True
-    return response

@@ -9,7 +9,7 @@ that came after that purge join another fill.
 """
 
 import asyncio
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
 from functools import partial
 from typing import NamedTuple
@@ -84,6 +84,9 @@ class Fills:
         self._failures = BoundedDict[str, _RecentFailure](_REMEMBERED_MAX)
         self._personal_until = BoundedDict[tuple[str, bool], float](_REMEMBERED_MAX)  # hit-for-miss
         self._is_closed = False
+        # For a cache that is divided among processes: whether a target is in this part, and who tells the others.
+        self.owns: Callable[[str], bool] = lambda _: True
+        self.on_playlist: Callable[[Fetch, FillResult], None] = lambda *_: None
 
     def __len__(self) -> int:
         return len(self._tasks)
@@ -153,6 +156,12 @@ class Fills:
         """Whether the service of a request has room for a fill that nobody waits for."""
         return self._limit.has_space(Claim(fetch.key.service.name, Priority.PREFETCH))
 
+    def learn(self, fetch: Fetch, result: FillResult) -> None:
+        """Act on a playlist that another process has filled."""
+        self._filler.learn(fetch.key, result.response)
+        if result.stored:
+            self._prefetch_newest(fetch)
+
     async def wait_for_newest(self, target: str) -> None:
         """Wait a moment for the fill of the newest segment in a live playlist."""
         if fill := self._shared.get(self._live.newest(target)):
@@ -197,6 +206,8 @@ class Fills:
         fill.ended.set_result(outcome)
         service = self._services.counters_of(key.service)
         service.fills += 1
+        if isinstance(outcome, FillResult) and outcome.response.playlist:
+            self.on_playlist(fetch, outcome)
         self._counters.fill_ended("failed" if isinstance(outcome, Failure) else fill.source, now - started_at)
         if isinstance(outcome, Failure):
             self._counters.fill_failed(outcome.value)
@@ -229,7 +240,7 @@ class Fills:
         So the first of them gets a hit, and the node has all that the playlist lists even if it loses the origin.
         """
         newest = self._live.newest(playlist.key.target)
-        if not newest or not self._live.is_watched(newest):
+        if not (newest and self._live.is_watched(newest) and self.owns(newest)):
             return
         stored = self._store.peek(newest)
         is_early = stored is not None and stored.completeness is Completeness.EARLY

@@ -21,6 +21,7 @@ from edge.cache.upstream.sources import Sources
 from edge.cache.versions import Versions
 from edge.http.body import LARGE_BYTES, ArrivingBody, LargeBody
 from edge.http.fields import joined_field
+from edge.http.keys import CacheKey
 from edge.http.observer import Observer
 from edge.http.ranges import parse_content_range
 from edge.http.response import StoredResponse
@@ -301,7 +302,7 @@ class Filler:
         if received.status == 200:
             self._live.on_filled(key)
         if response.playlist and (received.status == 200 or self._live.is_live(key)):
-            self._wake(self._versions.learn(key, response))
+            self.learn(key, response)
         is_overtaken = self._versions.is_overtaken(fill.as_listed(fill.fetch), response, fill.stale)
         if is_overtaken or not fill.is_current:  # a newer response may be stored already
             self._counters.fills_overtaken += 1
@@ -313,11 +314,12 @@ class Filler:
             self._store.drop(key.text)
         return FillResult(response, received.status, stored, _via(received))
 
-    def _wake(self, listed: Collection[str]) -> None:
-        """End the waits for segments that a playlist lists now."""
+    def learn(self, key: CacheKey, playlist: StoredResponse) -> None:
+        """Take over a version of a playlist, and end the waits for segments that it lists."""
+        listed = self._versions.learn(key, playlist)
         for fill in self._holding if listed else ():
-            if (key := fill.fetch.key).target in listed:
-                fill.on_listed(self._versions.describe(Fetch(key)))
+            if fill.fetch.key.target in listed:
+                fill.on_listed(self._versions.describe(Fetch(fill.fetch.key)))
 
 
 def _via(response: UpstreamResponse) -> str:

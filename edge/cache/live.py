@@ -17,7 +17,7 @@ from edge.http.keys import CacheKey, Kind, kind_of, linked_target, path_of, with
 from edge.playlists.dash import Mpd
 from edge.playlists.hls import MediaPlaylist
 from edge.playlists.parse import Playlist
-from edge.state.bounded import BoundedDict
+from edge.state.bounded import BoundedDict, TrackedDict
 
 LIVE_EDGE_S = 60.0  # players buffer a few target durations; a viewer further behind watches the past
 PATTERNS_MAX = 4096
@@ -50,6 +50,13 @@ class _Edge(NamedTuple):
     part_s: float = 0.0  # of the longest of its last parts
 
 
+class LiveReport(NamedTuple):
+    """What another process needs to tell live streams from recordings."""
+
+    live_from: dict[str, float]
+    folders: list[str]
+
+
 class LiveStreams:
     """The live streams that this node has playlists of. Each table has a bound.
 
@@ -61,7 +68,7 @@ class LiveStreams:
     def __init__(self, clock: Callable[[], float], text_of: Callable[[str], str] = str) -> None:
         self._clock = clock
         self._text_of = text_of
-        self._live_from = BoundedDict[str, float](PATTERNS_MAX)  # by pattern; _ENDED also by playlist
+        self._live_from = TrackedDict[str, float](PATTERNS_MAX)  # by pattern; _ENDED also by playlist
         self._edges = BoundedDict[str, _Edge](PATTERNS_MAX)  # by playlist
         self._expected = BoundedDict[str, Expected](2 * _LISTED_MAX * PATTERNS_MAX)
         self._listed_by = BoundedDict[str, str](2 * _LISTED_MAX * PATTERNS_MAX)  # playlist by expected key
@@ -70,7 +77,7 @@ class LiveStreams:
         # By folder
         self._target_s = BoundedDict[str, float](PATTERNS_MAX)  # of the HLS playlist whose media it has
         self._mpd_segment_s = BoundedDict[str, float](PATTERNS_MAX)  # of the live MPD in it
-        self._live_folders = BoundedDict[str, None](PATTERNS_MAX)
+        self._live_folders = TrackedDict[str, None](PATTERNS_MAX)
         self._watched_at = BoundedDict[str, float](PATTERNS_MAX)
 
     def learn(self, target: str, playlist: Playlist | None) -> list[str]:
@@ -83,7 +90,8 @@ class LiveStreams:
             self._listed_by.pop(key, None)
         if isinstance(playlist, Mpd):
             return self._learn_mpd(path, playlist) if playlist.live and not playlist.is_patch else []
-        self._live_from.pop(path, None)
+        if path in self._live_from:
+            self._live_from.put(path, 0)
         ended = dict.fromkeys((*_patterns(path, playlist), path), _ENDED) if playlist.ended else None
         for pattern, number in (ended or _live_part(path, playlist)).items():
             self._live_from.put(pattern, number)
@@ -132,6 +140,17 @@ class LiveStreams:
         if last.byte_range:
             self._growing.put(listed[-1], None)
         return listed
+
+    def take_report(self) -> LiveReport:
+        """What playlists have said since the last call."""
+        return LiveReport(self._live_from.take_changes(), list(self._live_folders.take_changes()))
+
+    def add_report(self, report: LiveReport) -> None:
+        """Take over what playlists have told another process."""
+        for pattern, number in report.live_from.items():
+            self._live_from.put(pattern, number)
+        for folder in report.folders:
+            self._live_folders.put(folder, None)
 
     def on_filled(self, key: CacheKey) -> None:
         """An object exists. MPDs have templates in place of lists, so this tells which segments come next."""

@@ -40,6 +40,10 @@ class PurgeLog:
             self._names.discard(name)
             self._dropped_at = max(self._dropped_at, issued_at)
 
+    def take_over(self, other: "PurgeLog") -> None:
+        """Begin with the log of another process."""
+        vars(self).update(vars(other))
+
     def purged_since(self, key: str, tags: Iterable[str], generated_at: float) -> bool:
         """Whether a response was purged after it was generated. If the log does not reach back so far, it was."""
         return generated_at <= self._dropped_at or any(

@@ -67,6 +67,11 @@ class SharedLimit:
     def __contains__(self, holder: Hashable) -> bool:
         return holder in self._held
 
+    def resize(self, size: int) -> None:
+        """Change the limit. What is granted stays."""
+        self.size = size
+        self._grant()
+
     def fits(self, claim: Claim, amount: int) -> bool:
         """Whether an amount leaves enough free for others."""
         if not self.used:

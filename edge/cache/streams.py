@@ -20,14 +20,16 @@ from edge.playlists.dash import Mpd
 from edge.playlists.hls import VARIANT, MediaPlaylist, MultivariantPlaylist
 from edge.playlists.parse import Playlist
 from edge.playlists.timeline import timeline_of
-from edge.state.bounded import BoundedDict
+from edge.state.bounded import BoundedDict, TrackedDict
 
 _RENDITIONS_MAX = 256  # of a stream
 _IDLE_S = 30.0  # after the last fill of a playlist, nothing is known of it
 _OFF_AIR_S = 300.0  # a stream that is gone for longer is off the air, and no longer reported
 
 
-class _Moved(NamedTuple):
+class Moved(NamedTuple):
+    """A move that a stream follows."""
+
     move: Move
     until: float
     is_own: bool  # this node has decided it
@@ -47,27 +49,28 @@ class Streams:
     ) -> None:
         self._clock, self.wall = clock, wall
         self.on_new_numbers = on_new_numbers
-        self._names = BoundedDict[str, str](PATTERNS_MAX)  # by path of a playlist
+        self.names = TrackedDict[str, str](PATTERNS_MAX)  # by path of a playlist
         # The playlist that leads to media, and its origin
         self._by_pattern = BoundedDict[str, tuple[str, str]](4 * PATTERNS_MAX)
         self._by_folder = BoundedDict[str, tuple[str, str]](PATTERNS_MAX)  # of MPDs
         self._watches = BoundedDict[str, PlaylistWatch](PATTERNS_MAX)  # by target
-        self._moves = BoundedDict[str, _Moved](PATTERNS_MAX)  # by stream
+        self.moved = BoundedDict[str, Moved](PATTERNS_MAX)  # by stream
         self.announce: Callable[[str, Move], None] = lambda *_: None  # tells the other nodes
+        self.on_moved: Callable[[str, Moved], None] = lambda *_: None  # tells other processes of this node
         self.decided: Counter[str] = Counter()  # moves by reason, and returns
 
     def name_of(self, path: str) -> str:
         """The stream of a playlist."""
-        return self._names.get(path, path)
+        return self.names.get(path, path)
 
     def is_playlist(self, key: CacheKey) -> bool:
         """Whether an object is a playlist, by its name or because it has been one."""
-        return key.kind is Kind.PLAYLIST or key.path in self._names
+        return key.kind is Kind.PLAYLIST or key.path in self.names
 
     def on_name(self, path: str, name: str) -> None:
         """A playlist belongs to a stream."""
         known = self.name_of(path)
-        self._names.put(path, name if known == path else known if name == path else min(name, known))
+        self.names.put(path, name if known == path else known if name == path else min(name, known))
 
     def source_of(self, key: CacheKey) -> Source:
         """The stream of an object, and for media the origin whose playlist leads to it; empty as far as unknown."""
@@ -96,7 +99,7 @@ class Streams:
                 for one in playlist.streams[:_RENDITIONS_MAX]
                 if one.uri
             ]
-            names = (self._names[one] for tag, one in linked if tag == VARIANT and self.name_of(one) != one)
+            names = (self.names[one] for tag, one in linked if tag == VARIANT and self.name_of(one) != one)
             name = min((self.name_of(path), *names))
             for one in (path, *(one for _, one in linked)):
                 self.on_name(one, name)
@@ -144,20 +147,20 @@ class Streams:
 
     def move_of(self, stream: str) -> Move | None:
         """The move that is in force for a stream."""
-        moved = self._moves.get(stream)
+        moved = self.moved.get(stream)
         return moved.move if moved and self._clock() < moved.until else None
 
     def decide(self, watch: PlaylistWatch, origins: Sequence[str]) -> None:
         """Move the stream of a playlist or let it return, if its watch says so after a check; or renew its move."""
         stream, now = self.name_of(watch.path), self._clock()
         before = self.move_of(stream)
-        is_own = before is not None and self._moves[stream].is_own
+        is_own = before is not None and self.moved[stream].is_own
         move = watch.decide(origins, before, now, self.wall(), is_own=is_own)
         if move and move.to != (before.to if before else ""):
             self.decided[move.reason.value if move.to else "returned"] += 1
         elif before and not is_own:  # another node looks after it
             return
-        elif before and not move and self._moves[stream].until - now < MOVE_TTL_S / 2:
+        elif before and not move and self.moved[stream].until - now < MOVE_TTL_S / 2:
             is_needed = before.playlist == watch.path and before.to == watch.current != origins[0]
             move = before if is_needed else None
         if move:
@@ -167,17 +170,22 @@ class Streams:
     def apply(self, stream: str, move: Move, for_s: float, *, is_own: bool) -> None:
         """Follow a move of this node or of another one."""
         before = self.move_of(stream)
-        if not move.to:
-            self._moves.pop(stream, None)
-            return
-        self._moves.put(stream, _Moved(move, self._clock() + for_s, is_own))
-        if not move.aligned and not (before and before.to == move.to):
+        self.follow(stream, moved := Moved(move, self._clock() + for_s, is_own))
+        self.on_moved(stream, moved)
+        if move.to and not move.aligned and not (before and before.to == move.to):
             for folder in dict.fromkeys(map(folder_of, (stream, move.playlist))):
                 self.on_new_numbers(folder)
 
+    def follow(self, stream: str, moved: Moved) -> None:
+        """As `apply`, if another process of this node revalidates the objects."""
+        if moved.move.to:
+            self.moved.put(stream, moved)
+        else:
+            self.moved.pop(stream, None)
+
     def moves(self) -> Iterator[tuple[str, Move]]:
         """All moves that are in force, by stream."""
-        return ((stream, move) for stream in self._moves if (move := self.move_of(stream)))
+        return ((stream, move) for stream in self.moved if (move := self.move_of(stream)))
 
     def stuck(self) -> dict[str, tuple[str, Stuck]]:
         """The streams that viewers request in vain, with the playlist that is stuck longest; times are Unix times.

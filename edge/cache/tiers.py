@@ -100,9 +100,7 @@ class TieredStore:
     def tiers(self) -> list[Tier]:
         """The sizes of memory and disk."""
         memory, disk = self.memory, self.disk
-        tiers = [
-            Tier("memory", memory.size_bytes, self._settings.memory_bytes, len(memory), memory.evictions)
-        ]
+        tiers = [Tier("memory", memory.size_bytes, memory.bytes_max, len(memory), memory.evictions)]
         if disk:
             tiers.append(Tier("disk", disk.size_bytes, disk.bytes_max, disk.objects, disk.evictions))
         return tiers

@@ -94,6 +94,15 @@ class NodeConfig:
             examples=["/var/lib/edge"],
         ),
     ] = ""
+    workers: Annotated[
+        int,
+        setting(
+            "With nginx: the node's worker processes, which fill misses. 0: one for each 2,000 viewers or each 4 GiB "
+            "of memory, whichever gives more, but at most one for every two CPUs.",
+            ge=0,
+            le=16,
+        ),
+    ] = 0
     tags: Annotated[
         dict[str, str],
         setting(

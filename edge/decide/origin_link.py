@@ -10,6 +10,7 @@ Times are monotonic seconds.
 """
 
 import math
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -62,6 +63,23 @@ class Segment(NamedTuple):
         return 8 * self.size_bytes / 1000 / self.duration_s
 
 
+class LinkReport(NamedTuple):
+    """What one process has seen of a link."""
+
+    late: list[Segment]  # since its last report
+    slow_at: float
+    used_at: float
+    prefers_detour: bool
+
+
+class LinkVerdict(NamedTuple):
+    """What follows from the reports of all processes of a node. Each finds the faster way by itself."""
+
+    withdrawn: dict[str, float]
+    late_at: float
+    slow_at: float
+
+
 class OriginLink:
     """The way from one node to the origins of one service.
 
@@ -81,6 +99,33 @@ class OriginLink:
         self._late_since: Segment | None = None  # the first of them
         self._is_still_late = False  # whether a later segment was late, too
         self._withdrew_at = self._late_at = self._slow_at = self._used_at = -math.inf
+        self._unreported = deque[Segment](maxlen=WITHDRAWN_MAX)  # late ones
+        self._detours: dict[int, bool] = {}  # by process
+
+    @property
+    def verdict(self) -> LinkVerdict:
+        """For the processes that report to this one."""
+        return LinkVerdict(dict(self.withdrawn), self._late_at, self._slow_at)
+
+    def follow(self, verdict: LinkVerdict) -> None:
+        """In place of `update`, if another process decides."""
+        self.withdrawn, self._late_at = verdict.withdrawn, verdict.late_at
+        self._slow_at = max(self._slow_at, verdict.slow_at)
+
+    def take_report(self, now: float) -> LinkReport:
+        """For the process that decides."""
+        self._forget_if_idle(now)
+        late = list(self._unreported)
+        self._unreported.clear()
+        return LinkReport(late, self._slow_at, self._used_at, self.prefers_detour)
+
+    def add_report(self, process: int, report: LinkReport, now: float) -> None:
+        """Take over what another process has seen."""
+        for segment in report.late:
+            self.on_late(segment, now)
+        self._slow_at, self._used_at = max(self._slow_at, report.slow_at), max(self._used_at, report.used_at)
+        self._detours[process] = report.prefers_detour
+        self.prefers_detour = any(self._detours.values())
 
     def is_short(self, now: float) -> bool:
         """Whether no way has room for all live segments."""
@@ -106,6 +151,7 @@ class OriginLink:
         """A segment takes longer than `LATE`. One that has begun before the last withdrawal does not count."""
         if segment.started_at < self._withdrew_at:
             return
+        self._unreported.append(segment)
         first = self._late_since
         if first is None or segment.started_at - first.started_at > _LATE_FOR_S:
             self._late_since, self._late = segment, {}
@@ -150,14 +196,17 @@ class OriginLink:
 
     def update(self, has_lower: Callable[[str], bool], now: float) -> None:
         """Withdraw or restore renditions; `has_lower` says whether the players of a playlist have a lower one."""
-        if now - self._used_at > _IDLE_S:
-            self.prefers_detour, self._probes.factor, self._restores.factor = False, 1, 1
+        self._forget_if_idle(now)
         if self._is_still_late:
             self._withdraw([one for one in self._late.values() if has_lower(one.playlist)], now)
         elif self.withdrawn and now - max(self._slow_at, self._withdrew_at) >= self._restores.pause_s:
             lowest = min(self.withdrawn.values())
             self.withdrawn = {name: kbps for name, kbps in self.withdrawn.items() if _SIMILAR * kbps > lowest}
             self._slow_at = self._restores.tried_at = now
+
+    def _forget_if_idle(self, now: float) -> None:
+        if now - self._used_at > _IDLE_S:
+            self.prefers_detour, self._probes.factor, self._restores.factor = False, 1, 1
 
     def _withdraw(self, late: list[Segment], now: float) -> None:
         self._late, self._late_since, self._is_still_late = {}, None, False

@@ -35,6 +35,7 @@ class OriginState(CircuitBreaker):
     failures_by_reason: dict[str, int] = field(default_factory=dict)
     error_ratio: float = 0.0  # of the latest requests, a moving mean
     latency_s: float | None = None  # until a response begins, a moving mean
+    has_news: bool = False  # a request has ended since `take_report`
 
     @property
     def is_drained(self) -> bool:
@@ -45,6 +46,27 @@ class OriginState(CircuitBreaker):
         """A response to a fill has begun after `delay_s`."""
         mean_s = delay_s if self.latency_s is None else self.latency_s
         self.latency_s = mean_s + _MEAN_SHARE * (delay_s - mean_s)
+
+    def take_report(self) -> "OriginState | None":
+        """A copy, if the origin was used since the last call. The counts of requests begin again at 0."""
+        if not (self.has_news or self.requests):
+            return None
+        report = replace(self)
+        self.has_news, self.requests, self.failures_by_reason = False, 0, {}
+        return report
+
+    def add_report(self, report: "OriginState") -> None:
+        """Add the fills of another process. An origin that one has paused is down until any has a success."""
+        self.requests += report.requests
+        for reason, count in report.failures_by_reason.items():
+            self.failures_by_reason[reason] = self.failures_by_reason.get(reason, 0) + count
+        if not report.has_news:
+            return
+        self.error_ratio, self.latency_s = report.error_ratio, report.latency_s
+        if report.last_failure > self.last_failure:
+            self.last_failure, self.last_reason = report.last_failure, report.last_reason
+        if self.paused_until is None or report.paused_until is not None or not report.failures_in_row:
+            self.paused_until, self.failures_in_row = report.paused_until, report.failures_in_row
 
 
 class OriginPool:
@@ -108,6 +130,7 @@ class OriginPool:
     def on_success(self, state: OriginState) -> None:
         """The origin answered a fill."""
         state.error_ratio -= _MEAN_SHARE * state.error_ratio
+        state.has_news = True
         state.on_success()
 
     def on_failure(self, state: OriginState, reason: str, now: float) -> None:
@@ -115,6 +138,7 @@ class OriginPool:
         state.failures_by_reason[reason] = state.failures_by_reason.get(reason, 0) + 1
         state.last_failure, state.last_reason = now, reason
         state.error_ratio += _MEAN_SHARE * (1 - state.error_ratio)
+        state.has_news = True
         state.record_failure(now, self._config, self._rng)
 
     def on_abort(self, state: OriginState) -> None:

@@ -6,6 +6,7 @@ So a channel that is off air, or a player that retries it, says nothing about th
 
 import math
 from collections import Counter, deque
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from edge.config import MonsoonConfig
@@ -27,7 +28,7 @@ class Stream(NamedTuple):
     folder: str = ""  # with the last slash; empty: the whole service
 
 
-class _Fills(NamedTuple):
+class FillCounts(NamedTuple):
     """The fills between two updates."""
 
     ended: Counter[Stream]
@@ -50,8 +51,8 @@ class Outages:
 
     def __init__(self, config: MonsoonConfig) -> None:
         self._share_min, self._hold_s = config.origin_failures, _HOLD_DWELLS * config.dwell_s
-        self._latest, self._total = _Fills(Counter(), Counter()), _Fills(Counter(), Counter())
-        self._window: deque[tuple[float, _Fills]] = deque()
+        self._latest, self._total = FillCounts(Counter(), Counter()), FillCounts(Counter(), Counter())
+        self._window: deque[tuple[float, FillCounts]] = deque()
         self._failing_until = -math.inf
         self._until: dict[Stream, float] = {}
         self.failed_share = 0.0  # of the fills in the window, for the stream with the smallest share
@@ -63,11 +64,21 @@ class Outages:
 
     def on_fill(self, service: str, path: str, *, failed: bool) -> None:
         """A fill has ended; `failed` if the origin or the way to it was at fault."""
-        stream, ended = _stream_of(service, path), self._latest.ended
-        if stream not in ended and len(ended) >= STREAMS_MAX:
-            stream = Stream(service)
-        ended[stream] += 1
-        self._latest.failed[stream] += failed
+        self._count(_stream_of(service, path), 1, failed)
+
+    def take_fills(self) -> FillCounts:
+        """The fills since the last call, which another process may judge in place of this one."""
+        latest, self._latest = self._latest, FillCounts(Counter(), Counter())
+        return latest
+
+    def add_fills(self, fills: FillCounts) -> None:
+        """Count the fills of another process."""
+        for stream, ended in fills.ended.items():
+            self._count(stream, ended, fills.failed[stream])
+
+    def follow(self, streams: Iterable[Stream]) -> None:
+        """Take over the outages that another process has found."""
+        self._until = dict.fromkeys(streams, math.inf)
 
     def covers(self, service: str, path: str) -> bool:
         """Whether the stream of a path, or all of its service, has an outage."""
@@ -96,15 +107,22 @@ class Outages:
         elif services and self.failed_share < _WORKING_SHARE:
             self._failing_until = -math.inf
 
+    def _count(self, stream: Stream, ended: int, failed: int) -> None:
+        if stream not in self._latest.ended and len(self._latest.ended) >= STREAMS_MAX:
+            stream = Stream(stream.service)
+        self._latest.ended[stream] += ended
+        if failed:
+            self._latest.failed[stream] += failed
+
     def _advance(self, now: float) -> None:
         """Move the window, and keep its totals."""
-        latest, self._latest = self._latest, _Fills(Counter(), Counter())
+        latest = self.take_fills()
         self._window.append((now, latest))
         ended, failed = self._total.ended + latest.ended, self._total.failed + latest.failed
         while self._window[0][0] <= now - WINDOW_S:
             _, oldest = self._window.popleft()
             ended, failed = ended - oldest.ended, failed - oldest.failed
-        self._total = _Fills(ended, failed)
+        self._total = FillCounts(ended, failed)
 
     def _shares(self) -> tuple[dict[Stream, _Share], dict[Stream, _Share]]:
         """Those of the streams with enough fills; and for each service the smallest share, with all its failures."""

@@ -103,6 +103,9 @@ class RecentlyPopular:
     def __contains__(self, path: object) -> bool:
         return path in self._last_popular
 
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._last_popular)
+
     def __len__(self) -> int:
         return len(self._last_popular)
 

@@ -11,7 +11,8 @@ from edge.config import Config
 
 WORKERS_MAX = 16
 # With nginx. Viewers of low-latency HLS cost most, so the numbers of processes are enough for them.
-_VIEWERS_PER_NGINX_WORKER, _VIEWERS_PER_WORKER, _CORES_PER_WORKER = 250, 2000, 3
+_VIEWERS_PER_NGINX_WORKER, _VIEWERS_PER_WORKER, _CORES_PER_WORKER = 250, 2000, 2
+_MEMORY_PER_WORKER = 4 << 30  # a large machine may have many streams, whatever the number of viewers
 _CONNECTIONS_PER_VIEWER = 2  # with HTTP/1.1, for video and audio
 # As a factor: held requests have a second connection, and nginx's workers get unequal shares.
 _CONNECTIONS_SPARE = 3
@@ -36,7 +37,7 @@ class NginxSizing:
     """The sizes in nginx's configuration."""
 
     nginx_workers: int
-    workers: int  # processes of the node between nginx and the main process
+    workers: int  # processes of the node that answer nginx
     connections: int  # of each of nginx's workers
     open_files: int  # of each of nginx's workers
 
@@ -45,7 +46,8 @@ def size_nginx(config: Config, machine: Machine) -> NginxSizing:
     """The sizes for the capacity of a node, as far as nginx's machine allows them."""
     viewers, cores = config.node.capacity, math.ceil(machine.cores)
     nginx_workers = config.nginx.workers or min(cores, max(2, math.ceil(viewers / _VIEWERS_PER_NGINX_WORKER)))
-    workers = min(math.ceil(cores / _CORES_PER_WORKER), math.ceil(viewers / _VIEWERS_PER_WORKER), WORKERS_MAX)
+    useful = max(math.ceil(viewers / _VIEWERS_PER_WORKER), machine.memory_bytes // _MEMORY_PER_WORKER)
+    workers = config.node.workers or min(math.ceil(cores / _CORES_PER_WORKER), useful, WORKERS_MAX)
     wanted = max(_CONNECTIONS_MIN, _CONNECTIONS_SPARE * _CONNECTIONS_PER_VIEWER * viewers // nginx_workers)
     open_files = min(machine.open_files, int(_FILES_PER_CONNECTION * wanted))
     return NginxSizing(nginx_workers, max(1, workers), int(open_files / _FILES_PER_CONNECTION), open_files)

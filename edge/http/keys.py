@@ -30,7 +30,7 @@ from edge.playlists import variables
 TARGET_MAX_BYTES = 4096
 SLICE_BYTES = 2 * 1024 * 1024
 _PLAYLIST_SUFFIXES = frozenset({"m3u8", "mpd"})
-_MEDIA_SUFFIXES = frozenset(
+MEDIA_SUFFIXES = frozenset(
     {"m4s", "mp4", "m4v", "m4a", "m4f", "cmfv", "cmfa", "cmft", "ts", "webm"}
     | {"aac", "ac3", "ac4", "ec3", "mp3", "vtt", "webvtt"}
 )
@@ -143,7 +143,7 @@ def is_slice(text: str) -> bool:
 def kind_of(path: str) -> Kind:
     """The kind of an object, by its name. Some packagers call a playlist just `.m3u8`."""
     stem, dot, suffix = path_of(path).rpartition("/")[2].lower().rpartition(".")
-    if stem and suffix in _MEDIA_SUFFIXES:
+    if stem and suffix in MEDIA_SUFFIXES:
         return Kind.INIT if stem.startswith("init") else Kind.SEGMENT
     return Kind.PLAYLIST if dot and suffix in _PLAYLIST_SUFFIXES else Kind.OTHER
 

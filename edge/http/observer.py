@@ -4,6 +4,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING
 
+from edge.config import Config
 from edge.decide.routing import RouteAnswer
 from edge.http.keys import CacheKey
 from edge.http.request import Request
@@ -17,6 +18,11 @@ _UNOBSERVED = nullcontext(lambda _: None)
 
 class Observer:
     """Observes nothing. A phase runs inside the context of its method, and passes its result to the context's value."""
+
+    @classmethod
+    def create(cls, _config: Config) -> "Observer":
+        """One of the same kind for a worker process."""
+        return cls()
 
     def request(self, _request: Request) -> AbstractContextManager[Callable[[Response], None]]:
         """A request to the public port, until its response is ready to be sent."""
@@ -37,6 +43,16 @@ class Observer:
     def client_traces(self) -> "list[TraceConfig]":
         """Callbacks for each request to an origin or another node."""
         return []
+
+    def take_counts(self) -> dict[str, int]:
+        """In a worker process: the spans since the last call, by outcome."""
+        return {}
+
+    def add_count(self, outcome: str, count: int) -> None:
+        """In the main process: count spans of a worker."""
+
+    async def close(self) -> None:
+        """Send what is left."""
 
 
 NO_OBSERVER = Observer()

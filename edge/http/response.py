@@ -106,6 +106,7 @@ class Reuse(Struct, kw_only=True):
     node_url: str = ""  # of a redirect; the others go there with their own token and query
     retry_after_s: int = 0  # of a refusal; each of the others gets its own time, from this to twice as much
     counters: tuple[Callable[[int], None], ...] = ()  # to be called with the number of the others
+    number: int = 0  # stands for the counters in other processes
 
 
 class Pace(Struct, frozen=True, gc=False):
@@ -149,3 +150,10 @@ def text_response(status: int, text: str, headers: Mapping[str, str] | None = No
     """A response that this node generates, with a text for people. Unless `headers` say so, no cache may store it."""
     content_type = {"Content-Type": "text/plain; charset=utf-8"} if text else {}
     return Response(status, {**CORS, **NO_STORE, **content_type, **(headers or {})}, text.encode())
+
+
+def failure_response(status: int, text: str) -> Response:
+    """A `text_response` for a request that may succeed in a moment."""
+    response = text_response(status, text, {"Retry-After": "1"})
+    response.is_failure = True
+    return response

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from prometheus_client.core import Metric
 
 from edge.cache.backend import Backend
-from edge.cache.cache import EdgeCache
+from edge.cache.base import NodeCache
 from edge.decide.origins import OriginPool
 from edge.http.services import ServiceIndex
 from edge.metrics.families import counter, gauge, histogram, totals_of
@@ -37,14 +37,16 @@ _BACKEND_HELP = {
     "nginx_revocation_errors": "Failures to tell nginx of a revocation; it may serve revoked tokens meanwhile.",
     "nginx_warm_errors": "New live segments that nginx could not be made to fetch.",
     "nginx_warmed": "New live segments that nginx was made to fetch.",
+    "worker_playlist_errors": "Playlists that the worker process with their segments did not take in time.",
+    "worker_relayed": "Requests that a worker process passed to the one that has the object.",
     "worker_processes": "Worker processes that are running.",
-    "worker_requests": "Requests of nginx to worker processes: forwarded to the main process, shared with such a "
-    "request, authorized (a question about a token), or dropped after waiting too long.",
+    "worker_requests": "Requests of nginx to worker processes: forwarded to a cache or the main process, shared "
+    "with such a request, authorized (a question about a token), or dropped after waiting too long.",
     "worker_restarts": "Worker processes that were started again.",
 }
 
 
-def request_metrics(cache: EdgeCache) -> Iterator[Metric]:
+def request_metrics(cache: NodeCache) -> Iterator[Metric]:
     """Requests to the cache, purges, and what is in memory."""
     total = totals_of(cache.counters, "edge_cache_")
     yield total("requests", "Requests, including those from other nodes.")
@@ -59,11 +61,12 @@ def request_metrics(cache: EdgeCache) -> Iterator[Metric]:
     yield total("purges", "Purges carried out.")
     yield total("purged_objects", "Objects that purges removed or marked stale.")
     yield total("tags_ignored", "Object tags ignored because they were invalid, too long or too many.")
-    yield gauge("edge_cache_stored_bytes", "Body bytes stored in memory.", cache.store.memory.size_bytes)
-    yield gauge("edge_cache_stored_objects", "Objects stored in memory.", len(cache.store.memory))
+    memory = cache.figures().tiers[0]
+    yield gauge("edge_cache_stored_bytes", "Body bytes stored in memory.", memory.size_bytes)
+    yield gauge("edge_cache_stored_objects", "Objects stored in memory.", memory.objects)
 
 
-def fill_metrics(cache: EdgeCache) -> Iterator[Metric]:
+def fill_metrics(cache: NodeCache) -> Iterator[Metric]:
     """Fills: requests of this cache to the origin or to another node."""
     total = totals_of(cache.counters, "edge_cache_")
     yield total("fills", "Fills from the origin or another node.")
@@ -83,9 +86,11 @@ def fill_metrics(cache: EdgeCache) -> Iterator[Metric]:
     yield gauge(
         "edge_cache_in_flight_bytes",
         "Bodies being received, or sent without being stored.",
-        cache.bodies.size_bytes,
+        cache.figures().in_flight_bytes,
     )
-    yield gauge("edge_cache_in_flight_max_bytes", "Limit of these bodies.", cache.bodies.bytes_max)
+    yield gauge(
+        "edge_cache_in_flight_max_bytes", "Limit of these bodies.", cache.figures().in_flight_max_bytes
+    )
     yield total("resumed", "Streamed fills that broke off and were resumed.")
     yield total("prefetched", "Fills of new live segments before a viewer requested them.")
     yield total("held", "Fills that waited for a segment the origin did not have yet.")
@@ -99,7 +104,7 @@ def fill_metrics(cache: EdgeCache) -> Iterator[Metric]:
     yield total("peer_errors", "Failed fills from other nodes; the next source was tried.")
 
 
-def disk_metrics(cache: EdgeCache) -> Iterator[Metric]:
+def disk_metrics(cache: NodeCache) -> Iterator[Metric]:
     """The cache's own disk tier."""
     total = totals_of(cache.counters, "edge_cache_")
     yield total("disk_hits", "Hits answered from the disk.")

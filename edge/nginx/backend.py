@@ -1,17 +1,16 @@
-"""`NginxBackend`: nginx serves hits, this process's cache fills misses, and purges apply to both."""
+"""`NginxBackend`: nginx serves hits, the caches of the workers fill misses, and purges apply to both."""
 
 import asyncio
 import logging
 import os
-import secrets
 import time
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from edge.cache.backend import Figures
-from edge.cache.cache import EdgeCache
 from edge.cache.disk.workers import BusyError
 from edge.cache.purge import Purge
 from edge.cache.tiers import Tier
@@ -20,19 +19,17 @@ from edge.config.protection import Protection
 from edge.decide.degradation import RETRY_AFTER_S
 from edge.decide.safe_load import Strain
 from edge.gossip import GossipNode
-from edge.http.request import STEERING_PREFIX, Client, Request
+from edge.http.observer import Observer
+from edge.http.request import Request
 from edge.http.response import Response
-from edge.model import Address
 from edge.nginx import flags, headers, protocol, seals
 from edge.nginx.cache_files import volume_usage
 from edge.nginx.cache_index import EVERYTHING, NginxCacheIndex
-from edge.nginx.cache_state import NginxCacheState
+from edge.nginx.cache_state import NginxCacheState, Write
 from edge.nginx.certificates import CertificateFiles
 from edge.nginx.error_log import ErrorLog
-from edge.nginx.fill_responder import FillResponder
 from edge.nginx.heartbeat import Heartbeat, neighbour_url
 from edge.nginx.large_files import LargeFiles
-from edge.nginx.prefetch import Prefetcher, as_local
 from edge.nginx.purger import Purger
 from edge.nginx.revoked import RevokedFiles
 from edge.nginx.routes import RouteCache
@@ -42,11 +39,29 @@ from edge.nginx.shared_folder import SharedFolder, open_folder, touch_alive_file
 from edge.nginx.status import StubStatus
 from edge.nginx.stored_headers import StoredHeaders
 from edge.nginx.strain import StrainMeter
+from edge.nginx.workers.caches import WorkerCaches
+from edge.nginx.workers.channel import Call
+from edge.nginx.workers.client import Clients
 from edge.nginx.workers.grants import Grants
-from edge.nginx.workers.messages import State
-from edge.nginx.workers.pool import WorkerPool
+from edge.nginx.workers.guide import Guide
+from edge.nginx.workers.main_responder import MainResponder
+from edge.nginx.workers.messages import (
+    BeginSession,
+    Finish,
+    Guidance,
+    LargeFile,
+    MayBeStale,
+    NewContent,
+    Order,
+    Report,
+    Room,
+    State,
+    TokenAddresses,
+    Watched,
+)
 from edge.nginx.workers.totals import Totals
 from edge.nginx.write_limit import WriteLimiter
+from edge.public import objects
 from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
 from edge.public.front import Forwarding, Send
@@ -60,19 +75,23 @@ from edge.state.viewers import Sampling, ViewerSample
 log = logging.getLogger(__name__)
 
 POLL_INTERVAL_S = 0.5
+_ANSWER_S = 2.0
 _ALIVE_INTERVAL_S = 60.0
 _SCAN_INTERVAL_S = 300.0
 _SCAN_INTERVAL_OVER_LIMIT_S = 10.0
 
 
 class NginxBackend:
-    """The `FrontCache` for nginx."""
+    """The `FrontCache` for nginx, and the `Coordinator` of the workers."""
 
     def __init__(
         self,
         node_config: Config,
         *,
-        cache: EdgeCache,
+        cache: WorkerCaches,
+        guide: Guide,
+        begin_session: objects.BeginSession,
+        observer: Observer,
         traffic: Traffic,
         audience: Audience,
         gossip: GossipNode,
@@ -83,24 +102,23 @@ class NginxBackend:
         certificates: Callable[[], Mapping[str, bytes]],  # `PublicTls.copies`
         log_lines: dict[str, int],  # gets the workers' counts for the access log
     ) -> None:
-        config, clock, public = node_config.nginx, time.monotonic, node_config.public
-        self._cache = cache
+        config, clock, setup = node_config.nginx, time.monotonic, cache.workers.setup
+        self._cache, self._guide, self.workers = cache, guide, cache.workers
         self._audience, self._locator = audience, locator
         self._gossip, self._node_urls, self._guard = gossip, node_urls, authorizer.tokens
         self._authorizer = authorizer
         self._clock, self._config = clock, config
         self._folder = SharedFolder(Path(config.folder))
-        self._nginx = NginxCacheState(self._folder, NginxCacheIndex(config.objects_max), clock)
-        self.user_agent = f"edge-{secrets.token_hex(8)}"
-        self._scanner = Scanner(self._nginx)
-        url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
-        self._prefetcher = Prefetcher(url, self.user_agent, self._nginx.index)
-        self._grants = Grants(cache, node_config.node.name)
-        self.totals = Totals(cache, traffic, audience, self._grants, authorizer, log_lines=log_lines)
-        self.workers = WorkerPool(
-            node_config, self.user_agent, gossip.member.public, self._state, self.totals.add
+        self._nginx = NginxCacheState(
+            self._folder, NginxCacheIndex(config.objects_max), clock, session=setup.session
         )
-        self._purger = Purger(self._nginx, self.workers.end_reuse)
+        self.user_agent = setup.own_user_agent
+        self._scanner = Scanner(self._nginx)
+        grants = Grants(cache)
+        self.totals = Totals(
+            cache, traffic, audience, grants, authorizer, log_lines=log_lines, observer=observer
+        )
+        self._purger = Purger(self._nginx, self._before_purge)
         self._flags = flags.FlagFiles(self._folder)
         self._revoked = RevokedFiles(self._folder, revocations, self._flags)
         self._heartbeat = Heartbeat(self._folder, lambda: neighbour_url(gossip.view()))
@@ -116,22 +134,19 @@ class NginxBackend:
         self._strain = StrainMeter(self._folder, self.status, self.workers)
         self._write_limiter = WriteLimiter(config, clock)
         # nginx would serve each stale object of a restarted stream once more, so it forgets them.
-        cache.subscribe_restarts(self._on_restart)
+        cache.on_new_content = self._on_restart
         self._large = LargeFiles(self._nginx, self._purger)
-        self.fill_responder = FillResponder(
-            cache,
-            self._nginx,
-            prefetcher=self._prefetcher,
-            demand=self.totals.demand,
-            write_limiter=self._write_limiter,
-            services=self.services,
-            large=self._large,
-        )
         self.route_cache = RouteCache(self._nginx, self._purger.start)
+        self._responder = MainResponder(
+            workers=self.workers, clients=Clients(node_config), grants=grants, nginx=self._nginx,
+            routes=self.route_cache, authorizer=authorizer, begin=begin_session,
+        )  # fmt: skip
         self._was_volume_full = False
         self._knew_services = False  # whether nginx has had the current services since this process started
         self._lock_fd = -1
-        self._had_files = self._has_revocations = self._is_leaving = False
+        self._had_files = self._had_objects = self._has_revocations = self._is_draining = self._is_leaving = (
+            False
+        )
         self._is_current = False  # the purges and revocations from before this process are complete
         self._awaits_scan = False  # a purge since then cannot be applied before the first scan
         self._may_have_missed_purges = False
@@ -141,6 +156,7 @@ class NginxBackend:
     def jobs(self) -> Mapping[str, Callable[[], Awaitable[None]]]:
         """Background tasks, by name."""
         return {
+            "workers": self.workers.run,
             "nginx-scan": self._scan_regularly,
             "nginx-purge": self._purger.run,
             "nginx-status": self.status.run,
@@ -153,7 +169,7 @@ class NginxBackend:
     @property
     def recorded(self) -> bool:
         """Whether all purges so far are complete and survive a restart."""
-        return self._nginx.was_scanned.is_set() and self._purger.is_idle and self._cache.recorded
+        return self._nginx.was_scanned.is_set() and self._purger.is_idle and not self._cache.backlog
 
     @property
     def backlog(self) -> int:
@@ -162,8 +178,14 @@ class NginxBackend:
 
     @property
     def has_earlier_objects(self) -> bool:
-        """Whether nginx or this process's disk had objects at the start."""
-        return self._had_files or self._cache.has_earlier_objects
+        """Whether nginx or the disk tier had objects at the start."""
+        return self._had_files or self._had_objects
+
+    @property
+    def _is_volume_full(self) -> bool:
+        return self._write_limiter.is_volume_full or any(
+            one.is_volume_full for one in self.workers.reports.values()
+        )
 
     @property
     def trouble(self) -> str:
@@ -185,9 +207,7 @@ class NginxBackend:
         await asyncio.to_thread(self._large.clear)
         self._update_vouching()
         self._update_files()  # so that an nginx that starts after this process needs no reload
-        await self._cache.start()
-        self._prefetcher.start()
-        self.workers.start()
+        self._had_objects = await self.workers.start(self)
         self._stored_headers.update()
         if missed_purges:
             log.warning(
@@ -210,19 +230,18 @@ class NginxBackend:
     async def close(self) -> None:
         """Stop. Without `stop_vouching`, nginx continues to serve what it has stored for some time."""
         await self.workers.close()
-        await self._prefetcher.close()
+        self._responder.clients.close()
         await self._purger.close()
         self._scanner.close()
-        await self._cache.close()
         if self._lock_fd >= 0:
             os.close(self._lock_fd)
 
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
-        """Purge this process's cache at once, and start to purge nginx's. Return how many objects match."""
+        """Purge the workers' caches at once, and start to purge nginx's. Return how many of its objects match."""
         if purge.what == "url" and "?" in purge.value:
             purge = replace(purge, value=self._cache.services.key_of(purge.value).target)
-        own = self._cache.purge(purge, ident, issued_s)
-        return max(own, self._start_purge(purge))  # most objects are in both caches
+        self._cache.purge(purge, ident, issued_s)
+        return self._start_purge(purge)
 
     def update_services(self, protection: Protection) -> None:
         """Let nginx store nothing until it knows these services, and forget what needs a token only now."""
@@ -230,7 +249,7 @@ class NginxBackend:
         self.services.update(protection)
         if self._lock_fd < 0:  # at start, nginx has the services of the last run
             return
-        self.workers.inform()
+        self.end_reuse()
         self._stored_headers.update()
         for prefix in protection.closed_since(former):
             self._purger.start(Purge("prefix", prefix))
@@ -243,29 +262,34 @@ class NginxBackend:
 
     async def token_addresses(self, token_ids: Collection[str]) -> list[Addresses]:
         """`TokenUse.addresses` of each worker that answers in time."""
-        return await self.workers.ask(token_ids)
+        return await self.workers.call_all(TokenAddresses(tuple(token_ids)), _ANSWER_S)
 
     def sample_viewers(self, sampling: Sampling) -> list[ViewerSample]:
-        """`WorkerPool.sample_viewers`."""
-        return self.workers.sample_viewers(sampling)
+        """Ask all workers for a `Viewers.sample`, and return those of the last call."""
+        self.workers.tell(sampling)
+        return [report.viewer_sample for report in self.workers.reports.values()]
 
     def holds(self, target: str) -> bool:
-        """Whether nginx or this process stores an object for a raw path and query."""
-        return self._cache.services.text_of(target) in self._nginx.index or self._cache.holds(target)
+        """Whether nginx stores an object for a raw path and query."""
+        self.workers.read_writes()
+        return self._cache.services.text_of(target) in self._nginx.index
 
-    async def warm(self, target: str) -> None:
-        """Make nginx fetch a normal target from this process, unless nginx has it or its volume is full."""
-        if not self._write_limiter.is_volume_full:
-            await self._prefetcher.prefetch(target)
+    def drain(self) -> None:
+        """See `FrontCache`."""
+        self._is_draining = True
+
+    async def finish(self, within_s: float) -> None:
+        """See `FrontCache`."""
+        await self.workers.call_all(Finish(within_s), within_s)
 
     def figures(self) -> Figures:
         """Sizes and counters of both caches."""
-        index, fills = self._nginx.index, self.fill_responder
+        self.workers.read_writes()
+        index, own = self._nginx.index, self._cache.figures()
         tier = Tier("nginx", index.size_bytes, self._config.max_bytes, len(index), self._evicted_files)
         return Figures(
-            tiers=[*self._cache.store.tiers, tier],
+            tiers=[*own.tiers, tier],
             totals={
-                "nginx_answers_stored": fills.stored,
                 "nginx_halves_removed": self._partial_files,
                 "nginx_landings_lost": self._nginx.pending_writes.forgotten,
                 **self.totals.totals,
@@ -274,19 +298,17 @@ class NginxBackend:
                 "worker_restarts": self.workers.restarts,
                 "nginx_purge_errors": self._purger.failed_files,
                 "nginx_revocation_errors": self._revoked.errors,
-                "nginx_warmed": self._prefetcher.fetched,
-                "nginx_warm_errors": self._prefetcher.failed,
                 "nginx_purged_files": self._purger.removed_files + self._purger.expired_files,
                 "nginx_steering_stored": self.route_cache.stored,
                 "nginx_steering_purges": self.route_cache.purges,
             },
-            reasons={"nginx_answers_passed": fills.not_stored, **self.totals.reasons},
+            reasons=self.totals.reasons,
             gauges={
-                **self._cache.figures().gauges,
+                **own.gauges,
                 "worker_processes": len(self.workers.reports),
                 "nginx_up": float(self.status.is_up),
                 "nginx_connections": self.status.connections,
-                "nginx_disk_full": float(self._write_limiter.is_volume_full),
+                "nginx_disk_full": float(self._is_volume_full),
             },
         )
 
@@ -307,20 +329,13 @@ class NginxBackend:
         """How near nginx and the processes of this node are to their limits."""
         return self._strain.measure()
 
-    def accepted_encodings(self, request: Request) -> str:
-        """What nginx can decompress. As earlier versions configured it, it cannot, and sends no `?`."""
-        return "gzip" if "?" in request.headers[protocol.CACHE_FILL] else ""
+    async def pass_on(self, request: Request) -> Response:
+        """See `FrontCache`."""
+        return await self._responder.pass_on(request)
 
     async def deliver(self, request: Request, response: Response, send: Send) -> None:
-        """Send a response that nginx may store, or a worker may give to other viewers."""
-        if request.relay:
-            send = self._grants.sender(request, send, may_share=request.relay.is_current)
-        if request.client is not Client.FRONT:
-            await send(response)
-        elif request.shard is not None or request.raw_path.startswith(STEERING_PREFIX):
-            await self.route_cache.deliver(request, response, send)
-        else:
-            await self.fill_responder.deliver(request, response, send)
+        """See `FrontCache`."""
+        await self._responder.deliver(request, response, send)
 
     def drop_routes(self) -> None:
         """Remove the steering manifests and redirects that nginx stores."""
@@ -328,9 +343,71 @@ class NginxBackend:
         self.route_cache.purge()
 
     def end_reuse(self) -> None:
-        """Make workers ask again for every response."""
+        """Make workers ask again for every response, with what this process knows now."""
         self.workers.end_reuse()
-        self.workers.inform()  # tokens for a new node are valid here at once
+        self.workers.inform()
+
+    def state(self) -> State:
+        """See `Coordinator`."""
+        keys, node_urls = (self._guard.verifiers.contents, self._node_urls()) if self._guard else ({}, {})
+        return State(
+            0, 0, self.services.protection, self._cache.services.table, self._cache.origins.credentials,
+            self.services.version, keys, self._gossip.keys.ring, node_urls, self._locator.sites,
+            has_revocations=self._has_revocations, is_volume_full=self._write_limiter.is_volume_full,
+            clock_error_s=self._gossip.clock_error_s,
+        )  # fmt: skip
+
+    def guidance(self) -> Guidance:
+        """See `Coordinator`. Workers know revocations only by their files."""
+        return self._guide.guidance(self._room, asks_first=self._is_draining or not self._revoked.is_current)
+
+    def first_orders(self) -> list[Order]:
+        """See `Coordinator`."""
+        return self._cache.first_orders()
+
+    def on_write(self, write: Write) -> None:
+        """See `Coordinator`."""
+        self._nginx.add(write)
+        self._write_limiter.count_write(write.size_bytes, 0)
+
+    def on_report(self, worker: int, report: Report) -> None:
+        """See `Coordinator`."""
+        self._nginx.pending_writes.on_sent(report.sent, self._clock())
+        self.totals.add(worker, report)
+        self._cache.add(worker, report)
+
+    def on_end(self, worker: int) -> None:
+        """See `Coordinator`."""
+        self._nginx.pending_writes.on_worker_end(worker, self._clock())
+        self.totals.add(worker, Report())
+        self._cache.on_end(worker)
+
+    async def on_call(self, worker: int, call: Call[Any]) -> object:
+        """See `Coordinator`."""
+        self.workers.read_writes()
+        match call:
+            case BeginSession(request, response):
+                result = await self._responder.begin_session(request, response)
+                if self._guide.has_new_ladders:
+                    self.end_reuse()
+                return result
+            case MayBeStale(key, is_deleted):
+                if (may_be_stale := self._nginx.may_be_stale(key)) and is_deleted:
+                    self._nginx.index.drop(key)  # also removes the file, soon
+                return may_be_stale
+            case LargeFile(target, ""):
+                self._large.remove(target)
+            case LargeFile(target, tag):
+                await self._large.add(target, tag)
+            case NewContent(purge):
+                if purge.what == "prefix":  # other workers may have folders below it
+                    self._cache.purge(purge, made_by=worker)
+                self._on_restart(purge)
+        return True
+
+    def _before_purge(self) -> None:
+        self.workers.end_reuse()
+        self.workers.read_writes()
 
     def _start_purge(self, purge: Purge) -> int:
         """Purge nginx's files. If it is not known yet which ones match, nginx serves none until they are purged."""
@@ -365,14 +442,6 @@ class NginxBackend:
         except OSError as error:
             log.warning("%s cannot be used: %s", self._folder.flags, error.strerror)
 
-    def _state(self) -> State:
-        keys, node_urls = (self._guard.verifiers.contents, self._node_urls()) if self._guard else ({}, {})
-        return State(
-            0, 0, self.services.protection, keys, self._gossip.keys.ring, node_urls, self._locator.sites,
-            has_revocations=self._has_revocations, is_volume_full=self._write_limiter.is_volume_full,
-            clock_error_s=self._gossip.clock_error_s,
-        )  # fmt: skip
-
     def _on_restart(self, purge: Purge) -> None:
         self._purger.start(replace(purge, soft=False))
 
@@ -404,11 +473,16 @@ class NginxBackend:
         alive_at = float("-inf")
         while True:
             self._update_vouching()
+            if watched := self.totals.watched:
+                self.workers.tell(Watched(dict(watched)))
+                watched.clear()
             is_log_full = any(report.is_log_full for report in self.workers.reports.values())
             self.totals.count_lost_lines(self.status.requests, is_log_full=is_log_full)
             try:
                 await self._check_volume()
-                self.workers.resize(self.status.sizing.workers if self.status.sizing else 1)
+                if self.status.sizing:
+                    self.workers.resize(self.status.sizing.workers)
+                    self._flags.set(protocol.CROWDED_FLAG, self.totals.is_crowded)
                 self._update_files()
                 await self._purger.remove_files(self._nginx.index.take_evicted_files())
                 now = self._clock()
@@ -447,8 +521,10 @@ class NginxBackend:
             log.warning("%s cannot be used: %s", self._folder.root, error.strerror)
 
     async def _check_volume(self) -> None:
-        self._write_limiter.update_volume(await asyncio.to_thread(volume_usage, self._folder))
-        is_full = self._write_limiter.is_volume_full
+        volume = await asyncio.to_thread(volume_usage, self._folder)
+        self._room = Room(self._clock(), volume, self._nginx.index.size_bytes)
+        self._write_limiter.update_volume(volume)
+        is_full = self._is_volume_full
         if is_full and not self._was_volume_full:
             log.warning(
                 "the volume of %s is over nginx.disk_high: nginx stores nothing new; free some space",

@@ -7,20 +7,38 @@ as well, so this module keeps a list of the responses that nginx may still store
 import asyncio
 import secrets
 import time
-from collections.abc import Callable
+from collections import OrderedDict
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-from itertools import islice
+
+import msgspec
 
 from edge.cache.purge import Purge, matches
-from edge.http.response import StoredResponse
+from edge.decide.sizing import WORKERS_MAX
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_index import CacheEntry, NginxCacheIndex
 from edge.nginx.keys import cache_file_name
 from edge.nginx.shared_folder import SharedFolder
 
 PENDING_MAX_S = 10.0  # after that, nginx will not store a response any more
+_PROCESSES = WORKERS_MAX + 1
 PENDING_WRITES_MAX = 65_536
 HEADER_BYTES = 1024  # approximate size of what precedes the body in a cache file
+
+
+class Write(msgspec.Struct, array_like=True, gc=False):
+    """A response that a process is about to let nginx store."""
+
+    key: str
+    size_bytes: int  # of the cache file, as far as it is known
+    response_id: ResponseId
+    tags: tuple[str, ...] = ()
+    may_be_stale: bool = False
+
+
+def next_serial(process: int = WORKERS_MAX) -> int:
+    """A number for a response of the main process or of a worker. It grows with the time, which all of them share."""
+    return time.monotonic_ns() // _PROCESSES * _PROCESSES + process
 
 
 @dataclass(eq=False, slots=True)
@@ -31,7 +49,6 @@ class PendingWrite:
     file_name: str  # of the cache file
     tags: tuple[str, ...]
     response_id: ResponseId
-    size_bytes: int  # of the cache file, as far as it was known when the headers were sent
     sent_at: float | None = None  # the node's clock; None while the response is being sent
     is_removed: bool = False  # nginx stored it, and a purge removed the file
 
@@ -44,20 +61,29 @@ class PendingWrites:
     """The responses that nginx may still store, by serial number; at most `PENDING_WRITES_MAX`."""
 
     def __init__(self) -> None:
-        self._writes: dict[int, PendingWrite] = {}
-        self.last_serial = 0
+        self._writes = OrderedDict[int, PendingWrite]()
         self.forgotten = 0  # removed because there were too many; a purge may miss them
 
-    def next_serial(self) -> int:
-        """Return the serial number for a new response."""
-        self.last_serial += 1
-        return self.last_serial
+    def on_sent(self, serials: Iterable[int], now: float) -> None:
+        """Some responses have ended."""
+        for write in filter(None, map(self._writes.get, serials)):
+            write.sent_at = now
+
+    def on_worker_end(self, worker: int, now: float) -> None:
+        """All responses of a worker have ended."""
+        unsent = [serial for serial, write in self._writes.items() if write.sent_at is None]
+        self.on_sent([serial for serial in unsent if serial % _PROCESSES == worker], now)
 
     def add(self, write: PendingWrite, now: float) -> None:
         """Add a response, and remove some of the oldest ones that are not pending any more."""
-        oldest = list(islice(self._writes.items(), 4))
-        for serial in [serial for serial, old in oldest if not old.is_pending(now)]:
-            del self._writes[serial]
+        for _ in range(min(2, len(self._writes))):
+            serial, oldest = next(iter(self._writes.items()))
+            if oldest.sent_at is None:  # a slow one must not keep those after it
+                self._writes.move_to_end(serial)
+            elif oldest.is_pending(now):
+                break
+            else:
+                del self._writes[serial]
         if len(self._writes) >= PENDING_WRITES_MAX:
             del self._writes[next(iter(self._writes))]
             self.forgotten += 1
@@ -92,20 +118,19 @@ class NginxCacheState:
     session: str = field(default_factory=lambda: secrets.token_hex(8))
     was_scanned: asyncio.Event = field(default_factory=asyncio.Event)  # the index contains all files
 
-    def expect_write(self, key: str, size_bytes: int, stored: StoredResponse | None = None) -> PendingWrite:
-        """Enter a response that nginx will store.
+    def may_be_stale(self, key: str) -> bool:
+        """Whether nginx may have an object, and serve it stale."""
+        entry = self.index.peek(key)
+        return entry.may_be_stale if entry else not self.was_scanned.is_set()
 
-        Args:
-            key: this process's cache key.
-            size_bytes: of the cache file, as far as it is known.
-            stored: the object; None: this process has just created the response.
-        """
-        serial = self.pending_writes.next_serial()
-        tags, age_s = (stored.tags, stored.age_s(self.clock())) if stored else ((), 0.0)
-        may_be_stale = stored is not None and stored.lifetime.stale_if_error_s > 0
-        response_id = ResponseId(self.session, serial, int(time.time() - age_s))
-        write = PendingWrite(key, cache_file_name(key), tags, response_id, size_bytes)
-        self.pending_writes.add(write, self.clock())
-        entry = CacheEntry(write.file_name, tags, serial, may_be_stale)
-        self.index.put(key, entry, size_bytes)
-        return write
+    def expect_write(self, key: str, size_bytes: int) -> PendingWrite:
+        """Enter a response that this process has just created, and that nginx will store."""
+        return self.add(Write(key, size_bytes, ResponseId(self.session, next_serial(), int(time.time()))))
+
+    def add(self, write: Write) -> PendingWrite:
+        """Enter a response that nginx will store."""
+        pending = PendingWrite(write.key, cache_file_name(write.key), write.tags, write.response_id)
+        self.pending_writes.add(pending, self.clock())
+        entry = CacheEntry(pending.file_name, write.tags, write.response_id.serial, write.may_be_stale)
+        self.index.put(write.key, entry, write.size_bytes)
+        return pending

@@ -10,11 +10,12 @@ from edge.decide.degradation import REFUSALS, RETRY_AFTER_S
 from edge.decide.networks import parse_network
 from edge.decide.sizing import Machine, capacity_warning, size_nginx
 from edge.http import cors, marks
-from edge.http.keys import SLICE_BYTES
-from edge.http.request import STEERING_PREFIX
+from edge.http.keys import MEDIA_SUFFIXES, SLICE_BYTES
+from edge.http.request import QUESTION_PREFIX, STEERING_PREFIX
 from edge.model import Address
 from edge.net.machine import read_machine
 from edge.nginx import flags, keys, modules, pacing
+from edge.nginx.owners import owner_count
 from edge.nginx.rendering import render_template
 from edge.nginx.services import prefix_pattern
 from edge.nginx.shared_folder import SharedFolder
@@ -30,7 +31,8 @@ def render(config: Config, machine: Machine | None = None) -> str:
         "nginx.conf",
         config=config,
         folder=SharedFolder(Path(config.nginx.folder)),
-        sizing=size_nginx(config, machine),
+        sizing=(sizing := size_nginx(config, machine)),
+        owners=owner_count(config, sizing.workers),
         capacity_warning=capacity_warning(config, machine),
         addresses=_addresses(public.bind, "public.bind"),
         proxied_addresses=_addresses(public.proxy_protocol_bind, "public.proxy_protocol_bind"),
@@ -50,7 +52,9 @@ def render(config: Config, machine: Machine | None = None) -> str:
         pacing=pacing,
         BLOCKING_TIMEOUT_S=BLOCKING_TIMEOUT_S,
         DEFAULT_CERTIFICATE=DEFAULT_CERTIFICATE,
+        MEDIA_SUFFIXES=sorted(MEDIA_SUFFIXES),
         PEER_HEADER=PEER_HEADER,
+        QUESTION_PREFIX=QUESTION_PREFIX,
         REFUSALS=REFUSALS,
         RETRY_AFTER_S=RETRY_AFTER_S,
         SLICE_BYTES=SLICE_BYTES,

@@ -9,7 +9,9 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from edge.cache.lifetime import is_playlist
+from edge.http.explain import BY_NGINX, explain_not_stored
 from edge.http.keys import MEDIA, kind_of, path_of
+from edge.http.request import Client, Request
 from edge.http.response import Response, StoredResponse
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.keys import Fill, is_unambiguous
@@ -17,6 +19,7 @@ from edge.nginx.protocol import (
     CACHE_FILL,
     CACHE_STATUS_DETAIL,
     NO_CACHE_CONTROL,
+    NO_STORE,
     RESPONSE_ID,
     TAGS,
     VIEWER_ADDRESS,
@@ -145,3 +148,16 @@ def _nginx_cache_control(stored: StoredResponse) -> str:
 
 def _is_playlist(stored: StoredResponse) -> bool:
     return stored.format in PARSED or is_playlist(stored.key, stored.headers)
+
+
+def accepted_encodings(request: Request) -> str:
+    """What nginx can decompress. As earlier versions configured it, it cannot, and sends no `?`."""
+    if request.client is not Client.FRONT:
+        return request.headers.get("Accept-Encoding", "")
+    return "gzip" if "?" in request.headers[CACHE_FILL] else ""
+
+
+def forbid_storing(request: Request, response: Response, reason: str) -> None:
+    """Let nginx only pass a response on."""
+    explain_not_stored(request, response.headers, BY_NGINX + reason)
+    response.headers |= NO_STORE

@@ -11,11 +11,11 @@ import aiohttp
 from yarl import URL
 
 from edge.cache.live import PATTERNS_MAX
+from edge.cache.purge import Purge
 from edge.http.keys import path_of
 from edge.http_client import create_client
 from edge.model import Address
 from edge.net.sockets import has_ipv6
-from edge.nginx.cache_index import NginxCacheIndex
 from edge.state.bounded import BoundedDict
 from edge.state.decaying_sum import DecayingSum
 
@@ -49,13 +49,12 @@ class Prefetcher:
     Args:
         url: of nginx on this machine, http(s)://host:port. Its certificate, which is for another host, is not checked.
         user_agent: by which these requests are recognised.
-        index: of nginx's cache.
     """
 
-    def __init__(self, url: str, user_agent: str, index: NginxCacheIndex) -> None:
+    def __init__(self, url: str, user_agent: str) -> None:
         self._url = url
         self._user_agent = user_agent
-        self._index = index
+        self.in_nginx = BoundedDict[str, None](PATTERNS_MAX)  # the latest objects that nginx has got
         self._http: aiohttp.ClientSession | None = None
         self._fetches: dict[str, asyncio.Task[None]] = {}  # by path
         self.fetched = 0
@@ -78,9 +77,16 @@ class Prefetcher:
         if self._http:
             await self._http.close()
 
+    def on_purge(self, purge: Purge) -> None:
+        """Forget what nginx may have lost."""
+        if purge.what == "url":
+            self.in_nginx.pop(purge.value, None)
+        else:
+            self.in_nginx.clear()
+
     def new_of(self, segments: Sequence[str]) -> list[str]:
         """Of the last segments of a playlist, those from the first one that nginx has; without any, the newest."""
-        return list(segments[next((at for at, one in enumerate(segments) if one in self._index), -1) :])
+        return list(segments[next((at for at, one in enumerate(segments) if one in self.in_nginx), -1) :])
 
     async def prefetch(self, *paths: str) -> None:
         """Make nginx fetch normal paths, unless it has them. Wait for that for up to `WAIT_S`."""
@@ -90,7 +96,7 @@ class Prefetcher:
     def start_fetch(self, path: str) -> asyncio.Task[None] | None:
         """As `prefetch`, without waiting; return the fetch if there is one."""
         task = self._fetches.get(path)
-        if task is None and self._http and path not in self._index and len(self._fetches) < _FETCHES_MAX:
+        if task is None and self._http and path not in self.in_nginx and len(self._fetches) < _FETCHES_MAX:
             task = self._fetches[path] = asyncio.create_task(self._fetch(self._http, path))
             task.add_done_callback(lambda _: self._fetches.pop(path))
         return task
@@ -103,6 +109,8 @@ class Prefetcher:
                     pass
                 self.fetched += response.status == 200
                 self.failed += response.status != 200
+                if response.status == 200:
+                    self.in_nginx.put(path, None)
         except (aiohttp.ClientError, TimeoutError):
             self.failed += 1
 

@@ -22,7 +22,7 @@ FOR_NODE = front.FOR_NODE  # another node has sent the request, so the operators
 
 # Fields of responses that are instructions to nginx.
 NO_STORE = {"X-Accel-Expires": "0"}
-ASK_NODE = {"X-Accel-Redirect": "@node"}  # request it again from the main process, without the cache
+ASK_NODE = {"X-Accel-Redirect": "@node"}  # request it again, without the cache
 
 # nginx's question whether a viewer may get an object. The query is the name of the restricting service, if any.
 # After two colons follow the signatures under which nginx would store the answer, with commas between them.
@@ -40,7 +40,7 @@ COOKIE_ATTRIBUTES = "Edge-Cookie"  # with which a playlist returns the token of 
 RENEWED_COOKIE = "Edge-Renewed"  # a whole cookie with a new token
 TOKEN_ID, SUBSCRIBER_ID = "Edge-Token-Id", "Edge-Subscriber-Id"  # for the log
 
-# Between a worker and the main process.
+# Between the processes of a node.
 RELAY = "Edge-Relay"  # of requests: `Setup.secret`, `State.version`, whether the viewer watches, its shard
 SHARING = "Edge-Sharing"  # of responses: `Sharing`, as JSON
 
@@ -60,6 +60,9 @@ REVOKING_FLAG = "revoking"  # there was one lately: nginx uses no stored answer 
 RECORDED_FLAG = "recorded"  # from level 3: nginx refuses paths below `nginx.recorded`
 LONG_RETRY_FLAG = "long-retry"  # at level 4: these viewers are to wait twice as long
 CAPPED_FLAG = "capped"  # the zone has a bitrate cap: nginx paces the segments that were stored with a rate
+CROWDED_FLAG = (
+    "crowded"  # many viewers wait for the same media: nginx sends each to its own worker, not to the owner
+)
 # For configurations of earlier versions.
 PURGING_FLAG = "purging"  # exists while the node does not vouch
 CACHED_ONLY_FLAG = "cached-only"  # only ever removed: with it, they fill no segments

@@ -1,6 +1,6 @@
 """Purges nginx's cache files, one purge after another; one that has to wait for the disk does not delay the others.
 
-A purge applies to all responses that this process began to send before it. nginx may not have stored some of them yet,
+A purge applies to all responses that the node began to send before it. nginx may not have stored some of them yet,
 so the purger watches for their files and purges those too. Purges wait for the first scan, because until then the files
 of earlier processes are not known.
 """
@@ -19,7 +19,7 @@ from edge.http.keys import target_of
 from edge.nginx import cache_files
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_index import EVERYTHING
-from edge.nginx.cache_state import NginxCacheState, PendingWrite
+from edge.nginx.cache_state import NginxCacheState, PendingWrite, next_serial
 
 log = logging.getLogger(__name__)
 
@@ -46,7 +46,7 @@ class QueuedPurge(NamedTuple):
 
     number: int
     purge: Purge
-    serial_max: int  # of the responses that this process had begun
+    serial_max: int  # of the responses that the node had begun
     pending_writes: list[PendingWrite]  # matching responses that nginx had not stored by then
 
 
@@ -55,7 +55,7 @@ class Purger:
 
     Args:
         cache: state of nginx's cache.
-        on_start: is called as each purge starts, to discard the responses that workers would give nginx again.
+        on_start: is called as each purge starts, to enter the latest responses of workers and end their reuse.
     """
 
     def __init__(self, cache: NginxCacheState, on_start: Callback = lambda: None) -> None:
@@ -94,7 +94,7 @@ class Purger:
         self._last_number += 1
         pending_writes = self._cache.pending_writes
         pending = pending_writes.matching(purge, self._cache.clock())
-        self._queue.append(QueuedPurge(self._last_number, purge, pending_writes.last_serial, pending))
+        self._queue.append(QueuedPurge(self._last_number, purge, next_serial(), pending))
         self._incomplete[self._last_number] = None
         self._has_queued.set()
         return len({target_of(key) if "#" in key else key for key in self._cache.index.find(purge)})

@@ -8,7 +8,7 @@ from edge.cache.disk.workers import Workers
 from edge.nginx import cache_files
 from edge.nginx.cache_file_header import CacheFileHeader
 from edge.nginx.cache_index import EVERYTHING, CacheEntry
-from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState
+from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState, next_serial
 from edge.nginx.keys import cache_file_name, node_key
 
 _SLICE_FILES = 256
@@ -41,7 +41,7 @@ class Scanner:
             BusyError: the scanner is closed.
         """
         index, folder = self._cache.index, self._cache.folder
-        last_serial, known = self._cache.pending_writes.last_serial, dict[str, str]()
+        last_serial, known = next_serial(), dict[str, str]()
         for keys in _slices(index.find(EVERYTHING)):
             known |= index.keys_by_file_name(keys)
             await asyncio.sleep(0)

@@ -7,6 +7,8 @@ import fcntl
 import os
 import socket
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
@@ -150,16 +152,25 @@ def bind_socket(folder: SharedFolder, name: str, kind: socket.SocketKind) -> soc
     """
     path = folder.root / name
     path.unlink(missing_ok=True)
-    bound, parent = socket.socket(socket.AF_UNIX, kind), os.open(folder.root, os.O_PATH)
+    bound = socket.socket(socket.AF_UNIX, kind)
     try:
-        bound.bind(f"/proc/self/fd/{parent}/{name}")  # the path of a socket has at most 107 bytes
+        with short_path(folder, name) as short:
+            bound.bind(short)
         path.chmod(0o600)
     except OSError:
         bound.close()
         raise
+    return bound
+
+
+@contextmanager
+def short_path(folder: SharedFolder, name: str) -> Iterator[str]:
+    """A path for a socket in the folder. It may have at most 107 bytes."""
+    parent = os.open(folder.root, os.O_PATH)
+    try:
+        yield f"/proc/self/fd/{parent}/{name}"
     finally:
         os.close(parent)
-    return bound
 
 
 def touch_alive_file(folder: SharedFolder) -> None:

@@ -1,7 +1,7 @@
 """Limits how much nginx stores, because nginx itself reacts too late.
 
 nginx checks only every ten seconds whether its cache exceeds the maximum size, and it truncates responses when the
-volume is full. This process decides which responses nginx may store, so it can stop in time: it never lets nginx store
+volume is full. The node decides which responses nginx may store, so it can stop in time: it never lets nginx store
 more than was free at the last check, and once the cache has its maximum size, it limits the bytes per second. Viewers
 receive the other responses unstored. Popular objects get another chance with the next request. Objects that all live
 viewers are about to request have priority.
@@ -28,7 +28,7 @@ class WriteLimiter:
     """
 
     def __init__(self, config: NginxConfig, clock: Callable[[], float]) -> None:
-        self._max_bytes = config.max_bytes
+        self._max_bytes, self._bytes_s = config.max_bytes, config.fill_bytes_s
         self._disk_high = config.disk_high
         self._clock = clock
         self._bucket = TokenBucket(config.fill_bytes_s, config.fill_bytes_s * BURST_S, clock())
@@ -36,10 +36,14 @@ class WriteLimiter:
         self._written_bytes = 0  # since the last `update_volume`
         self.is_volume_full = False
 
-    def update_volume(self, volume: VolumeUsage) -> None:
-        """Set the usage of the volume. It may not include yet what was written since the last update."""
+    def update_volume(self, volume: VolumeUsage, share: float = 1.0) -> None:
+        """Set the usage of the volume, and this process's share of the free bytes and of the rate.
+
+        The usage may not include yet what was written since the last update.
+        """
+        self._bucket.rate, self._bucket.burst = share * self._bytes_s, share * self._bytes_s * BURST_S
         disk_high = self._disk_high - (_HYSTERESIS if self.is_volume_full else 0.0)
-        self._free_bytes = volume.usable_bytes * disk_high - volume.used_bytes - self._written_bytes
+        self._free_bytes = share * (volume.usable_bytes * disk_high - volume.used_bytes) - self._written_bytes
         self._written_bytes = 0
         self.is_volume_full = self._free_bytes <= 0
 

@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from edge.cache.backend import Backend
 from edge.cache.cache import EdgeCache
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.client import UpstreamClient
 from edge.cache.upstream.origin import Origins
-from edge.cache.upstream.sources import Cluster
 from edge.config import Config
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
@@ -29,6 +29,10 @@ from edge.net.machine import memory_limit_bytes
 from edge.net.tls import PublicTls
 from edge.nginx.backend import NginxBackend
 from edge.nginx.prefetch import as_local
+from edge.nginx.workers.caches import WorkerCaches
+from edge.nginx.workers.guide import Guide
+from edge.nginx.workers.messages import Setup
+from edge.nginx.workers.pool import WorkerPool
 from edge.node.cdns import Cdns
 from edge.node.member_queries import MemberQueries
 from edge.node.memory import in_flight_bytes
@@ -108,10 +112,12 @@ class Serving:
         )
         self.queries = MemberQueries(view, self.peer_auth, node.peer_tls)
         self.popularity = Popularity(view, config.prewarm.prefer)
-        self.fill_sources = FillSources(view, self.popularity, settings.hot_rate, settings.shield_zone)
-        self.cache = self._create_cache(settings, rng)
+        self.fill_sources = FillSources(
+            view, self.popularity.stream_rate, settings.hot_rate, settings.shield_zone
+        )
         entry = config.dns.apex and with_host(gossip.member.viewer_url, config.dns.apex)
         self._node_urls = node_urls = NodeUrls(view, config.steering.server, config.signing.authority, entry)
+        self.cache = self._create_cache(settings, rng)
         self.signing = self._create_guard(verifiers, node_urls) if verifiers else None
         locator, live = Locator(config.routing), self.cache.live
         self.places = PlaceGuard(locator, self.services.protection.restricted)
@@ -125,9 +131,7 @@ class Serving:
             config.quality, node=gossip, locator=locator, own_place=place, on_event=node.on_event
         )
         audience = self.audience = Audience(config, quality)
-        self.front = self._create_nginx(node_urls) if config.cache.backend == "nginx" else None
-        self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, audience, self.front)
-        self.backend, self.caps = self.front or self.cache, CapEnforcer(config.node.name, audience)
+        self.caps = CapEnforcer(config.node.name, audience)
         self.sessions = Sessions(
             config.admission,
             rng,
@@ -138,6 +142,10 @@ class Serving:
             live=live,
             cdns=cdns,
         )
+        self.steering = SteeringApi(view, config.steering, locator, self.routes.shards, rng, cdns=cdns)
+        self._editor = Editor(self.caps, self.steering, gossip.member, node_urls)
+        self.backend, self.front = self._create_backend()
+        self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, audience, self.front)
         self.load_shedder = LoadShedder(
             config.node.name,
             rng,
@@ -148,8 +156,6 @@ class Serving:
             traffic=self.traffic,
             cdns=cdns,
         )
-        self.steering = SteeringApi(view, config.steering, locator, self.routes.shards, rng, cdns=cdns)
-        self._editor = Editor(self.caps, self.steering, gossip.member, node_urls)
         self._update_services()
         self.services.subscribe(self._update_services)
 
@@ -235,21 +241,17 @@ class Serving:
             lambda table: origin_changes.change_table(table, settings.origins, changes()),
         )
 
-    def _create_cache(self, settings: CacheSettings, rng: random.Random) -> EdgeCache:
+    def _create_cache(self, settings: CacheSettings, rng: random.Random) -> EdgeCache | WorkerCaches:
         config, observer = self._node.config, self._node.observer
         settings = replace(settings, in_flight_bytes=in_flight_bytes(config.cache, memory_limit_bytes()))
         client = UpstreamClient(config.node.name, settings, time.monotonic, observer.client_traces())
         origins = Origins(client, self._index, rng, self.services.origin_headers, self.services.bucket_keys)
         # Before the cache exists: it would take the first services for a change, and purge the disk.
         self._index.update(self.services.table)
-        sources = self.fill_sources
-        cluster = Cluster(
-            sources,
-            self.peer_auth.header_for,
-            self._node.peer_tls,
-            sources.is_remote,
-            is_shielded=config.cache.shield_zone not in ("", config.node.zone),
-        )
+        if config.cache.backend == "nginx":
+            setup = Setup(config, self._node.gossip.member, self._node_urls.others, settings, type(observer))
+            return WorkerCaches(origins, config, WorkerPool(setup))
+        cluster = self.fill_sources.as_cluster(config.node.zone, self.peer_auth, self._node.peer_tls)
         return EdgeCache(
             origins, cluster if config.cache.peer_fill else None, observer=observer, monsoon=config.monsoon
         )
@@ -304,20 +306,34 @@ class Serving:
         """The time for tokens: that of most nodes, if this machine's clock is wrong."""
         return time.time() - self._node.gossip.clock_error_s
 
-    def _create_nginx(self, node_urls: NodeUrls) -> FrontCache:
-        return NginxBackend(
+    def _create_backend(self) -> tuple[Backend, FrontCache | None]:
+        if isinstance(self.cache, EdgeCache):
+            return self.cache, None
+        guide = Guide(
+            self._node.gossip,
+            self.cache,
+            audience=self.audience,
+            ladders=self.caps.ladders,
+            popularity=self.popularity,
+            peer_tls=self._node.peer_tls,
+        )
+        front = NginxBackend(
             self._node.config,
             cache=self.cache,
+            guide=guide,
+            begin_session=partial(self.sessions.begin, self._editor),
+            observer=self._node.observer,
             traffic=self.traffic,
             audience=self.audience,
             gossip=self._node.gossip,
-            node_urls=node_urls,
+            node_urls=self._node_urls,
             locator=self.routes.locator,
             revocations=self.revocations,
             authorizer=self.authorizer,
             certificates=self._node.tls.copies,
             log_lines=self.log_lines,
         )
+        return front, front
 
 
 def create_services(

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from dataclasses import asdict
 from typing import Any
 
-from edge.cache.cache import EdgeCache
+from edge.cache.base import NodeCache
 from edge.config import MonsoonConfig
 from edge.decide.degradation import policy_for_level
 from edge.decide.monsoon import Mode, Monsoon, Transition
@@ -66,7 +66,7 @@ class MonsoonRunner:
         config: MonsoonConfig,
         *,
         node: GossipNode,
-        cache: EdgeCache,
+        cache: NodeCache,
         load_shedder: LoadShedder,
         has_lower: Callable[[str], bool],  # whether the players of a media playlist have a lower rendition
         lag: LagMeter,
@@ -75,7 +75,7 @@ class MonsoonRunner:
         kubernetes: Kubernetes | None = None,
     ) -> None:
         self._node = node
-        self._remedies = cache.remedies
+        self._cache, self._remedies = cache, cache.remedies
         self._has_lower = has_lower
         self._lag = lag
         self._events = events
@@ -125,7 +125,7 @@ class MonsoonRunner:
         cap = audience.capacity_cap
         local = LocalSignals(
             self.outages.failed_share,
-            self._lag.lag_s,
+            max(self._lag.lag_s, self._cache.lag_s),
             self._override,
             self._node.answered(now),
             thin_link=bool(links),

@@ -56,21 +56,13 @@ class OriginMonitor:
         now = time.monotonic()
         return [
             self._origin_status(state, pool, now) | {"service": service}
-            for state, (service, pool) in self._origins().items()
+            for state, (service, pool) in self._upstreams.states.items()
         ]
-
-    def _origins(self) -> dict[OriginState, tuple[str, OriginPool]]:
-        """All origins, with the first service that uses them; "" for those of section `cache`."""
-        found: dict[OriginState, tuple[str, OriginPool]] = {}
-        for service, pool in self._upstreams.pools.items():
-            for state in pool.states:
-                found.setdefault(state, (service, pool))
-        return found
 
     async def _report(self) -> None:
         while True:
             now = time.monotonic()
-            origins = self._origins()
+            origins = self._upstreams.states
             self._down.intersection_update(origins)
             for state, (_, pool) in origins.items():
                 if (is_up := pool.is_up(state)) == (state in self._down):
@@ -90,7 +82,7 @@ class OriginMonitor:
         ):
             checks: dict[OriginState, asyncio.Task[None]] = {}
             while True:  # services come and go
-                origins = self._origins()
+                origins = self._upstreams.states
                 for state in [one for one in checks if one not in origins]:
                     checks.pop(state).cancel()
                 for state, (service, pool) in origins.items():

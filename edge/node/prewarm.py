@@ -15,7 +15,8 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from edge.cache.cache import EdgeCache, PrewarmResult
+from edge.cache.backend import Backend
+from edge.cache.base import NodeCache, PrewarmResult
 from edge.config import Config
 from edge.decide.degradation import DegradationPolicy
 from edge.decide.popularity import Popularity, RecentlyPopular
@@ -24,9 +25,7 @@ from edge.http.keys import BadTargetError, Kind, kind_of
 from edge.model import Durable, EventKind
 from edge.node.announcements import Announcements
 from edge.node.events import DurableEvents
-from edge.node.linked_paths import linked_paths
 from edge.node.schedule import Schedule
-from edge.public.front import FrontCache
 from edge.state.traffic import Traffic
 from edge.state.view import ClusterView
 
@@ -70,8 +69,8 @@ class Prewarmer:
         *,
         view: Callable[[], ClusterView],
         popularity: Popularity,
-        cache: EdgeCache,
-        front: FrontCache | None,
+        cache: NodeCache,
+        backend: Backend,
         traffic: Traffic,
         policy: Callable[[], DegradationPolicy],
         events: DurableEvents,
@@ -81,8 +80,7 @@ class Prewarmer:
         self._view = view
         self._popularity = popularity
         self._cache = cache
-        self._front = front
-        self._backend = front or cache
+        self._backend = backend
         self._traffic = traffic
         self._policy = policy
         self._schedule = schedule
@@ -261,19 +259,14 @@ class Prewarmer:
         path = prefetch.path
         result = await self._cache.prewarm(path, tuple(prefetch.holders))
         self._count(path, result)
-        if result.response is None or result.response.status != 200:
-            return
-        if link_depth and isinstance(result.response.body, bytes):
-            for linked in linked_paths(path, result.response.body):
-                self._enqueue(linked, link_depth - 1)
-        if self._front and kind_of(path) is not Kind.PLAYLIST and not result.reason:
-            await self._front.warm(path)
+        for linked in result.linked if link_depth else ():
+            self._enqueue(linked, link_depth - 1)
 
     def _count(self, path: str, result: PrewarmResult) -> None:
         counters = self.counters
         counters.fetched_bytes += result.filled_bytes
         self._budget.spend(result.filled_bytes)
-        if result.response is None or result.reason or result.response.status != 200:
+        if result.reason or result.status != 200:
             counters.failed += 1
             if len(self._failed) >= _FAILED_MAX:
                 self._failed.clear()

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
-from edge.cache.cache import EdgeCache
+from edge.cache.base import NodeCache
 from edge.decide.stream_moves import KEY_PREFIX, MOVE_TTL_S, Move, event_key, parse_move
 from edge.gossip import GossipNode
 from edge.gossip.events import EventRejectedError
@@ -35,7 +35,7 @@ class StreamMonitor:
 
     def __init__(
         self,
-        cache: EdgeCache,
+        cache: NodeCache,
         node: GossipNode,
         events: DurableEvents,
         events_max: int,
@@ -63,7 +63,7 @@ class StreamMonitor:
 
     def status(self) -> list[dict[str, Any]]:
         """The streams that are stuck, then those that are not at their usual origin."""
-        stuck, moves, found = self._streams.stuck(), dict(self._streams.moves()), list[dict[str, Any]]()
+        stuck, moves, found = self._cache.stuck_streams(), dict(self._streams.moves()), list[dict[str, Any]]()
         for stream in [*sorted(stuck), *sorted(moves.keys() - stuck.keys())]:
             service, origins = self._service_of(stream)
             move = moves.get(stream)

@@ -99,6 +99,11 @@ class Audience:
         return self._lowest(quality_kbps) if self.policy.hides_renditions else quality_kbps
 
     @property
+    def has_place_caps(self) -> bool:
+        """Whether the viewers at some place have a cap of their own."""
+        return self.quality.has_caps
+
+    @property
     def zone_cap_kbps(self) -> int | None:
         """The cap for all viewers in the zone of this node."""
         return self._lowest(self.quality.zone_kbps)

@@ -9,10 +9,12 @@
 """
 
 import math
+from collections.abc import Collection
+from dataclasses import dataclass
 
 from edge.http.keys import Kind, without_directives
 from edge.http.request import Client, Request
-from edge.http.response import Response, Reuse, count, text_response
+from edge.http.response import Response, Reuse, StoredResponse, count, text_response
 from edge.playlists.multivariant import allowed_uris, parse_variants, remove_variants
 from edge.playlists.parse import PLAYLISTS
 from edge.public.audience import Audience
@@ -25,6 +27,21 @@ RELEASE_S = 3600.0  # for which responses say that a cap has ended; a player may
 _REFUSAL = "this bitrate is not available at the moment; a lower one is\n"
 
 
+@dataclass(frozen=True, slots=True)
+class ZoneCaps:
+    """The caps of an `Audience` for responses that all viewers of the node share."""
+
+    zone_cap_kbps: int | None = None
+    withdrawn: Collection[str] = ()
+    has_place_caps: bool = False
+
+    def cap_kbps(self, _request: Request) -> int | None:
+        """The same for all viewers."""
+        return self.zone_cap_kbps
+
+    listed_kbps = cap_kbps
+
+
 class CapEnforcer:
     """Applies the bitrate caps of an `audience` to viewers' requests.
 
@@ -32,19 +49,28 @@ class CapEnforcer:
         name: of this node.
     """
 
-    def __init__(self, name: str, audience: Audience) -> None:
+    def __init__(self, name: str, audience: Audience | ZoneCaps) -> None:
         self._name = name
-        self._audience = audience
+        self.audience = audience
         self.ladders = VariantIndex()
         self._pacer = Pacer(self.ladders)
         self._release_until = -math.inf  # monotonic
         self.refused = 0  # requests for media playlists
         self.filtered = 0  # multivariant playlists served without some bitrates
 
+    def is_withheld(self, request: Request) -> bool:
+        """Whether a request is for the media playlist of a rendition that is withdrawn, or of a higher one."""
+        withdrawn = self.audience.withdrawn
+        return bool(withdrawn) and self.ladders.is_withheld(without_directives(request.key.target), withdrawn)
+
+    def learn(self, target: str, playlist: StoredResponse) -> None:
+        """Note the segments of a playlist that viewers get from another process."""
+        if self.audience.zone_cap_kbps is not None:
+            self._pacer.learn(without_directives(target), playlist)
+
     def refuse_withdrawn(self, request: Request) -> Response | None:
-        """A 404 if a request is for the media playlist of a rendition that is withdrawn, or of a higher one."""
-        withdrawn = self._audience.withdrawn
-        if not (withdrawn and self.ladders.is_withheld(without_directives(request.key.target), withdrawn)):
+        """A 404 if `is_withheld`."""
+        if not self.is_withheld(request):
             return None
         response = text_response(404, _REFUSAL)
         response.reuse = Reuse()
@@ -55,7 +81,7 @@ class CapEnforcer:
         """A multivariant playlist without the renditions that new sessions are not to know; else the body itself."""
         body = response.body
         assert isinstance(body, bytes)
-        if (cap_kbps := self._below_withdrawn(request, self._audience.listed_kbps(request))) is None:
+        if (cap_kbps := self._below_withdrawn(request, self.audience.listed_kbps(request))) is None:
             return body
         text = body.decode(errors="surrogateescape")
         shortened = remove_variants(text, allowed_uris(parse_variants(text), cap_kbps))
@@ -66,13 +92,13 @@ class CapEnforcer:
 
     def apply(self, request: Request, response: Response) -> None:
         """Tell the player its cap, or that it has ended, and pace a segment. This runs for every hit."""
-        audience, stored = self._audience, response.stored
+        audience, stored = self.audience, response.stored
         cap_kbps = audience.zone_cap_kbps
-        has_caps = cap_kbps is not None or audience.quality.has_caps or audience.withdrawn
+        has_caps = cap_kbps is not None or audience.has_place_caps or audience.withdrawn
         if not (has_caps or request.received_at < self._release_until) or stored is None:
             return
         is_shared = request.client is Client.FRONT  # the response is stored for viewers of all providers
-        if audience.quality.has_caps and not is_shared:
+        if audience.has_place_caps and not is_shared:
             cap_kbps = audience.cap_kbps(request)
         if stored.format in PLAYLISTS:
             cap_kbps = self._below_withdrawn(request, cap_kbps)
@@ -97,7 +123,7 @@ class CapEnforcer:
 
     def _below_withdrawn(self, request: Request, cap_kbps: int | None) -> int | None:
         """A cap, lowered to below the withdrawn renditions of the stream whose playlist is requested."""
-        withdrawn, target = self._audience.withdrawn, without_directives(request.key.target)
+        withdrawn, target = self.audience.withdrawn, without_directives(request.key.target)
         limit_kbps = self.ladders.limit_kbps(target, withdrawn) if withdrawn else None
         return min((kbps for kbps in (cap_kbps, limit_kbps) if kbps is not None), default=None)
 

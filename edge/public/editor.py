@@ -25,7 +25,7 @@ if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs n
 EDITED_MAX_BYTES = 4 * 1024 * 1024  # a longer playlist stays as it is: it would block the event loop
 _OF_ORIGINAL = ("ETag", "Last-Modified", "Accept-Ranges")  # fields that do not fit a changed playlist
 _LEAVES_FOLDER = re.compile(r"^/|^https?:|\.\.")
-_BEGIN_SESSIONS = (Format.MULTIVARIANT, Format.MPD)
+BEGIN_SESSIONS = (Format.MULTIVARIANT, Format.MPD)
 
 
 class Editor:
@@ -33,7 +33,7 @@ class Editor:
 
     Args:
         caps: knows the bitrate caps.
-        steering: knows the order of nodes.
+        steering: knows the order of nodes; None in a process that begins no sessions.
         member: this node.
         node_urls: of all nodes.
     """
@@ -41,7 +41,7 @@ class Editor:
     def __init__(
         self,
         caps: CapEnforcer,
-        steering: SteeringApi,
+        steering: SteeringApi | None,
         member: Member,
         node_urls: NodeUrls,
     ) -> None:
@@ -55,7 +55,7 @@ class Editor:
     def can_mark(self, request: Request, response: Response) -> bool:
         """Whether the playlist that begins a session can lead its player to paths with marks."""
         stored = response.stored
-        if stored is None or stored.format not in _BEGIN_SESSIONS or not _is_editable(response):
+        if stored is None or stored.format not in BEGIN_SESSIONS or not _is_editable(response):
             return False
         if not (self._node_urls.all_know_marks and _has_normal_path(request)):
             return False
@@ -92,7 +92,7 @@ class Editor:
         # Below the BaseURLs of several nodes, no one prefix would be right.
         if form is Format.MPD and not route:
             body = self._rooted(body, form)
-        steered = body if route else self._steering.add(request, form, body, response)
+        steered = body if route or not self._steering else self._steering.add(request, form, body, response)
         is_steered = steered is not body
         if is_capped or node or is_steered or leaves_route:
             response.headers |= NO_STORE
@@ -144,7 +144,7 @@ class Editor:
     def _route_of(self, request: Request, form: Format) -> str:
         """What the paths in a document are to begin with. A session at a zone address is routed only once."""
         marks = request.marks
-        if marks is None or (self._has_zone_address and form in _BEGIN_SESSIONS and not marks.node):
+        if marks is None or (self._has_zone_address and form in BEGIN_SESSIONS and not marks.node):
             return ""
         return marks.route
 

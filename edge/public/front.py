@@ -29,7 +29,7 @@ class Forwarding(NamedTuple):
 
 
 class FrontCache(Backend, Protocol):
-    """A cache in front. As a `Backend`, it includes the cache of this process."""
+    """A cache in front. As a `Backend`, it includes the caches that fill its misses."""
 
     @property
     def trouble(self) -> str:
@@ -54,14 +54,17 @@ class FrontCache(Backend, Protocol):
     def strain(self) -> Strain:
         """How near it, and the processes that work for it, are to their limits."""
 
-    def accepted_encodings(self, request: Request) -> str:
-        """What it can decompress for viewers, as Accept-Encoding."""
+    async def pass_on(self, request: Request) -> Response:
+        """Leave a request that may get its object to the process that has that."""
 
     async def deliver(self, request: Request, response: Response, send: Send) -> None:
         """Send a response, with headers that say whether and for how long it may be stored or given to others."""
 
-    async def warm(self, target: str) -> None:
-        """Copy the object with this normal target from the cache of this process."""
+    def drain(self) -> None:
+        """From now on, let this process decide on every miss, so that it can send viewers away."""
+
+    async def finish(self, within_s: float) -> None:
+        """Take no more misses, and let those in flight end for some time."""
 
     async def token_addresses(self, token_ids: Collection[str]) -> list[Addresses]:
         """`TokenUse.addresses` of each process that counts its requests."""

@@ -39,6 +39,11 @@ class VariantIndex:
         self._playlists = OrderedDict[str, tuple[bytes, Ladder]]()  # by target, with their bodies
         self._ladders = dict[str, dict[Ladder, int]]()  # by media playlist; how many playlists have each
 
+    @property
+    def bodies(self) -> dict[str, bytes]:
+        """The playlists that it has learned from, by target."""
+        return {path: body for path, (body, _) in self._playlists.items()}
+
     def learn(self, path: str, body: bytes) -> None:
         """Note the variants of a multivariant playlist. An unchanged one costs a comparison."""
         if (known := self._playlists.get(path)) and known[0] == body:

@@ -1,15 +1,17 @@
 """The phase `shed`: which requests are refused while service is degraded."""
 
+import math
 import random
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 
 from edge.cache.live import Content, LiveStreams
 from edge.decide.admission import retry_after_s
 from edge.decide.cdns import Need
 from edge.decide.degradation import REFUSALS, RequestInfo, refusal_reason
-from edge.http.keys import Kind, without_directives
+from edge.http.keys import CacheKey, Kind, without_directives
 from edge.http.request import Request
 from edge.http.response import Response, Reuse, add_to, count, text_response
 from edge.public.audience import Audience
@@ -53,15 +55,11 @@ class LoadShedder:
         return None if self.audience.policy.admits_all else self._refuse_when_degraded(request)
 
     def _refuse_when_degraded(self, request: Request) -> Response | None:
-        policy, capacity, live = self.audience.policy, self.audience.safe_load.capacity, self._live
+        policy, capacity = self.audience.policy, self.audience.safe_load.capacity
         now, key = time.monotonic(), request.key
-        info = RequestInfo(
-            playlist=key.kind is Kind.PLAYLIST,
+        info = replace(
+            of_new_viewer(key, self._live, is_cached=self._holds(key.target)),
             admitted=self._sessions.ladders.knows(without_directives(key.target)),
-            live=live.content(key.target) is Content.LIVE,
-            cached=self._holds(key.target),
-            # Whole folders count, because a viewer may have a newer playlist from another node.
-            running=policy.cached_only and (live.has_live_folder(key.path) or live.is_watched(key.path)),
             watching=self._sessions.is_watching(request),
             load=self._traffic.viewer_count(now) / capacity if capacity else 0.0,
         )
@@ -78,3 +76,17 @@ class LoadShedder:
             response.reuse = Reuse(retry_after_s=policy.retry_after_s)
         count(response, partial(add_to, self.refused, reason))
         return response
+
+
+def of_new_viewer(key: CacheKey, live: LiveStreams, *, is_cached: bool) -> RequestInfo:
+    """The request of a new viewer at a full node. If a policy allows that, it allows all requests for the object."""
+    return RequestInfo(
+        playlist=key.kind is Kind.PLAYLIST,
+        admitted=False,
+        live=live.content(key.target) is Content.LIVE,
+        cached=is_cached,
+        # Whole folders count, because a viewer may have a newer playlist from another node.
+        running=live.has_live_folder(key.path) or live.is_watched(key.path),
+        watching=False,
+        load=math.inf,
+    )

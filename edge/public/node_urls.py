@@ -18,7 +18,7 @@ class NodeUrls:
 
     def __init__(self, view: Callable[[], ClusterView], *others: str) -> None:
         self._view = view
-        self._others = others
+        self.others = others
         self._seen: ClusterView | None = None
         self._urls: dict[str, set[str]] = {}
 
@@ -41,7 +41,7 @@ class NodeUrls:
         if (view := self._view()) is not self._seen:
             self._seen, self._urls = view, {}
             of_nodes = {url for node in view.nodes for url in (node.member.public, node.member.zone_url)}
-            for url in filter(None, (*self._others, *of_nodes)):
+            for url in filter(None, (*self.others, *of_nodes)):
                 authority, prefix = split_url(url)
                 self._urls.setdefault(authority, set()).add(prefix)
         return self._urls

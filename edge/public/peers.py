@@ -5,14 +5,27 @@ import math
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
+from typing import Protocol
 from urllib.parse import urlsplit
 
+from edge.cache.upstream.sources import Cluster
 from edge.config.checks import is_loopback
 from edge.decide.placement import FillSource, Order, cached_sources, fill_sources, without_failing
-from edge.decide.popularity import Popularity
-from edge.gossip.keys import Keys
+from edge.http_client import ClientTls
 from edge.state.view import ClusterView
 from edge.wire import peer_auth
+from edge.wire.keys import KeyRing
+
+
+class Rings(Protocol):
+    """See `edge.gossip.keys.Keys`."""
+
+    @property
+    def ring(self) -> KeyRing:
+        """The cluster's keys."""
+
+    def ring_for(self, name: str) -> KeyRing:
+        """The same, with one first that the node with this name has."""
 
 
 class PeerAuth:
@@ -30,7 +43,7 @@ class PeerAuth:
         self,
         name: str,
         cluster: str,
-        keys: Keys,
+        keys: Rings,
         view: Callable[[], ClusterView],
         wall: Callable[[], float] = time.time,
     ) -> None:
@@ -76,7 +89,7 @@ class FillSources:
 
     Args:
         view: the current state of the cluster.
-        popularity: request rates in the zone; without it no object has more than one owner there.
+        stream_rate: see `Popularity.stream_rate`.
         hot_rate: an object gets one more owner in the zone for each `hot_rate` requests per second.
         shield_zone: the zone that fetches for all others; empty: none.
         clock: seconds, monotonic.
@@ -85,7 +98,7 @@ class FillSources:
     def __init__(
         self,
         view: Callable[[], ClusterView],
-        popularity: Popularity | None = None,
+        stream_rate: Callable[[str, float], float] = lambda *_: 0.0,
         hot_rate: float = math.inf,
         shield_zone: str = "",
         clock: Callable[[], float] = time.monotonic,
@@ -94,7 +107,7 @@ class FillSources:
         self._current_view = view
         self._cached_view: tuple[float, ClusterView] | None = None  # with the time at which it expires
         self._clock = clock
-        self._popularity = popularity
+        self._stream_rate = stream_rate
         self._hot_rate = hot_rate
 
     def __call__(
@@ -117,9 +130,7 @@ class FillSources:
         if only_from:
             yield from cached_sources(self._view(), path, only_from)
             return
-        copies = 1
-        if self._popularity:
-            copies += int(self._popularity.stream_rate(path, self._clock()) / self._hot_rate)
+        copies = 1 + int(self._stream_rate(path, self._clock()) / self._hot_rate)
         asked = set()
         for source in fill_sources(
             without_failing(self._view(), failing),
@@ -135,6 +146,11 @@ class FillSources:
             for source in fill_sources(self._view(), path, hops, shield_zone=self._shield_zone):
                 if source.node not in asked:
                     yield replace(source, is_extra=True)
+
+    def as_cluster(self, zone: str, auth: PeerAuth, tls: ClientTls) -> Cluster:
+        """What the cache of a node in `zone` needs to ask other nodes."""
+        is_shielded = self._shield_zone not in ("", zone)
+        return Cluster(self, auth.header_for, tls, self.is_remote, is_shielded=is_shielded)
 
     def is_remote(self, name: str) -> bool:
         """Whether a name is that of a node in another zone."""

@@ -10,46 +10,39 @@ GET /v1/node/…                                answers to other nodes (`edge.no
 PURGE /<path>                                 purges the object on every node; needs a token of the admin port
 """
 
-import logging
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
 
 from aiohttp import web
 
+from edge.cache.base import NodeCache
 from edge.cache.cache import EdgeCache
-from edge.cache.upstream import peer
-from edge.http import cors, ranges
+from edge.http import cors
 from edge.http.body import Body
 from edge.http.keys import BadTargetError, Kind
-from edge.http.marks import ROUTE_PATH, TokenParameterError, without_tokens
+from edge.http.marks import ROUTE_PATH, TokenParameterError
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.request import QUESTION_PREFIX, READ_METHODS, READY_PATH, STEERING_PREFIX, Client, Request
 from edge.http.response import Response, text_response
 from edge.net.connections import SERVER
 from edge.public.authorization import Authorizer
 from edge.public.caps import CapEnforcer
-from edge.public.compression import PlaylistCompressor
 from edge.public.echo import ECHO_PATH, EchoApi
 from edge.public.editor import Editor
 from edge.public.finished import Finished
 from edge.public.front import FOR_NODE, FrontCache
 from edge.public.load_shedding import LoadShedder
+from edge.public.objects import ObjectPhases, bytes_at_once, log_response
 from edge.public.parser import RequestParser
 from edge.public.redirects import Routes
 from edge.public.request_log import RequestLog
 from edge.public.sending import send, to_web_response
-from edge.public.service_headers import make_private, set_cors, set_response_headers
+from edge.public.service_headers import set_cors
 from edge.public.sessions import Sessions
 from edge.public.steering import SteeringApi
 from edge.state.traffic import Traffic
-
-if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
-    from edge.public.signing.accepted import AcceptedToken
-
-log = logging.getLogger(__name__)
 
 PURGE = "PURGE"
 
@@ -83,7 +76,7 @@ class PublicServer:
     def __init__(
         self,
         parser: RequestParser,
-        cache: EdgeCache,
+        cache: NodeCache,
         traffic: Traffic,
         routes: Routes,
         features: PublicFeatures,
@@ -94,7 +87,7 @@ class PublicServer:
         self._parser = parser
         self._cache = cache
         self._traffic = traffic
-        self._compressor = PlaylistCompressor()
+        self._objects = _object_phases(cache, features) if isinstance(cache, EdgeCache) else None
 
     async def handle(self, received: web.BaseRequest, address: str = "") -> web.StreamResponse:
         """Answer a request from an address. aiohttp's router would take longer than most responses."""
@@ -118,14 +111,13 @@ class PublicServer:
                 return self._finish(purged)
             response = await self.answer(request)
             on_response(response)
-            if log.isEnabledFor(logging.DEBUG):  # without the query, which may have a token
-                log.debug("%s %s: %d", request.method, without_tokens(request.raw_path), response.status)
+            log_response(request, response)
         if request.client is Client.PEER:
             response.headers[FOR_NODE] = "1"
         elif features.request_log:
             return await self._send_and_log(received, request, response)
         on_sent = partial(self._count_bytes, request)
-        if not (features.front and (request.client is Client.FRONT or request.relay)):
+        if not features.front:
             return self._finish(to_web_response(response, on_sent, request.received_at))
         sent: web.StreamResponse = web.Response(status=response.status)
 
@@ -140,8 +132,7 @@ class PublicServer:
 
     async def answer(self, request: Request) -> Response:
         """Take a parsed request through its phases. A hit in memory passes all of them without waiting."""
-        features, cache = self.features, self._cache
-        is_for_viewer = request.client is not Client.PEER  # other nodes get objects as they are stored
+        features, is_for_viewer = self.features, request.client is not Client.PEER
         # Phase `route`
         if not is_for_viewer and features.answer_node and request.raw_path.startswith(QUESTION_PREFIX):
             return await features.answer_node(request)
@@ -155,52 +146,13 @@ class PublicServer:
         if is_for_viewer and (response := self._shed(request)):
             response.holder = token.grant.holder if token else None
             return _with_cors(request, response)
-        # Phases `lookup` and `fill`
-        with features.observer.lookup() as on_found:
-            response = cache.lookup(request) or await cache.fill(request)
-            on_found(response)
-        has_uris = response.stored is not None and response.stored.format is not None
-        if (
-            is_for_viewer
-            and (has_uris or "Location" in response.headers)
-            and features.sessions
-            and features.editor
-        ):
-            # Phase `admit`
-            admitted = features.sessions.admit(request, response, features.editor.can_mark)
-            if isinstance(admitted, Response):
-                self._count_request(request)
-                admitted.holder = token.grant.holder if token else None
-                return _with_cors(request, admitted)
-            # Phase `edit`
-            features.editor.edit(request, response, token, admitted)
-        # Phase `deliver`
-        is_final = not (response.has_token and request.relay)  # else a worker has to replace the placeholder
-        if is_final:
-            ranges.select(request, response)
-        if is_for_viewer and (has_uris or request.key.kind is Kind.PLAYLIST):
-            await self._compressor.compress(self._accepted_encodings(request) if is_final else "", response)
-        self._set_headers(request, response, token)
+        if self._objects is None:
+            assert features.front
+            return await features.front.pass_on(request)
+        response = await self._objects.answer(request, token)
         # Phase `count`
         self._count(request, response)
         return response
-
-    def _set_headers(self, request: Request, response: Response, token: "AcceptedToken | None") -> None:
-        """Set the fields of an object that depend on who gets it."""
-        features, is_for_peer = self.features, request.client is Client.PEER
-        if is_for_peer and peer.PRIVATE_HEADER in request.headers:
-            peer.hide_lifetime(response.headers)
-        elif features.authorizer and features.authorizer.is_guarded(request.path):
-            make_private(request, response)
-        if is_for_peer:
-            return
-        if features.caps:
-            features.caps.apply(request, response)
-        set_response_headers(request, response)
-        set_cors(request, response)
-        if token and request.client is Client.VIEWER:  # a cache in front sets the cookie itself
-            token.add_cookie(request, response)
-            response.holder = token.grant.holder
 
     def _route(self, request: Request) -> Response | None:
         """The response to a request that does not get an object of this node."""
@@ -244,19 +196,11 @@ class PublicServer:
         self._cache.counters.refused += 1
         return text_response(status, f"{problem}\n", headers)
 
-    def _accepted_encodings(self, request: Request) -> str:
-        if self.features.front and request.client is Client.FRONT:
-            return self.features.front.accepted_encodings(request)
-        return request.headers.get("Accept-Encoding", "")
-
     def _count(self, request: Request, response: Response) -> None:
-        """Count a request for an object, with its viewer. A `Body` is counted while it is sent."""
-        body = response.body
-        size_bytes = 0 if request.method == "HEAD" or isinstance(body, Body) else len(body)
-        self._count_request(request, size_bytes)
+        """Count a request for an object as load, with its viewer."""
+        size_bytes = bytes_at_once(request, response)
         if request.client is Client.PEER:
             self._traffic.add_bytes(size_bytes, time.monotonic())
-        if request.client is not Client.VIEWER:  # the log of the cache in front has all its requests
             return
         done, now = Finished.of(request, response, size_bytes), time.monotonic()
         if not done.is_served:
@@ -270,19 +214,10 @@ class PublicServer:
         if segment and self.features.on_media:  # reports without media cost nothing to invent
             self.features.on_media(request)
 
-    def _count_request(self, request: Request, size_bytes: int = 0, requests: int = 1) -> None:
-        totals = self._cache.counters
-        totals.requests += requests
-        totals.served_bytes += size_bytes
-        if request.client is not Client.PEER:
-            service = self._cache.services.counters_of(request.key.service)
-            service.requests += requests
-            service.served_bytes += size_bytes
-
     def _count_bytes(self, request: Request, size_bytes: int) -> None:
-        """Count a piece of a body that was sent."""
-        self._count_request(request, size_bytes, requests=0)
-        if request.client is not Client.FRONT:
+        """Count a piece of a body that was sent, unless another process does."""
+        if self._objects:
+            self._objects.count(request, size_bytes, requests=0)
             address = request.address if request.client is Client.VIEWER else ""
             self._traffic.add_bytes(size_bytes, time.monotonic(), address)
 
@@ -320,6 +255,18 @@ class PublicServer:
             response.headers["Connection"] = "close"
         response.headers["Server"] = SERVER
         return response
+
+
+def _object_phases(cache: EdgeCache, features: PublicFeatures) -> ObjectPhases:
+    sessions, editor = features.sessions, features.editor
+    return ObjectPhases(
+        cache=cache,
+        authorizer=features.authorizer,
+        caps=features.caps,
+        editor=editor,
+        begin_session=partial(sessions.begin, editor) if sessions and editor else None,
+        observer=features.observer,
+    )
 
 
 def _with_cors(request: Request, response: Response) -> Response:

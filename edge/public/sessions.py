@@ -10,7 +10,7 @@ import random
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from edge.cache.live import Content, LiveStreams
 from edge.config import AdmissionConfig
@@ -38,10 +38,14 @@ from edge.playlists.parse import Format
 from edge.public.audience import Audience
 from edge.public.caps import CapEnforcer
 from edge.public.cdns import CdnAnswer, CdnRedirects
+from edge.public.editor import Editor
 from edge.public.redirects import FindCdn, Routes, mark_as_moved, place_in_query
 from edge.public.shards import is_reload
 from edge.state.traffic import Traffic
 from edge.state.view import ClusterView
+
+if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
+    from edge.public.signing.accepted import AcceptedToken
 
 _REFUSAL = "no node has capacity for another viewer; please try again later\n"
 _PRIORITIES = {Content.LIVE: Priority.LIVE, Content.DVR: Priority.DVR, Content.VOD: Priority.VOD}
@@ -83,6 +87,16 @@ class Sessions:
         self.ladders = caps.ladders
         self.refused = {"full": 0}
         self.redirected = 0  # new sessions that this full node sent to another one
+
+    async def begin(
+        self, editor: Editor, request: Request, response: Response, token: "AcceptedToken | None"
+    ) -> Response:
+        """The phases `admit` and `edit` for a multivariant playlist or an MPD: that playlist, or a refusal."""
+        admitted = self.admit(request, response, editor.can_mark)
+        if isinstance(admitted, Response):
+            return admitted
+        editor.edit(request, response, token, admitted)
+        return response
 
     def admit(self, request: Request, response: Response, can_mark: CanMark) -> Response | str:
         """A redirect or refusal if a response would start a session that this node does not admit.

@@ -32,7 +32,7 @@ class StickyNodes:
         """The node, if any is alive; and whether viewers at other places may have another one."""
         table, name = self._shards.table, request.marks.node if request.marks else ""
         node = table.view.node(name) if name else None
-        if node and _is_healthy(node):
+        if node and keeps_viewers(node):
             self._healthy[name] = node
             return RouteAnswer(name, node.member.viewer_url, "the viewer stays there"), False
         zone = node.member.zone if node else self._locator.place(request).zone
@@ -54,11 +54,12 @@ class StickyNodes:
             node.name: node
             for node in self._shards.table.view.nodes
             if node.name in known
-            and _is_healthy(node)
+            and keeps_viewers(node)
             and node.member.viewer_url == known[node.name].member.viewer_url
         }
         return len(self._healthy) < len(known)
 
 
-def _is_healthy(node: NodeView) -> bool:
+def keeps_viewers(node: NodeView) -> bool:
+    """Whether viewers whose mark names a node stay there."""
     return node.takes_viewers and not is_last_resort(node)

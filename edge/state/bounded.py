@@ -20,3 +20,22 @@ class BoundedDict(OrderedDict[Key, Value]):
         self.move_to_end(key)
         if len(self) > self._size_max:
             self.popitem(last=False)
+
+
+class TrackedDict(BoundedDict[Key, Value]):
+    """Also remembers what was put, so that a copy in another process can follow."""
+
+    def __init__(self, size_max: int) -> None:
+        super().__init__(size_max)
+        self._changes = BoundedDict[Key, Value](size_max)
+
+    def put(self, key: Key, value: Value) -> None:
+        """See `BoundedDict.put`."""
+        super().put(key, value)
+        self._changes.put(key, value)
+
+    def take_changes(self) -> dict[Key, Value]:
+        """The entries that were put since the last call."""
+        changes = dict(self._changes)
+        self._changes.clear()
+        return changes

@@ -23,6 +23,12 @@ class Histogram:
         self.counts[bisect_left(self.bounds, value)] += 1
         self.total += value
 
+    def __add__(self, other: "Histogram") -> "Histogram":
+        both = Histogram(self.bounds)
+        both.counts = [one + more for one, more in zip(self.counts, other.counts, strict=True)]
+        both.total = self.total + other.total
+        return both
+
     def cumulative(self) -> Iterator[tuple[float, int]]:
         """Each bound, infinity last, with the number of values up to it."""
         count = 0

@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 import threading
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from importlib.metadata import version
 
@@ -134,6 +135,12 @@ class SpanSender:
         )
         self._provider.add_span_processor(self._queue)
         self.tracer: Tracer = self._provider.get_tracer("edge")
+        self.of_workers = Counter[str]()  # their `counts`
+
+    @property
+    def counts(self) -> Counter[str]:
+        """The spans of this process, by outcome."""
+        return Counter(sent=self._exporter.sent, failed=self._exporter.failed, dropped=self._queue.dropped)
 
     def shared_root(self, name: str) -> SpanContext:
         """The root span of a trace over several nodes. Each node derives the same ids from `name`."""
@@ -158,9 +165,8 @@ class SpanSender:
             "Spans by outcome: sent, failed, or dropped because the queue was full.",
             labels=["outcome"],
         )
-        spans.add_metric(["sent"], self._exporter.sent)
-        spans.add_metric(["failed"], self._exporter.failed)
-        spans.add_metric(["dropped"], self._queue.dropped)
+        for outcome, count in self.counts.items():
+            spans.add_metric([outcome], count + self.of_workers[outcome])
         yield spans
         yield GaugeMetricFamily(
             "edge_tracing_queue", "Spans that are not sent yet.", value=self._queue.waiting

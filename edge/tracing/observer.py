@@ -1,6 +1,7 @@
 """Creates spans for requests to the public port, cache lookups, fills, upstream requests, routing and purges."""
 
 import logging
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -49,10 +50,16 @@ class Tracing(Observer):
         self._config = config
         self._sender = SpanSender(config)
         self._tracer = self._sender.tracer
+        self._taken = Counter[str]()
         self._log_filter = _TraceIdFilter()
         self._log_handlers = logging.getLogger().handlers[:] if config.log.format == "json" else []
         for handler in self._log_handlers:
             handler.addFilter(self._log_filter)
+
+    @classmethod
+    def create(cls, config: Config) -> Observer:
+        """See `Observer.create`."""
+        return cls(config)
 
     @contextmanager
     def request(self, request: Request) -> Iterator[Callable[[Response], None]]:
@@ -113,6 +120,15 @@ class Tracing(Observer):
     def wrap_purges(self, backend: Purges) -> Purges:
         """Create a span for each purge."""
         return TracedPurges(backend, self._sender, self._config.node)
+
+    def take_counts(self) -> dict[str, int]:
+        """See `Observer.take_counts`."""
+        before, self._taken = self._taken, self._sender.counts
+        return self._taken - before
+
+    def add_count(self, outcome: str, count: int) -> None:
+        """See `Observer.add_count`."""
+        self._sender.of_workers[outcome] += count
 
     def metrics(self) -> Iterator[Metric]:
         """Metrics about spans."""

@@ -10,6 +10,7 @@ from yarl import URL
 from edge.app import Node
 from edge.nginx.backend import NginxBackend
 from http_client import Viewer
+from nginx.site import not_stored
 from wait import PATIENCE_S
 
 
@@ -49,7 +50,7 @@ class Subject:
     def not_stored(self):
         """Responses that were not stored because the disk was full."""
         if isinstance(self.node.backend, NginxBackend):
-            return self.node.backend.fill_responder.not_stored.get("full", 0)
+            return not_stored(self.node).get("full", 0)
         counters = self.node.cache.counters
         return counters.disk_errors.get("full", 0) + counters.disk_skipped.get("paused", 0)
 

@@ -21,6 +21,7 @@ from edge.cache.disk.layout import (
 )
 from edge.cache.disk.workers import Workers
 from edge.cache.lifetime import lifetime, parse_age, playlist_lifetimes_s, viewer_cache_control
+from edge.cache.linked_paths import linked_paths
 from edge.cache.live import LiveStreams
 from edge.cache.purge import TAGS_MAX, parse_tags
 from edge.cache.settings import CacheSettings
@@ -33,7 +34,6 @@ from edge.http.response import Lifetime, Response, StoredResponse
 from edge.http.services import ServiceIndex
 from edge.nginx.cache_file_header import parse_header, parse_response_id
 from edge.nginx.keys import node_key
-from edge.node.linked_paths import linked_paths
 from edge.playlists.multivariant import allowed_uris, parse_variants, remove_variants
 from edge.playlists.origin_uris import OriginUris
 from edge.playlists.parse import HLS, format_of, parse_playlist

@@ -20,8 +20,7 @@ from edge.nginx.backend import NginxBackend
 from edge.nginx.config import render
 from edge.nginx.launch import nginx_version
 from edge.nginx.modules import for_build
-from edge.nginx.workers.counting import LogCounter
-from edge.nginx.workers.worker import Files, run_worker
+from edge.nginx.workers.worker import Files, Worker, run_worker
 from http_client import Viewer
 from wait import PATIENCE_S, until
 
@@ -39,6 +38,7 @@ class Site:
         self.settings = {
             "node__name": "pune",
             "node__drain_s": "0",
+            "node__workers": "2",
             "cache__backend": "nginx",
             "cache__origin": origin,
             "public__bind": f"127.0.0.1:{public}",
@@ -162,10 +162,31 @@ async def flags_seen():
 
 def viewers_of(node):
     """The names of a node's viewers, also those that its workers in this process know."""
-    agent = backend(node).user_agent if node.serving.front else None
-    counters = [one for one in gc.get_referrers(LogCounter) if isinstance(one, LogCounter)] if agent else []
-    known = [node.traffic._viewers, *(one.viewers for one in counters if one._own_user_agent == agent)]
+    workers = workers_of(node) if node.serving.front else []
+    known = [node.traffic._viewers, *(one._counter.viewers for one in workers)]
     return {name for viewers in known for name in viewers._last}
+
+
+def workers_of(node):
+    """The workers of a node that run in this process."""
+    setup = backend(node).workers.setup
+    found = [one for one in gc.get_referrers(Worker) if isinstance(one, Worker)]
+    return [one for one in found if one._server._setup.secret == setup.secret]
+
+
+def caches_of(node):
+    """The caches that have a node's objects, with either backend."""
+    return [one._part.cache for one in workers_of(node)] if node.serving.front else [node.cache]
+
+
+def total(node, metric):
+    """A counter of nginx or the workers, as far as they have reported it."""
+    return backend(node).figures().totals[metric]
+
+
+def not_stored(node):
+    """The responses that nginx must not store, by reason, as far as the workers have reported them."""
+    return backend(node).figures().reasons["nginx_answers_passed"]
 
 
 def backend(node):
@@ -179,7 +200,8 @@ def workers_know_of_full_volume(node):
 
 
 def nodes_for_viewers(node):
-    """How many members accept viewers, as `node` knows them."""
+    """How many members accept viewers, as `node` and from now on its workers know them."""
+    node.serving.on_event()
     return sum(member.load is not None and member.takes_viewers for member in node.gossip.view().nodes)
 
 

@@ -14,7 +14,7 @@ from edge.wire.peer_auth import HEADER
 from http_client import metric_lines
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, flags_seen, viewers_of
+from nginx.site import Site, backend, flags_seen, not_stored, viewers_of
 from wait import PATIENCE_S, until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -180,7 +180,7 @@ async def test_nothing_is_stored_on_a_full_volume(site, running, origin, monkeyp
     await until(lambda: backend(node).figures().gauges["nginx_disk_full"])
     for _ in range(2):
         assert (await site.get(SEGMENT)).body == b"media"
-    assert backend(node).fill_responder.not_stored.keys() == {"full"}
+    assert not_stored(node).keys() == {"full"}
     assert origin.counts[SEGMENT] == 1  # the other request was a hit in this process's cache
 
 

@@ -16,7 +16,7 @@ from edge.public.signing.container import claim_for_prefix
 from edge.state.revocations import subscriber_id
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend
+from nginx.site import Site, backend, total
 from public.signing.signer import HOST, Signer
 from wait import until
 
@@ -163,7 +163,7 @@ async def test_all_kinds_of_uris_lead_to_their_objects(site, signer, origin, uri
         assert (token in body) is not is_shared
         segment = urljoin(playlist, next(line for line in body.split() if ".m4s" in line))
         assert (await site.get(segment)).body == (b"media" if is_shared else b"other")
-    assert backend(site.node).fill_responder.stored == 1 + is_shared
+    assert total(site.node, "nginx_answers_stored") == 1 + is_shared
 
 
 async def stored_segment(site, token):

@@ -2,7 +2,7 @@ import pytest
 
 from cache.fake_origin import PLAYLIST, SEGMENT
 from needs import needs
-from nginx.site import backend
+from nginx.site import backend, total
 from wait import until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -11,7 +11,7 @@ pytestmark = [pytest.mark.integration, needs("nginx")]
 async def test_announced_object_is_in_nginx_before_the_first_viewer(site, running, origin):
     node = await site.start_node(running)
     node.prewarm.announcements.announce({"path": PLAYLIST})
-    await until(lambda: backend(node)._prefetcher.fetched == 1)
+    await until(lambda: total(node, "nginx_warmed") == 1)
     assert node.prewarm.counters.fetched == 2
     answer = await site.get(SEGMENT)
     assert (answer.body, answer.headers["Cache-Status"].partition(";")[2].strip()[:3]) == (b"media", "hit")

@@ -13,7 +13,7 @@ from edge.nginx.shared_folder import OFFLINE_MAX_S, open_folder
 from http_client import fetch
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, cached_files, only_file
+from nginx.site import Site, backend, cached_files, not_stored, only_file
 from wait import PATIENCE_S, until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -151,7 +151,7 @@ async def test_fill_from_before_a_purge_is_not_stored(site, running, origin):
     await purged(node, Purge("url", SEGMENT))
     release.set()
     assert (await viewer).body == b"old"
-    assert backend(node).fill_responder.not_stored == {"purged": 1}
+    assert not_stored(node) == {"purged": 1}
     origin.serve(SEGMENT, b"new", MEDIA)
     assert (await site.get(SEGMENT)).body == b"new"
 

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 from edge.http.body import ArrivingBody
 from edge.nginx.workers.messages import Sharing
-from edge.nginx.workers.node_client import Reply
+from edge.nginx.workers.replies import Reply
 from edge.nginx.workers.sharing import BODIES_MAX_BYTES, SharedReplies
 
 SIZE = BODIES_MAX_BYTES // 8

@@ -14,7 +14,7 @@ from edge.decide.sizing import Machine
 from edge.nginx.config import render
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, nodes_for_viewers
+from nginx.site import Site, backend, nodes_for_viewers, total
 from public.test_sessions import HLS, MAIN, MULTIVARIANT
 from wait import until
 
@@ -44,7 +44,7 @@ async def test_held_requests_reach_the_main_process_once(site, running, origin):
     release.set()
     assert {one.body for one in await answers} == {ENDED_PLAYLIST}
     await until(lambda: node.cache.counters.requests == 50)
-    assert (forwarded(node), backend(node).fill_responder.stored) == (1, 1)
+    assert (forwarded(node), total(node, "nginx_answers_stored")) == (1, 1)
 
 
 async def test_nginx_has_the_hinted_part_before_a_viewer_asks(site, running, origin):
@@ -61,7 +61,7 @@ async def test_nginx_has_the_hinted_part_before_a_viewer_asks(site, running, ori
     await site.get(SEGMENT)
     await until(lambda: node.cache.live.is_watched(SEGMENT))
     await site.get(f"{PLAYLIST}?_HLS_msn=8&_HLS_part=0")
-    await until(lambda: backend(node)._prefetcher.fetched == 2)
+    await until(lambda: total(node, "nginx_warmed") == 2)
     await running.crash("pune")
     assert [(await site.get(path)).cache for path in parts] == ["hit", "hit"]
 

@@ -49,7 +49,7 @@ class OriginLinks:
         self._live, self._dwell_s = live, dwell_s
         self._links: dict[str, _Link] = {}  # by name of the service
         self._tasks: dict[asyncio.Task[None], None] = {}
-        self._is_enabled = False
+        self.is_enabled = False
         self.detours = 0  # slow segments that another zone has completed
 
     @property
@@ -57,9 +57,15 @@ class OriginLinks:
         """By name of the service, for those that have had live segments."""
         return {name: link.state for name, link in self._links.items()}
 
+    def state_of(self, service: str) -> OriginLink:
+        """That of a service, which is created if it has none."""
+        if service not in self._links:
+            self._links[service] = _Link(OriginLink(self._dwell_s), asyncio.Lock(), {})
+        return self._links[service].state
+
     def set_enabled(self, *, enabled: bool) -> None:
         """While it is not enabled, nothing is measured or done."""
-        self._is_enabled = enabled
+        self.is_enabled = enabled
         if not enabled:
             self._links.clear()
 
@@ -110,15 +116,13 @@ class OriginLinks:
     ) -> None:
         """Measure a response if it is a live segment. One without a size may be sent as slowly as it is encoded."""
         body = response.body
-        if not (self._is_enabled and fetch.expected and response.status == 200):
+        if not (self.is_enabled and fetch.expected and response.status == 200):
             return
         if not (size := body.size if isinstance(body, ArrivingBody) else len(body)):
             return
         name, now = fetch.key.service.name, time.monotonic()
-        if name not in self._links:
-            self._links[name] = _Link(OriginLink(self._dwell_s), asyncio.Lock(), {})
+        self.state_of(name).on_segment(size, now)
         link = self._links[name]
-        link.state.on_segment(size, now)
         segment = Segment(self._live.listed_by(fetch.key.target), size, fetch.expected.segment_s, now)
         if isinstance(body, ArrivingBody):
             link.arriving[body] = None

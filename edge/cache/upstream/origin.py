@@ -16,6 +16,7 @@ from edge.cache.upstream.client import UpstreamClient, parse_url
 from edge.cache.upstream.content import read_content
 from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, UpstreamResponse
 from edge.config.origins import OriginServer
+from edge.config.s3_keys import S3Keys
 from edge.config.services import Service, ServiceTable, service_origins
 from edge.decide.origins import OriginPool, OriginState
 from edge.http.body import ArrivingBody
@@ -32,6 +33,8 @@ _TRIES = 3  # requests to origins for one fetch
 _RETRY_PAUSE_S = 0.05
 _RETRY_BURST = 10.0
 _FOR_ANY_HOST = ("Accept-Language", "User-Agent")  # other hosts get no other field of viewer or service
+
+Credentials = dict[str, tuple[Mapping[str, str], S3Keys | None]]  # header fields and keys, by service
 
 
 @dataclass(slots=True)
@@ -51,8 +54,8 @@ class Origin:
         self.pool = pool
         self.clock = shared.clock
         self.tls = ClientTls(name=service.origin_host.partition(":")[0] or None)
-        self._headers = headers
-        self._keys = keys
+        self.headers = headers
+        self.keys = keys
         self._buckets: dict[str, Bucket] = {}  # by URL
         self._shared = shared
         urls = [state.server.url for state in pool.states]
@@ -68,12 +71,12 @@ class Origin:
     def fields(self) -> dict[str, str]:
         """The header fields of the service, for fills and health checks."""
         host = {"Host": self.service.origin_host} if self.service.origin_host else {}
-        return {**self._headers.fields, **host}
+        return {**self.headers.fields, **host}
 
     def bucket_at(self, server: OriginServer) -> Bucket | None:
         """The bucket that one of the origins is; None if it is none."""
         if server.bucket and server.url not in self._buckets:
-            self._buckets[server.url] = Bucket(server, self.service.origin_host, self._keys)
+            self._buckets[server.url] = Bucket(server, self.service.origin_host, self.keys)
         return self._buckets[server.url] if server.bucket else None
 
     async def fetch(self, fetch: Fetch) -> UpstreamResponse:
@@ -307,6 +310,25 @@ class Origins:
     def pools(self) -> dict[str, OriginPool]:
         """The origins by name of the service; "" for those of section `cache`, which services may share."""
         return {name: origin.pool for name, origin in self.by_service.items()}
+
+    @property
+    def states(self) -> dict[OriginState, tuple[str, OriginPool]]:
+        """All origins, with the first service that uses them."""
+        found: dict[OriginState, tuple[str, OriginPool]] = {}
+        for service, pool in self.pools.items():
+            for state in pool.states:
+                found.setdefault(state, (service, pool))
+        return found
+
+    @property
+    def credentials(self) -> Credentials:
+        """Those that are in use."""
+        return {name: (one.headers.fields, one.keys.current) for name, one in self.by_service.items()}
+
+    def use_credentials(self, credentials: Credentials) -> None:
+        """Take over those of another process with the same services."""
+        for name, one in self.by_service.items():
+            one.headers.fields, one.keys.current = credentials[name]
 
     def update(self, table: ServiceTable) -> None:
         """Use these services. Origins that stay keep their health and their counters."""

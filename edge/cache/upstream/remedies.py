@@ -25,6 +25,11 @@ class Remedies:
         self._usual = self._in_outage = DegradationPolicy()
         self._usual_stale = self._stale_in_outage = StalePolicy()
 
+    @property
+    def policies(self) -> tuple[DegradationPolicy, DegradationPolicy]:
+        """The last arguments of `set_policies`."""
+        return self._usual, self._in_outage
+
     def set_policies(self, usual: DegradationPolicy, in_outage: DegradationPolicy) -> None:
         """Set the policy for all objects, and the one for those whose origin fails."""
         self._usual, self._in_outage = usual, in_outage

@@ -19,7 +19,6 @@ from edge.cache.upstream.origin import Origin, Origins
 from edge.cache.upstream.peer import Peers, is_stale_copy
 from edge.cache.upstream.playlists import PlaylistFetcher, Streams
 from edge.cache.upstream.remedies import Remedies
-from edge.config.services import ServiceTable
 from edge.decide.outages import WINDOW_S
 from edge.decide.placement import FillSource, Order
 from edge.decide.source_health import ORIGIN, SourceHealth
@@ -106,11 +105,9 @@ class Sources:
         self._healths: dict[str, SourceHealth] = {}  # by name of the service, as each has its own origins
         self._attempts: dict[str, list[_Attempt]] = {}  # of the fetches in flight, by target
 
-    def update_services(self, table: ServiceTable) -> None:
-        """Use these services from now on."""
-        self.origins.update(table)
+    def forget_removed_services(self) -> None:
+        """Call this after `Origins.update`."""
         self._healths = {name: one for name, one in self._healths.items() if name in self.origins.by_service}
-        self._remedies.links.keep_only(self.origins.by_service)
 
     async def fetch(self, fetch: Fetch) -> UpstreamResponse:
         """The response of the first source that has one.

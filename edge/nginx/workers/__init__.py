@@ -1,12 +1,16 @@
-"""Worker processes: they stand between nginx and the main process, and do what each viewer costs.
+"""Worker processes: they answer nginx, and do what each viewer and each miss costs.
 
-    nginx ── misses, new sessions, questions about tokens ──▶ workers ── one request of each kind ──▶ main process
-          └─ access logs ───────────────────────────────────▶         └─ counts, ten times a second ─▶
+    nginx ── misses of media ───────────────────────────▶ the owner ──▶ other nodes, origins
+          ├─ other requests ──▶ the viewer's worker ──┬─▶     └─ playlists that begin a session ─┐
+          └─ access logs ─────▶                       └─ routes, refusals ──────▶ main process ◀─┘
 
-A worker decides nothing. It checks a viewer's token, and finds out which other viewers would get the same response. The
-main process answers the first of them, and says for whom and for how long that holds (`Sharing`). nginx chooses the
-worker by the viewer's address, so each viewer is known to one worker, and their counts add up.
+Each worker has two roles. For its share of the viewers it checks tokens, counts, and lets equal requests share one
+response (`Sharing`). For its share of the folders it is the owner, with a cache of `edge.cache`. The main process sends
+all of them purges and what follows from the cluster's state, and gets sums back ten times a second.
 
-In the main process: `pool` starts them, `grants` says what they may share, `totals` counts their reports. In a worker:
-`worker` runs `server`, which uses `viewer`, `sharing` and `node_client`, and `counting`. Both use `messages`.
+- In the main process, `pool` runs the workers, `guide` says what they need to know, `caches` and `totals` add up their
+  reports, and `main_responder` answers their requests.
+- In a worker, `worker` runs `server`. For viewers that uses `viewer`, `tokens`, `sharing` and `counting`; for objects
+  `owner`, `part`, `playlists` and `fill_responder`.
+- In both, `messages` go over a `channel`, `client` and `replies` speak HTTP, and `grants` say what may be shared.
 """

@@ -1,4 +1,4 @@
-"""`python -m edge.nginx.workers CHANNEL LISTENER EPOCH`: a worker process, with the numbers of its open files."""
+"""`python -m edge.nginx.workers CHANNEL LISTENER EPOCH WRITES`: a worker, with the numbers of its open files."""
 
 import sys
 

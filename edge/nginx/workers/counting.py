@@ -2,20 +2,22 @@
 
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import lru_cache
 
 from edge.http.cmcd import parse, session_id
 from edge.http.keys import Kind, kind_of, path_of
+from edge.http.request import Client, Request
+from edge.http.response import Response
 from edge.nginx.access_log import HITS, LogLine
 from edge.nginx.keys import encode_path
 from edge.nginx.services import NO_SERVICE
-from edge.nginx.workers.messages import Question, Report
+from edge.nginx.workers.messages import Report
 from edge.public.finished import Finished
 from edge.public.geo import Locator
 from edge.public.quality import Sampler, sample_of
 from edge.public.request_log import RequestLog
-from edge.state.token_use import TokenUse
+from edge.state.token_use import Addresses, TokenUse
 from edge.state.traffic import CLIENTS_MIN
 from edge.state.viewers import Sampling, Viewers, ViewerSample
 
@@ -28,7 +30,7 @@ class LogCounter:
     """Fills reports.
 
     Args:
-        own_user_agent: of requests that the main process sends to nginx; they are not counted.
+        own_user_agent: of requests that the node sends to nginx; they are not counted.
         viewer_address: finds it from that of the sender and the header of proxies.
         locator: finds the places of viewers.
         sampler: selects the CMCD data that are evaluated; None: none are.
@@ -79,9 +81,16 @@ class LogCounter:
             if line.is_counted and request.is_served:
                 self._count_served(request, line, now)
 
-    def answer(self, question: Question) -> None:
-        """Put the answer to a question of the main process into the next report."""
-        self._report.answers[question.number] = self._tokens.addresses(question.token_ids, time.monotonic())
+    def count_unlogged(self, request: Request, response: Response, size_bytes: int) -> None:
+        """Count a request that nginx has passed on without its cache. Its line, if it has one, does not count."""
+        if request.client is Client.PEER:
+            self._report.batch.size_bytes += size_bytes
+        elif (finished := Finished.of(request, response, size_bytes)).is_served:
+            self._count_served(finished, None, time.monotonic())
+
+    def token_addresses(self, token_ids: Collection[str]) -> Addresses:
+        """See `TokenUse.addresses`."""
+        return self._tokens.addresses(token_ids, time.monotonic())
 
     def sample_viewers(self, sampling: Sampling) -> None:
         """Put a new `Viewers.sample` into the next reports."""
@@ -113,7 +122,7 @@ class LogCounter:
             line.status, line.sent_cache_status, line.size_bytes,
         )  # fmt: skip
 
-    def _count_served(self, request: Finished, line: LogLine, now: float) -> None:
+    def _count_served(self, request: Finished, line: LogLine | None, now: float) -> None:
         report, viewer, address, size_bytes = (
             self._report,
             request.viewer,
@@ -128,15 +137,15 @@ class LogCounter:
             self._guests.record(viewer, now, address, size_bytes)
         elif self.viewers.record(viewer, now, address, size_bytes) and len(report.arrived) < ARRIVED_MAX:
             report.arrived.append(viewer)
-        if line.service and line.cache_status in HITS:
+        if line and line.service and line.cache_status in HITS:
             hits, hit_bytes = report.service_hits.get(request.service, (0, 0))
             report.service_hits[request.service] = (hits + 1, hit_bytes + size_bytes)
         if segment := request.segment:
             self._segments[segment] += 1
             if request.client and len(clients := self._clients.setdefault(segment, set())) < CLIENTS_MIN:
                 clients.add(request.client)
-            has_cmcd = line.cmcd or line.cmcd_request or line.cmcd_session
-            if has_cmcd and self.sampler and self.sampler.selects_next(now):
+            has_cmcd = line and (line.cmcd or line.cmcd_request or line.cmcd_session)
+            if line and has_cmcd and self.sampler and self.sampler.selects_next(now):
                 fields = (line.cmcd_object, line.cmcd_request, line.cmcd_session, line.cmcd_status)
                 if sample := sample_of(parse(line.cmcd, fields), address):
                     report.samples.append((self._locator.place_of_address(address), sample))

@@ -1,18 +1,19 @@
 """Starts the worker processes, keeps them informed, and starts them again if they end or hang."""
 
 import asyncio
-import itertools
+import io
+import logging
+import math
 import os
-import secrets
 import socket
-from collections.abc import Callable, Collection, Mapping
-from contextlib import AsyncExitStack, closing, suppress
+import time
+from collections.abc import Mapping
+from contextlib import AsyncExitStack
 from dataclasses import replace
 from functools import partial
-from hmac import compare_digest
 from pathlib import Path
+from typing import Any, Protocol
 
-from edge.config import Config
 from edge.http.request import Relay
 from edge.model import ConfigError
 from edge.net.children import (
@@ -20,69 +21,112 @@ from edge.net.children import (
     START_MAX_S,
     child_process,
     keep_running,
-    receive_message,
-    send_message,
 )
-from edge.nginx.protocol import RELAY
+from edge.nginx.cache_state import Write
+from edge.nginx.owners import owner_count
 from edge.nginx.shared_folder import FIELD, SharedFolder, bind_socket
-from edge.nginx.workers.messages import Epoch, Question, Report, Setup, State
+from edge.nginx.workers.channel import Call, Channel, Result
+from edge.nginx.workers.messages import (
+    Epoch,
+    Guidance,
+    Order,
+    Report,
+    Setup,
+    Started,
+    State,
+    Update,
+    parse_relay,
+)
 from edge.nginx.workers.worker import BACKLOG, Files
-from edge.state.token_use import Addresses
-from edge.state.viewers import Sampling, ViewerSample
+from edge.nginx.write_log import WriteLogReader
 
-_ANSWER_S = 2.0
-_UNREAD_MAX_BYTES = 16 * 1024 * 1024
+log = logging.getLogger(__name__)
+
+_INFORM_EVERY_S, _INFORM_AT_LEAST_S = 0.1, 1.0
+
+
+class Coordinator(Protocol):
+    """The rest of the main process. Workers are known by their numbers."""
+
+    def state(self) -> State:
+        """The current one; its version and number of workers are ignored."""
+
+    def guidance(self) -> Guidance:
+        """The current one."""
+
+    def first_orders(self) -> list[Order]:
+        """What a worker that starts has missed."""
+
+    def on_write(self, write: Write) -> None:
+        """A worker lets nginx store a response."""
+
+    def on_report(self, worker: int, report: Report) -> None:
+        """A worker has reported."""
+
+    def on_end(self, worker: int) -> None:
+        """A worker has ended."""
+
+    async def on_call(self, worker: int, call: Call[Any]) -> object:
+        """The result of a worker's call."""
 
 
 class WorkerPool:
-    """The workers of one node.
+    """The workers of one node; `setup` is for all of them."""
 
-    Args:
-        config: all settings.
-        own_user_agent: of prefetches.
-        public_url: where viewers reach this node.
-        state: returns what workers need to know; its version and number of workers are ignored.
-        on_report: gets the number of a worker, and its report.
-    """
-
-    def __init__(
-        self,
-        config: Config,
-        own_user_agent: str,
-        public_url: str,
-        state: Callable[[], State],
-        on_report: Callable[[int, Report], None],
-    ) -> None:
-        self._setup = Setup(config, 0, secrets.token_hex(16), own_user_agent, public_url)
-        self._folder = SharedFolder(Path(config.nginx.folder))
-        self._current_state, self._on_report = state, on_report
-        self._state: State | None = None
-        self._epoch: Epoch | None = None
+    def __init__(self, setup: Setup) -> None:
+        self.setup = setup
+        self._folder = SharedFolder(Path(setup.config.nginx.folder))
+        self._epoch: Epoch | None = None  # while it runs
         self._tasks: list[asyncio.Task[None]] = []
-        self._channels: dict[int, asyncio.StreamWriter] = {}
+        self._channels: dict[int, Channel] = {}
+        self._write_logs: set[WriteLogReader] = set()
+        # What workers have got, and what they get at the end of this turn of the event loop.
+        self._state: State | None = None
+        self._guidance: dict[str, Any] = {}
+        self._sent = Update(0, -math.inf, None, {}, [])
+        self._orders: list[Order] = []
+        self._is_sending = self._may_have_changed = False
         self.pids: dict[int, int] = {}  # by number of the worker
         self.reports: dict[int, Report] = {}  # the last one of each that runs
         self.restarts = 0
-        self._questions = itertools.count()
-        self._answers: dict[int, asyncio.Queue[Addresses]] = {}  # by number of the question
+
+    @property
+    def owners(self) -> int:
+        """How many of them have objects."""
+        return owner_count(self.setup.config, max(1, len(self._tasks)))
 
     @property
     def is_ready(self) -> bool:
         """Whether all of them work."""
         return len(self.reports) == len(self._tasks) > 0
 
-    def start(self) -> None:
-        """Start the first worker, which every nginx needs to have its log read.
+    async def start(self, node: Coordinator) -> bool:
+        """Start the first worker, which every nginx needs. Return whether its disk tier has objects.
 
         Raises:
-            ConfigError: the folder cannot have sockets.
+            ConfigError: the folder cannot have sockets, or the disk tier cannot be used.
         """
+        self._node, self._started = node, asyncio.Future[Started]()
         try:
             self._epoch = Epoch(os.open(self._folder.lock, os.O_RDONLY))
-            self.resize(1)
+            self.resize(max(1, self.setup.config.node.workers))
         except OSError as error:
             problem = f"{self._folder.root} cannot have a socket: {error.strerror}"
             raise ConfigError(FIELD, problem, "choose a folder on a local disk") from None
+        if not self.setup.config.cache.disk_path:
+            return False
+        await asyncio.wait((self._started,), timeout=START_MAX_S)
+        started = self._started.result() if self._started.done() else Started(has_earlier_objects=True)
+        if started.error:
+            await self.close()
+            raise started.error
+        return started.has_earlier_objects
+
+    async def run(self) -> None:
+        """Keep the workers informed, until cancelled."""
+        while True:
+            self.inform()
+            await asyncio.sleep(_INFORM_EVERY_S)
 
     def resize(self, count: int) -> None:
         """Run so many workers, and give them the current state.
@@ -92,7 +136,6 @@ class WorkerPool:
         """
         while len(self._tasks) > count:
             self._tasks.pop().cancel()
-            self._on_report(len(self._tasks), Report())
         while (number := len(self._tasks)) < count:
             listener = bind_socket(self._folder, self._folder.worker_socket(number), socket.SOCK_STREAM)
             listener.listen(BACKLOG)
@@ -112,56 +155,74 @@ class WorkerPool:
             self._epoch = None
 
     def inform(self) -> None:
-        """Send the state to all workers, if it has changed."""
-        if not self._tasks:
-            return
-        version = self._state.version if self._state else 0
-        state = replace(self._current_state(), version=version, workers=len(self._tasks))
-        if state == self._state:
-            return
-        self._state = replace(state, version=version + 1)
-        self.end_reuse()
-        for channel in self._channels.values():
-            if channel.transport.get_write_buffer_size() > _UNREAD_MAX_BYTES:
-                channel.transport.abort()
-            elif not channel.is_closing():
-                send_message(channel, self._state)
+        """Send what has changed in the state and the guidance."""
+        self._may_have_changed = True
+        self._send_soon()
 
-    async def ask(self, token_ids: Collection[str]) -> list[Addresses]:
-        """`TokenUse.addresses` of each worker that answers in time."""
-        question, answers = Question(next(self._questions), tuple(token_ids)), list[Addresses]()
-        channels = [one for one in self._channels.values() if not one.is_closing()]
-        arriving = self._answers[question.number] = asyncio.Queue()
-        try:
-            for channel in channels:
-                send_message(channel, question)
-            with suppress(TimeoutError):
-                async with asyncio.timeout(_ANSWER_S):
-                    while len(answers) < len(channels):
-                        answers.append(await arriving.get())
-        finally:
-            del self._answers[question.number]
-        return answers
-
-    def sample_viewers(self, sampling: Sampling) -> list[ViewerSample]:
-        """Ask all workers for a `Viewers.sample`, and return those of the last call."""
-        for channel in self._channels.values():
-            if not channel.is_closing():
-                send_message(channel, sampling)
-        return [report.viewer_sample for report in self.reports.values()]
+    def tell(self, order: Order) -> None:
+        """Send an order to all workers."""
+        if self._epoch:
+            self._orders.append(order)
+            self._send_soon()
 
     def end_reuse(self) -> None:
-        """Make workers ask again for every response."""
+        """Make workers ask again for every response, and only when they have all that this turn sends them."""
         if self._epoch:
             self._epoch.advance()
+            self._send_soon()
+
+    def read_writes(self) -> None:
+        """Enter all responses that workers have let nginx store."""
+        for write_log in self._write_logs:
+            for write in write_log.read():
+                self._node.on_write(write)
+
+    async def call(self, worker: int, call: Call[Result], timeout_s: float) -> Result | None:
+        """See `Channel.call`."""
+        return await channel.call(call, timeout_s) if (channel := self._channels.get(worker)) else None
+
+    async def call_all(self, call: Call[Result], timeout_s: float) -> list[Result]:
+        """The results of the workers that run and answer in time."""
+        results = await asyncio.gather(*(self.call(worker, call, timeout_s) for worker in self.reports))
+        return [one for one in results if one is not None]
 
     def relay(self, headers: Mapping[str, str]) -> Relay | None:
         """What a worker has added to a request; None if it does not come from one."""
-        secret, *fields = headers.get(RELAY, "").split(" ")
-        if not (fields and self._state and secret.isascii() and compare_digest(secret, self._setup.secret)):
+        return parse_relay(headers, self.setup.secret, self._state.version) if self._state else None
+
+    def _send_soon(self) -> None:
+        if self._epoch and not self._is_sending:
+            self._is_sending = True
+            asyncio.get_running_loop().call_soon(self._send)
+
+    def _send(self) -> None:
+        """Send all news as one message, so that no request meets new services without their purges."""
+        self._is_sending = False
+        if not self._epoch:
+            return
+        state, changed = (self._new_state(), self._new_guidance()) if self._may_have_changed else (None, {})
+        if state:
+            self._epoch.advance()
+        update = Update(self._epoch.current(), time.monotonic(), state, changed, self._orders)
+        self._orders, self._may_have_changed = [], False
+        is_due = update.sent_at >= self._sent.sent_at + _INFORM_AT_LEAST_S
+        if is_due or changed or update.orders or update.epoch != self._sent.epoch:
+            self._sent = update
+            for channel in self._channels.values():
+                channel.send(update)
+
+    def _new_state(self) -> State | None:
+        version = self._state.version if self._state else 0
+        state = replace(self._node.state(), version=version, workers=len(self._tasks))
+        if state == self._state:
             return None
-        version, is_watching, shard = map(int, fields)
-        return Relay(bool(is_watching), shard, secret, is_current=version == self._state.version)
+        self._state = replace(state, version=version + 1)
+        return self._state
+
+    def _new_guidance(self) -> dict[str, Any]:
+        before, guidance = self._guidance, self._node.guidance()
+        self._guidance = {name: getattr(guidance, name) for name in Guidance.__slots__}
+        return {name: value for name, value in self._guidance.items() if (name, value) not in before.items()}
 
     async def _keep_running(self, number: int, listener: socket.socket) -> None:
         """Meanwhile nginx's connections wait at the socket, which this process keeps open."""
@@ -173,26 +234,45 @@ class WorkerPool:
     async def _run(self, number: int, listener: socket.socket) -> None:
         """Run a worker until it ends or hangs, which raises an error."""
         assert self._epoch
-        assert self._state
         async with AsyncExitStack() as stack:
             own, other = socket.socketpair()
             stack.enter_context(own)
-            with other:
-                files = Files(other.fileno(), listener.fileno(), self._epoch.fd)
+            write_log = WriteLogReader()
+            self._write_logs.add(write_log)
+            stack.callback(self._on_end, number, write_log)
+            with other, io.FileIO(write_log.writer_fd, "w"):
+                files = Files(other.fileno(), listener.fileno(), self._epoch.fd, write_log.writer_fd)
                 self.pids[number] = await stack.enter_async_context(
                     child_process("edge.nginx.workers", files)
                 )
-            reader, writer = await asyncio.open_connection(sock=own)
-            stack.enter_context(closing(writer))  # ends the worker
+            channel = Channel(*await asyncio.open_connection(sock=own), partial(self._node.on_call, number))
+            stack.callback(channel.close)  # ends the worker
             for table in (self.pids, self.reports, self._channels):
                 stack.callback(table.pop, number, None)
-            send_message(writer, replace(self._setup, number=number))
-            send_message(writer, self._state)
-            self._channels[number] = writer
+            self._send()
+            channel.send(replace(self.setup, number=number))
+            channel.send(
+                self._sent._replace(
+                    state=self._state, changed=self._guidance, orders=self._node.first_orders()
+                )
+            )
+            self._channels[number] = channel
+            async with asyncio.timeout(START_MAX_S):
+                self._on_started(number, await channel.receive())
             while True:
-                async with asyncio.timeout(SILENCE_MAX_S if number in self.reports else START_MAX_S):
-                    self.reports[number] = await receive_message(reader)
-                self._on_report(number, self.reports[number])
-                for question, answer in self.reports[number].answers.items():
-                    if arriving := self._answers.get(question):
-                        arriving.put_nowait(answer)
+                async with asyncio.timeout(SILENCE_MAX_S):
+                    self.reports[number] = await channel.receive()
+                self.read_writes()
+                self._node.on_report(number, self.reports[number])
+
+    def _on_started(self, number: int, started: Started) -> None:
+        if number == 0 and not self._started.done():
+            self._started.set_result(started)
+        elif started.error:
+            log.error("worker process %d cannot start: %s", number, started.error)
+
+    def _on_end(self, number: int, write_log: WriteLogReader) -> None:
+        self.read_writes()
+        self._write_logs.remove(write_log)
+        write_log.close()
+        self._node.on_end(number)

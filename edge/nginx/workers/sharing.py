@@ -1,4 +1,4 @@
-"""Collapses equal requests: one response of the main process is sent to all viewers who may share it.
+"""Collapses equal requests: one response of a cache or of the main process is sent to all viewers who may share it.
 
 Which these are is known only from the response. So, as with `Vary` in any cache, a worker assumes that it is as it was
 the last time for the object, and viewers for whom that turns out wrong try again.
@@ -14,9 +14,9 @@ from typing import NamedTuple
 
 from edge.http.body import ArrivingBody
 from edge.http.response import Vary
-from edge.nginx.workers.messages import Epoch, Uses
-from edge.nginx.workers.node_client import Reply
-from edge.nginx.workers.viewer import Viewer, with_field
+from edge.nginx.workers.messages import Account, Epoch, Uses
+from edge.nginx.workers.replies import RelayedBody, Reply, with_field
+from edge.nginx.workers.viewer import Viewer
 from edge.state.bounded import BoundedDict
 
 BODIES_MAX_BYTES = 64 * 1024 * 1024  # that are kept for other viewers; slow recordings can take only half
@@ -32,18 +32,19 @@ class Answer(NamedTuple):
 
     head: bytes
     reply: Reply
+    is_first: bool = True  # the viewer has caused the response
 
 
 @dataclass(slots=True, eq=False)
 class _Exchange:
-    """A request to the main process, and who may have its response."""
+    """A request that was forwarded, and who may have its response."""
 
     epoch: int
     done: asyncio.Future[Reply | None] = field(default_factory=asyncio.Future)
     group: Hashable = None  # of the viewer who asked, by what the response depends on
     left: int = 0  # viewers
     until: float = 0.0  # monotonic
-    heads: tuple[bytes, bytes] = (b"", b"")  # for those who have waited, and for those who come later
+    heads: dict[bool, bytes] = field(default_factory=dict)  # by whether the viewer comes later, or has waited
 
     def is_open(self, epoch: int) -> bool:
         """Whether a new request can use it."""
@@ -66,7 +67,7 @@ class SharedReplies:
     """The responses that viewers wait for, or can still get.
 
     Args:
-        ask: sends a viewer's request to the main process.
+        ask: gets the response to a viewer's request.
         epoch: of the main process.
     """
 
@@ -76,12 +77,12 @@ class SharedReplies:
         self._varies = BoundedDict[Hashable, Vary | None](EXCHANGES_MAX)  # by subject; None: it is not shared
         self._size_bytes = 0
         self._alone = asyncio.Semaphore(ALONE_MAX)
-        self.uses: dict[int, Uses] = {}  # since the last report
+        self.uses: dict[Account, Uses] = {}  # since the last report
         self.counts = Counter[str]()  # of requests, by what became of them
         self.collapsed = 0  # requests for objects that have begun to wait for another one
 
     async def get(self, viewer: Viewer) -> Answer | None:
-        """The response for a viewer; None if the main process gives none."""
+        """The response for a viewer; None if there is none."""
         subject = viewer.subject
         for joins in range(_JOINS_MAX):
             if (vary := self._varies.get(subject, Vary.NOTHING)) is None:
@@ -116,7 +117,7 @@ class SharedReplies:
         self._size_bytes = sum([one.size_bytes for one in self._exchanges.values()])
 
     async def _lead(self, viewer: Viewer, expected: Hashable) -> Answer | None:
-        """Ask the main process. Meanwhile, viewers of the expected group wait."""
+        """Forward the request. Meanwhile, viewers of the expected group wait."""
         self.counts["forwarded"] += 1
         exchange, reply = _Exchange(self._epoch.current()), None
         if expected and len(self._exchanges) < EXCHANGES_MAX:
@@ -133,7 +134,7 @@ class SharedReplies:
         return Answer(reply.head, reply)
 
     def _offer(self, viewer: Viewer, exchange: _Exchange, reply: Reply) -> None:
-        """Let other viewers have a response, if the main process allows it and there is memory for it."""
+        """Let other viewers have a response, if that is allowed and there is memory for it."""
         sharing, body = reply.sharing, reply.body
         is_arriving = isinstance(body, ArrivingBody)
         bytes_max = BODIES_MAX_BYTES if sharing.is_live or not is_arriving else BODIES_MAX_BYTES // 2
@@ -143,16 +144,11 @@ class SharedReplies:
         )
         self._varies.put(viewer.subject, sharing.vary if is_shared else None)
         if not is_shared:
-            if isinstance(body, ArrivingBody):
+            if isinstance(body, RelayedBody):
                 body.pass_on()
             return
         exchange.group, exchange.left = viewer.group(sharing.vary), sharing.viewers_max
         exchange.until = time.monotonic() + sharing.for_s
-        head = with_field(reply.head, "X-Accel-Expires", "0")  # nginx need not store it more than once
-        waited, later = (
-            with_field(head, "Cache-Status", one) if one else head for one in sharing.cache_status
-        )
-        exchange.heads = (waited, later)
         if has_room and (sharing.for_s or is_arriving):
             self._exchanges[exchange.group] = exchange
             self._size_bytes += len(body)
@@ -160,8 +156,12 @@ class SharedReplies:
     def _follow(self, exchange: _Exchange, reply: Reply, *, is_later: bool) -> Answer:
         exchange.left -= 1
         self.counts["shared"] += 1
-        uses = self.uses.get(number := reply.sharing.number) or self.uses.setdefault(number, Uses())
+        uses = self.uses.get(account := reply.sharing.account) or self.uses.setdefault(account, Uses())
         uses.later += is_later
         uses.waited += not is_later
         uses.size_bytes += len(reply.body)
-        return Answer(exchange.heads[is_later], reply)
+        if is_later not in exchange.heads:
+            head = with_field(reply.head, "X-Accel-Expires", "0")  # nginx need not store it more than once
+            status = reply.sharing.cache_status[is_later]
+            exchange.heads[is_later] = with_field(head, "Cache-Status", status) if status else head
+        return Answer(exchange.heads[is_later], reply, is_first=False)

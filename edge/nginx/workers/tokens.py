@@ -25,7 +25,7 @@ class WorkerTokens:
             config.signing, lambda: time.time() - self._state.clock_error_s, viewers, reads_files=False
         )
         uris = SignedUris(
-            config.signing, config.public.scheme, setup.public_url, lambda: self._state.node_urls, services
+            config.signing, config.public.scheme, setup.member.public, lambda: self._state.node_urls, services
         )
         revoked = RevokedIds(SharedFolder(Path(config.nginx.folder)))
         self.guard = TokenGuard(self._verifiers, uris, state.protection, lambda: self._state.ring, revoked)

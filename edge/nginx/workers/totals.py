@@ -1,16 +1,26 @@
 """Adds the reports of workers to what the main process knows and counts."""
 
+import math
 import time
+from collections import Counter
 
-from edge.cache.cache import EdgeCache
+from edge.cache.base import NodeCache
+from edge.http.observer import Observer
 from edge.nginx import access_log
-from edge.nginx.prefetch import Demand
 from edge.nginx.protocol import SHED
 from edge.nginx.workers.grants import Grants
 from edge.nginx.workers.messages import Report
 from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
+from edge.state.decaying_sum import DecayingSum
 from edge.state.traffic import Traffic
+
+_TOTALS = (
+    *("nginx_log_lost_lines", "nginx_limited", "nginx_answers_stored", "nginx_warmed", "nginx_warm_errors"),
+    *("worker_relayed", "worker_playlist_errors"),
+)
+# From so many requests a second that share the response with media, these are spread over all workers for a while.
+CROWD_RATE, _CROWDED_S = 500.0, 30.0
 
 
 class Totals:
@@ -23,29 +33,39 @@ class Totals:
         grants: count the responses that workers have used again.
         authorizer: counts tokens and refused viewers.
         log_lines: counts the lines of the access log, by result.
+        observer: counts spans.
     """
 
     def __init__(
         self,
-        cache: EdgeCache,
+        cache: NodeCache,
         traffic: Traffic,
         audience: Audience,
         grants: Grants,
         authorizer: Authorizer,
         *,
         log_lines: dict[str, int],
+        observer: Observer,
     ) -> None:
         self._cache, self._traffic, self._quality, self._grants = cache, traffic, audience.quality, grants
         self._guard, self._refused = authorizer.tokens, authorizer.places.refused
         self._shed, self._log_lines = audience.shed, log_lines
-        self.demand = Demand()
+        self._observer = observer
+        self.watched = Counter[str]()  # requests by folder, until the owners are told
+        self._shared_media, self._crowded_until = DecayingSum(), -math.inf
         self._unlogged = 0  # requests without a line, for whatever reason
         # By the names of metrics.
-        self.totals = dict.fromkeys((*access_log.METRICS, "nginx_log_lost_lines", "nginx_limited"), 0)
+        self.totals = dict.fromkeys((*access_log.METRICS, *_TOTALS), 0)
         self.reasons = {
+            "nginx_answers_passed": {},
             "nginx_served": dict.fromkeys(access_log.CACHE_STATUSES, 0),
             "worker_requests": dict.fromkeys(("forwarded", "shared", "authorized", "dropped"), 0),
         }
+
+    @property
+    def is_crowded(self) -> bool:
+        """See `CROWDED_FLAG`."""
+        return time.monotonic() < self._crowded_until
 
     def add(self, worker: int, report: Report) -> None:
         """Count a report of the worker with a number."""
@@ -53,9 +73,12 @@ class Totals:
         self._traffic.set_viewers(worker, report.viewers, report.arrived)
         self._traffic.record_batch(report.batch, now)
         self._grants.count(report.uses)
-        for folder, requests in report.watched.items():
+        for folder in report.watched:
             self._cache.live.on_viewer_request(folder)
-            self.demand.add(folder, requests, now)
+        self.watched.update(report.watched)
+        self._shared_media.add(report.counts["shared_media", ""], now)
+        if self._shared_media.rate(now) >= CROWD_RATE:
+            self._crowded_until = now + _CROWDED_S
         for place, sample in report.samples:
             self._quality.add(place, sample)
         services = self._cache.services
@@ -80,6 +103,10 @@ class Totals:
             self.totals[metric] += count
         elif reason in self.reasons.get(metric, ()):
             self.reasons[metric][reason] += count
+        elif metric == "nginx_answers_passed":
+            self.reasons[metric][reason] = count
+        elif metric == "spans":
+            self._observer.add_count(reason, count)
         elif reason == SHED:
             self._shed["recorded"] += count
         elif metric == "tokens_overflowed":

@@ -1,7 +1,6 @@
 """A request of nginx, as a worker sees it: which other requests are like it, and what its response needs of its own."""
 
 import random
-import re
 from collections.abc import Hashable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -9,14 +8,15 @@ from typing import TYPE_CHECKING
 
 from edge.http.keys import MEDIA, without_directives
 from edge.http.marks import ROUTE_PATH
-from edge.http.request import STEERING_PREFIX, Request
+from edge.http.request import QUESTION_PREFIX, READY_PATH, STEERING_PREFIX, Request
 from edge.http.response import Vary
 from edge.http.services import ServiceIndex
 from edge.http.variants import preferred_languages
 from edge.nginx.protocol import CACHE_FILL
-from edge.nginx.workers.node_client import HEAD_END, Reply
+from edge.nginx.workers.replies import Reply, with_field
 from edge.playlists.variables import passed_values
 from edge.public.compression import choose_encoding, compressed
+from edge.public.echo import ECHO_PATH
 from edge.public.geo import Locator
 from edge.public.redirects import (
     BadRouteRequestError,
@@ -30,6 +30,8 @@ from edge.public.shards import is_reload
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.public.signing.accepted import AcceptedToken
+
+_OWN_PATHS, _OWN_PREFIXES = (ROUTE_PATH, READY_PATH, ECHO_PATH), (STEERING_PREFIX, QUESTION_PREFIX)
 
 
 class Headers(dict[str, str]):
@@ -75,9 +77,10 @@ class Viewer:
 
     @property
     def is_for_object(self) -> bool:
-        """Whether it does not only ask where the viewer is to go."""
+        """Whether it is no question for the main process, such as where the viewer is to go."""
         request = self.request
-        return request.shard is None and not request.path.startswith((ROUTE_PATH, STEERING_PREFIX))
+        path = request.raw_path
+        return request.shard is None and not (path in _OWN_PATHS or path.startswith(_OWN_PREFIXES))
 
     def group(self, vary: Vary) -> Hashable:
         """The same for all requests that get the same response, if it depends on `vary`."""
@@ -155,10 +158,3 @@ class Viewer:
             fields = parse_route_request(self.request.query)
             return fields.path, fields.place, fields.node, wants_json(self.request, fields)
         return self.request.query
-
-
-def with_field(head: bytes, name: str, value: str) -> bytes:
-    """The head of a response with one field replaced or added."""
-    line = f"\r\n{name}: {value}".encode(errors="surrogateescape")
-    replaced, count = re.subn(rb"\r\n%b: [^\r]*" % name.encode(), lambda _: line, head, count=1)
-    return replaced if count else head.removesuffix(HEAD_END) + line + HEAD_END

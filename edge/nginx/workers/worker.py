@@ -4,21 +4,39 @@ import asyncio
 import io
 import socket
 import time
+from collections import Counter
 from contextlib import closing, suppress
+from operator import attrgetter
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from edge.net.children import receive_message, send_message
+from edge.model import ConfigError
+from edge.net.children import receive_message
 from edge.net.lag import LagMeter
 from edge.net.log_file import RESULTS
 from edge.net.logs import configure_logging
 from edge.net.machine import allow_open_files
 from edge.nginx.access_log import AccessLog
 from edge.nginx.shared_folder import SharedFolder
+from edge.nginx.workers.channel import Call, Channel
+from edge.nginx.workers.client import HEAD_MAX_BYTES
 from edge.nginx.workers.counting import LogCounter
-from edge.nginx.workers.messages import Epoch, Question, Report, Setup, State
-from edge.nginx.workers.node_client import HEAD_MAX_BYTES
+from edge.nginx.workers.fill_responder import FillResponder
+from edge.nginx.workers.main_process import MainProcess
+from edge.nginx.workers.messages import (
+    Epoch,
+    Finish,
+    Prewarm,
+    Report,
+    Setup,
+    Started,
+    State,
+    TokenAddresses,
+    Update,
+)
+from edge.nginx.workers.part import CachePart
 from edge.nginx.workers.server import WorkerServer
+from edge.nginx.write_log import WriteLog
 from edge.public.geo import Locator
 from edge.public.proxies import Proxies
 from edge.public.quality import SAMPLES_PER_S, Sampler
@@ -28,7 +46,7 @@ from edge.state.viewers import Sampling
 REPORT_EVERY_S = 0.1
 REPORT_AT_LEAST_S = 1.0
 BACKLOG = 65_535  # Linux lowers it to net.core.somaxconn
-CLOSE_S = 1.0  # for responses that the main process has sent before it ended
+CLOSE_S = 1.0  # for responses that are complete when the main process ends
 
 
 class Files(NamedTuple):
@@ -37,25 +55,45 @@ class Files(NamedTuple):
     channel: int
     listener: int
     epoch: int
+    writes: int  # see `WriteLog`
 
 
 async def run_worker(files: Files, *, is_process: bool = True) -> None:
     """Work until the main process closes the channel; `is_process`: False if it runs in a process that is set up."""
-    with socket.socket(fileno=files.listener) as listener, io.FileIO(files.epoch):
+    with (
+        socket.socket(fileno=files.listener) as listener,
+        io.FileIO(files.epoch),
+        io.FileIO(files.writes, "w"),
+    ):
         reader, writer = await asyncio.open_connection(sock=socket.socket(fileno=files.channel))
         with closing(writer), suppress(EOFError, ConnectionError):
             setup: Setup = await receive_message(reader)
             if is_process:
                 configure_logging(setup.config.log)
                 allow_open_files()
-            worker = _Worker(setup, await receive_message(reader), Epoch(files.epoch), writer)
-            await worker.run(listener, reader)
+            first: Update = await receive_message(reader)
+            await Worker(setup, first, files, reader, writer).run(listener, first)
 
 
-class _Worker:
-    def __init__(self, setup: Setup, state: State, epoch: Epoch, channel: asyncio.StreamWriter) -> None:
+class Worker:
+    """The parts of a worker, from its first two messages."""
+
+    def __init__(
+        self,
+        setup: Setup,
+        first: Update,
+        files: Files,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+    ) -> None:
         config = setup.config
-        self._channel, self._lag = channel, LagMeter()
+        self._channel, self._lag = Channel(reader, writer, self._answer), LagMeter()
+        self._main, self._observer = (
+            MainProcess(self._channel, Epoch(files.epoch)),
+            setup.observer.create(config),
+        )
+        self._part = CachePart(setup, first, self._observer, lambda: self._channel.send(self._report()))
+        self._responder = FillResponder(setup, self._part, self._main, WriteLog(files.writes))
         self._locator = Locator(config.routing, must_exist=False)
         self._log = AccessLog(SharedFolder(Path(config.nginx.folder)).access_log_of(setup.number))
         sampler = Sampler(SAMPLES_PER_S) if config.quality.enabled else None
@@ -70,15 +108,27 @@ class _Worker:
             sampler,
             self._request_log,
         )
-        self._has_revocations = asyncio.Event()
-        self._server = WorkerServer(setup, state, epoch, self._counter, self._locator)
-        self._update(state)
+        self._has_revocations, self._is_finishing = asyncio.Event(), asyncio.Event()
+        self._server = WorkerServer(
+            setup, self._part, self._main,
+            responder=self._responder, counter=self._counter, locator=self._locator, observer=self._observer,
+        )  # fmt: skip
 
-    async def run(self, listener: socket.socket, channel: asyncio.StreamReader) -> None:
+    async def run(self, listener: socket.socket, first: Update) -> None:
+        """Work until the main process closes the channel."""
+        cache = self._part.cache
+        try:
+            await cache.start()
+        except ConfigError as error:
+            self._channel.send(Started(has_earlier_objects=False, error=error))
+            return
+        self._channel.send(Started(cache.has_earlier_objects))
+        self._update(first)
+        self._responder.prefetcher.start()
         self._log.open()
         if self._request_log:
             self._request_log.file.start()
-        jobs = (self._follow(channel), self._count(), self._lag.run(), self._locator.places.files.run())
+        jobs = (self._follow(), self._count(), self._lag.run(), self._locator.places.files.run())
         tasks = [asyncio.create_task(job) for job in (self._accept(listener), *jobs)]
         try:
             done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -86,8 +136,10 @@ class _Worker:
         finally:
             for task in tasks:
                 task.cancel()
+            self._channel.close()
             self._close_logs()
-            await self._server.close(CLOSE_S)
+            await self._responder.prefetcher.close()
+            await asyncio.gather(cache.close(), self._server.close(CLOSE_S), self._observer.close())
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _accept(self, listener: socket.socket) -> None:
@@ -97,7 +149,8 @@ class _Worker:
         with closing(
             await asyncio.start_unix_server(serve, sock=listener, limit=HEAD_MAX_BYTES, backlog=BACKLOG)
         ):
-            await asyncio.Event().wait()
+            await self._is_finishing.wait()
+        await asyncio.Event().wait()
 
     def _close_logs(self) -> None:
         if self._request_log:
@@ -105,18 +158,36 @@ class _Worker:
             self._request_log.file.close()
         self._log.close()
 
-    async def _follow(self, channel: asyncio.StreamReader) -> None:
+    async def _follow(self) -> None:
         while True:
-            message = await receive_message(channel)
-            if isinstance(message, Question):
-                self._counter.answer(message)
-            elif isinstance(message, Sampling):
-                self._counter.sample_viewers(message)
-            else:
-                self._server.update(message)
-                self._update(message)
+            self._update(await self._channel.receive())
 
-    def _update(self, state: State) -> None:
+    async def _answer(self, call: Call[Any]) -> object:
+        await self._main.catch_up()
+        match call:
+            case TokenAddresses(token_ids):
+                return self._counter.token_addresses(token_ids)
+            case Prewarm(target, only_from):
+                return await self._responder.prewarm(target, only_from)
+            case Finish(within_s):
+                self._is_finishing.set()
+                await self._server.close(within_s)
+        return None
+
+    def _update(self, update: Update) -> None:
+        self._part.update(update)
+        self._responder.update(update)
+        if update.state:
+            self._use(update.state)
+        for order in update.orders:
+            if isinstance(order, Sampling):
+                self._counter.sample_viewers(order)
+            else:
+                self._part.carry_out(order)
+        self._main.on_applied(update)
+
+    def _use(self, state: State) -> None:
+        self._server.update(state)
         if state.has_revocations:
             self._has_revocations.set()
         if state.sites != self._locator.sites:
@@ -130,35 +201,35 @@ class _Worker:
         while True:
             self._counter.count(self._log.read_chunk())
             if (now := time.monotonic()) >= due_at:
+                self._server.forget_outdated()
                 due_at, report = now + REPORT_EVERY_S, self._report()
-                is_news = (
-                    report.counts
-                    or report.answers
-                    or (report.viewers, report.version) != (last.viewers, last.version)
-                )
-                if is_news or now >= sent_at + REPORT_AT_LEAST_S:
+                if _has_news(report, last) or now >= sent_at + REPORT_AT_LEAST_S:
                     last, sent_at = report, now
-                    send_message(self._channel, report)
+                    self._channel.send(report)
                     await self._channel.drain()
             await asyncio.sleep(0 if self._log.has_backlog else REPORT_EVERY_S)
 
     def _report(self) -> Report:
-        server, report = self._server, self._counter.take_report()
-        server.forget_outdated()
-        report.version, report.lag_s, report.is_log_full = server.version, self._lag.lag_s, self._log.is_full
-        report.uses, server.replies.uses = server.replies.uses, {}
-        for metric, counts in (
-            ("worker_requests", server.replies.counts),
-            ("refused", server.refused),
-        ):
-            report.counts.update({(metric, reason): count for reason, count in counts.items()})
-            counts.clear()
+        report = self._counter.take_report()
+        report.version, report.lag_s, report.is_log_full = (
+            self._part.state.version,
+            self._lag.lag_s,
+            self._log.is_full,
+        )
         before, self._reported_lines = self._reported_lines, dict(self._log_lines)  # a thread counts them
-        for result, count in self._reported_lines.items():
-            if count != before[result]:
-                report.counts["log_lines", result] = count - before[result]
-        totals = self._log.take_counts()
-        totals["cache_collapsed"], server.replies.collapsed = server.replies.collapsed, 0
-        totals["signing_verified"] = server.tokens.take_verified() if server.tokens else 0
-        report.counts.update({(metric, ""): count for metric, count in totals.items() if count})
+        counts = {
+            ("log_lines", result): count - before[result] for result, count in self._reported_lines.items()
+        }
+        counts |= {(metric, ""): count for metric, count in self._log.take_counts().items()}
+        counts |= {("spans", outcome): count for outcome, count in self._observer.take_counts().items()}
+        report.counts += Counter(counts)
+        for part in (self._server, self._part, self._responder):
+            part.add_to(report)
         return report
+
+
+def _has_news(report: Report, last: Report) -> bool:
+    """Whether a report has anything but gauges, or one has changed that the main process waits for."""
+    gauges = attrgetter("viewers", "version", "recorded")
+    counted = report.counts or report.sent or report.batch.requests or report.batch.size_bytes
+    return bool(counted or (report.cache and report.cache.has_news)) or gauges(report) != gauges(last)

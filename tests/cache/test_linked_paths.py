@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from edge.cache.linked_paths import LINKED_MAX, linked_paths
 from edge.http.keys import normal_target
-from edge.node.linked_paths import LINKED_MAX, linked_paths
 from edge.playlists.parse import PLAYLIST_MAX_BYTES
 
 HEAD = "#EXTM3U\n#EXT-X-VERSION:7\n#EXT-X-TARGETDURATION:2\n"

@@ -1,0 +1,99 @@
+"""What the rest of a node knows of its cache, whether that is in the same process or divided among workers."""
+
+import asyncio
+import logging
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Sequence
+from typing import NamedTuple
+
+from edge.cache.backend import Figures
+from edge.cache.counters import CacheCounters
+from edge.cache.live import LiveStreams
+from edge.cache.purge import Purge
+from edge.cache.purge_log import PurgeLog
+from edge.cache.streams import Streams
+from edge.cache.upstream.origin import Origins
+from edge.cache.upstream.remedies import Remedies
+from edge.config import MonsoonConfig
+from edge.config.services import SCOPE, ServiceTable
+from edge.decide.sightings import Stuck
+
+log = logging.getLogger(__name__)
+
+
+class PrewarmResult(NamedTuple):
+    """The result of fetching an object before a viewer requests it."""
+
+    status: int  # 0: the fill failed
+    filled_bytes: int = 0  # 0: it was stored already
+    reason: str = ""  # why it is not stored; empty if it is
+    linked: Sequence[str] = ()  # what a player requests next, if it is a playlist
+
+
+class NodeCache(ABC):
+    """The origins, live streams and counters of a cache, without its objects.
+
+    Args:
+        origins: of all services. Their name, settings, services and clock are those of the cache.
+        monsoon: when remedies begin and end.
+        wall: seconds since 1970.
+    """
+
+    lag_s = 0.0  # of the slowest other process that fills
+
+    def __init__(self, origins: Origins, monsoon: MonsoonConfig, wall: Callable[[], float]) -> None:
+        self.origins, self.services = origins, origins.services
+        self._name, self._clock = origins.client.name, origins.clock
+        self.counters, self.purges = CacheCounters(), PurgeLog()
+        self.live = LiveStreams(self._clock, self.services.text_of)
+        self.remedies = Remedies(monsoon, self.live)
+        self.streams = Streams(self._clock, wall, self._on_new_numbers)
+        # Gets each purge that the cache makes itself, because paths have new content.
+        self.on_new_content: Callable[[Purge], object] = lambda _: None
+
+    @abstractmethod
+    async def prewarm(self, target: str, only_from: tuple[str, ...] = ()) -> PrewarmResult:
+        """Fill a normal target before a viewer requests it, unless it is fresh; for `only_from` see `Fetch`."""
+
+    @abstractmethod
+    def retain(self, keys: Collection[str]) -> None:
+        """Evict responses for these keys last, and use them longer if `remedies` say so."""
+
+    @abstractmethod
+    def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
+        """See `Purges.purge`."""
+
+    @abstractmethod
+    def figures(self) -> Figures:
+        """Sizes, for metrics. `counters` has the totals."""
+
+    def stuck_streams(self) -> dict[str, tuple[str, Stuck]]:
+        """See `Streams.stuck`."""
+        return self.streams.stuck()
+
+    def update_services(self, table: ServiceTable) -> None:
+        """Use these services from now on, and revalidate what is stored for paths that have changed hands.
+
+        The objects in the scope of a removed service are dropped, because no rule protects them any longer.
+        """
+        scopes = tuple(f"{one.scope}/" for one in table.services if one.hosts)
+        for prefix in self.use_services(table):
+            is_removed = prefix.startswith(SCOPE) and not prefix.startswith(scopes)
+            self._on_restart(Purge("prefix", prefix, soft=not is_removed))
+
+    def use_services(self, table: ServiceTable) -> list[str]:
+        """As `update_services`, but only return the prefixes that have changed hands."""
+        self.origins.update(table)
+        self.remedies.links.keep_only(self.origins.by_service)
+        return self.services.update(table)
+
+    def _on_new_numbers(self, folder: str) -> None:
+        """Revalidate a live stream, because its objects may have changed under their names."""
+        log.info("the live stream in %s/ has other numbers now; its cached objects are revalidated", folder)
+        self.live.on_restart()
+        if folder:  # else all other streams would be revalidated, too
+            asyncio.get_running_loop().call_soon(self._on_restart, Purge("prefix", f"{folder}/", soft=True))
+
+    def _on_restart(self, purge: Purge) -> None:
+        self.purge(purge)
+        self.on_new_content(purge)

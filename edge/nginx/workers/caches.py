@@ -1,0 +1,145 @@
+"""The caches of all workers, as the main process sees them. It has their sums, and no object."""
+
+import math
+import time
+from collections import Counter, defaultdict, deque
+from collections.abc import Callable, Collection
+from dataclasses import replace
+from itertools import chain
+
+from edge.cache.backend import Figures
+from edge.cache.base import NodeCache, PrewarmResult
+from edge.cache.purge import Purge
+from edge.cache.reports import add_report
+from edge.cache.tiers import Tier
+from edge.cache.upstream.fetch import Failure
+from edge.cache.upstream.origin import Origins
+from edge.config import Config
+from edge.decide.origin_link import LinkReport
+from edge.decide.sightings import Stuck
+from edge.nginx.owners import owner_of
+from edge.nginx.workers.messages import Order, Prewarm, PurgeOrder, Report, StreamMoved, StreamNames
+from edge.nginx.workers.pool import WorkerPool
+from edge.state.decaying_sum import DecayingSum
+
+_PREWARM_MAX_S = 600.0
+_EQUAL_SHARE = 0.25  # of the memory is divided equally, and the rest by the bytes that each worker fills
+_SHARE_STEPS = 256
+
+
+class WorkerCaches(NodeCache):
+    """Sends orders to the caches of the workers, and adds up their reports.
+
+    Args:
+        origins: of all services. This process checks their health, but fills nothing from them.
+        config: all settings.
+        workers: of this node.
+    """
+
+    def __init__(self, origins: Origins, config: Config, workers: WorkerPool) -> None:
+        super().__init__(origins, config.monsoon, time.time)
+        self.workers, self._has_disk = workers, config.cache.disk_path != ""
+        self.streams.on_moved = lambda stream, moved: workers.tell(StreamMoved(stream, moved))
+        self.retained: frozenset[str] = frozenset()
+        self._filled = defaultdict[int, DecayingSum](DecayingSum)  # bytes, by worker
+        self._tiers: dict[int, list[Tier]] = {}  # by worker, as last reported
+        self._earlier_evictions = Counter[str]()  # of workers that have ended, by tier
+        # A purge takes effect in memory before the next request. But one that a worker has not written to the journal
+        # of the disk tier has to be repeated for its successor. `backlog` bounds them.
+        self._unrecorded = deque[tuple[PurgeOrder, list[Callable[[], None]]]]()
+
+    @property
+    def backlog(self) -> int:
+        """Number of purges that wait for the disk tier."""
+        return len(self._unrecorded)
+
+    def when_recorded(self, callback: Callable[[], None]) -> None:
+        """Call `callback` as soon as all purges so far survive a restart."""
+        if self._unrecorded:
+            self._unrecorded[-1][1].append(callback)
+        else:
+            callback()
+
+    def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0, made_by: int | None = None) -> int:
+        """See `Purges.purge`; the objects are counted later. The worker `made_by` has applied it already."""
+        self.counters.purges += 1
+        self.purges.add(purge, self._clock(), issued_s)
+        order = PurgeOrder(self.counters.purges, purge, ident, issued_s, made_by)
+        if self._has_disk:
+            self._unrecorded.append((replace(order, made_by=None), []))
+        self.workers.tell(order)
+        self.workers.end_reuse()
+        return 0
+
+    async def prewarm(self, target: str, only_from: tuple[str, ...] = ()) -> PrewarmResult:
+        """See `NodeCache.prewarm`. nginx gets a copy."""
+        owner = owner_of(target, self.workers.owners)
+        result = await self.workers.call(owner, Prewarm(target, only_from), _PREWARM_MAX_S)
+        return result or PrewarmResult(0, reason=Failure.CLOSING.value)
+
+    def retain(self, keys: Collection[str]) -> None:
+        """See `NodeCache.retain`."""
+        self.retained = frozenset(keys)
+
+    def figures(self) -> Figures:
+        """See `NodeCache.figures`."""
+        settings, parts = self.origins.settings, [one.figures for one in self.workers.reports.values()]
+        totals = {"memory": Tier("memory", 0, settings.memory_bytes, 0, self._earlier_evictions["memory"])}
+        for tier in chain(*self._tiers.values()):
+            name = tier.name
+            total = totals.get(name, Tier(name, 0, tier.bytes_max, 0, self._earlier_evictions[name]))
+            totals[name] = total._replace(
+                size_bytes=total.size_bytes + tier.size_bytes,
+                objects=total.objects + tier.objects,
+                evictions=total.evictions + tier.evictions,
+            )
+        return Figures(
+            list(totals.values()),
+            gauges={"cache_disk_full": float(any(one.gauges["cache_disk_full"] for one in parts))},
+            in_flight_bytes=sum(one.in_flight_bytes for one in parts),
+            in_flight_max_bytes=settings.in_flight_bytes,
+        )
+
+    def stuck_streams(self) -> dict[str, tuple[str, Stuck]]:
+        """See `Streams.stuck`."""
+        found = [item for report in self.workers.reports.values() for item in report.stuck.items()]
+        return dict(sorted(found, key=lambda item: -item[1][1].since))
+
+    def shares(self) -> list[float]:
+        """Each owner's share of the memory, and of what nginx may write."""
+        now, owners = self._clock(), self.workers.owners
+        rates = [self._filled[number].rate(now) + 1.0 for number in range(owners)]
+        shares = (_EQUAL_SHARE / owners + (1 - _EQUAL_SHARE) * rate / sum(rates) for rate in rates)
+        return [round(share * _SHARE_STEPS) / _SHARE_STEPS for share in shares]
+
+    def first_orders(self) -> list[Order]:
+        """What a worker that starts has missed."""
+        moves = [StreamMoved(stream, moved) for stream, moved in self.streams.moved.items()]
+        return [
+            self.purges,
+            StreamNames(dict(self.streams.names)),
+            *moves,
+            *(one for one, _ in self._unrecorded),
+        ]
+
+    def add(self, worker: int, report: Report) -> None:
+        """Count a report of the worker with a number."""
+        assert report.cache
+        self._tiers[worker] = report.figures.tiers
+        self._filled[worker].add(report.cache.counters.get("filled_bytes", 0), self._clock())
+        self.lag_s = max(one.lag_s for one in self.workers.reports.values())
+        if names := add_report(self, worker, report.cache):
+            self.workers.tell(StreamNames(names))
+        for one in report.moves:
+            self.streams.follow(one.stream, one.moved)
+            self.workers.tell(one)
+            self.streams.announce(one.stream, one.moved.move)
+        while worker == 0 and self._unrecorded and self._unrecorded[0][0].number <= report.recorded:
+            for callback in self._unrecorded.popleft()[1]:
+                callback()
+
+    def on_end(self, worker: int) -> None:
+        """A worker has ended, and its objects in memory are gone."""
+        self._earlier_evictions.update({one.name: one.evictions for one in self._tiers.pop(worker, ())})
+        for link in self.remedies.links.states.values():
+            link.add_report(worker, LinkReport([], -math.inf, -math.inf, prefers_detour=False), self._clock())

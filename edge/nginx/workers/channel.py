@@ -1,0 +1,111 @@
+"""The connection between the main process and a worker: messages in order, and calls that have a result."""
+
+import asyncio
+import itertools
+import logging
+from collections.abc import Awaitable, Callable
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from edge.net.children import receive_message, send_message
+
+log = logging.getLogger(__name__)
+
+Result = TypeVar("Result")
+_Result_co = TypeVar("_Result_co", covariant=True)
+_UNREAD_MAX_BYTES = 64 * 1024 * 1024
+
+
+class Call(Generic[_Result_co]):
+    """A message that the other process answers."""
+
+    __slots__ = ()
+
+
+class _Asked(NamedTuple):
+    number: int
+    call: Call[Any]
+
+
+class _Answered(NamedTuple):
+    number: int
+    result: object
+
+
+class Channel:
+    """One end. `answer` gives the results for the calls of the other end."""
+
+    def __init__(
+        self,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+        answer: Callable[[Call[Any]], Awaitable[object]],
+    ) -> None:
+        self._reader, self._writer, self._answer = reader, writer, answer
+        self._numbers = itertools.count()
+        self._waiting: dict[int, asyncio.Future[Any]] = {}
+        self._answering: set[asyncio.Task[None]] = set()
+
+    def send(self, message: object) -> None:
+        """Send a message. If the other end has long stopped reading, close the channel, which ends the worker."""
+        if self._writer.is_closing():
+            return
+        if self._writer.transport.get_write_buffer_size() > _UNREAD_MAX_BYTES:
+            self._writer.transport.abort()
+        else:
+            send_message(self._writer, message)
+
+    async def drain(self) -> None:
+        """Wait while the other end is behind."""
+        await self._writer.drain()
+
+    async def call(self, call: Call[Result], timeout_s: float) -> Result | None:
+        """The result of a call; None if there is none in time, or the other process has ended."""
+        if self._writer.is_closing():
+            return None
+        number, result = next(self._numbers), asyncio.Future[Result]()
+        self._waiting[number] = result
+        try:
+            self.send(_Asked(number, call))
+            async with asyncio.timeout(timeout_s):
+                return await result
+        except TimeoutError:
+            return None
+        finally:
+            del self._waiting[number]
+
+    async def receive(self) -> Any:
+        """The next message. Calls and their results are handled only while this runs.
+
+        Raises:
+            EOFError: the other process has ended.
+            OSError: the other process has ended.
+        """
+        while isinstance(message := await receive_message(self._reader), _Asked | _Answered):
+            if isinstance(message, _Answered):
+                self._resolve(*message)
+                continue
+            task = asyncio.create_task(self._reply(*message))
+            self._answering.add(task)
+            task.add_done_callback(self._answering.discard)
+            await asyncio.sleep(0)  # so that calls keep their order, and gossip has its turn between them
+        return message
+
+    def close(self) -> None:
+        """End all calls, and close the connection."""
+        self._writer.close()
+        for task in self._answering:
+            task.cancel()
+        for number in self._waiting:
+            self._resolve(number, None)
+
+    def _resolve(self, number: int, result: object) -> None:
+        if (waiting := self._waiting.get(number)) and not waiting.done():
+            waiting.set_result(result)
+
+    async def _reply(self, number: int, call: Call[Any]) -> None:
+        try:
+            result = await self._answer(call)
+        except Exception:
+            log.exception("the call %s has failed", type(call).__name__)
+            result = None
+        self.send(_Answered(number, result))

@@ -1,0 +1,221 @@
+"""Responds to nginx's cache fills: nginx may store some of the responses, and only forwards the others."""
+
+import time
+from collections import Counter
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from edge.cache.base import PrewarmResult
+from edge.http.body import LargeBody
+from edge.http.keys import Kind, kind_of, path_of
+from edge.http.request import Request
+from edge.http.response import Completeness, Response, StoredResponse
+from edge.model import Address
+from edge.nginx import large_files, pacing
+from edge.nginx.cache_file_header import ResponseId
+from edge.nginx.cache_state import HEADER_BYTES, Write, next_serial
+from edge.nginx.headers import REPLACED_BY_STALE, Now, forbid_storing, reason_not_storable, storable_headers
+from edge.nginx.keys import SLICE, Fill, with_variant
+from edge.nginx.prefetch import Demand, Prefetcher, as_local
+from edge.nginx.protocol import ASK_NODE, CACHE_FILL, IS_LARGE, NO_STORE, PACE
+from edge.nginx.workers.main_process import MainProcess
+from edge.nginx.workers.messages import LargeFile, MayBeStale, PurgeOrder, Report, Setup, Update, Watched
+from edge.nginx.workers.part import CachePart
+from edge.nginx.write_limit import WriteLimiter
+from edge.nginx.write_log import WriteLog
+
+_BUSY = "busy"  # the main process is behind
+
+
+class FillResponder:
+    """Prepares the responses to requests that nginx could not answer from its cache.
+
+    Args:
+        setup: of the worker.
+        part: its cache.
+        main: the main process, which knows what nginx has.
+        writes: tells it what nginx gets.
+    """
+
+    def __init__(self, setup: Setup, part: CachePart, main: MainProcess, writes: WriteLog) -> None:
+        self._session, self._part, self._cache = setup.session, part, part.cache
+        self._main, self._writes, public = main, writes, setup.config.public
+        url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
+        self.prefetcher, self._demand = Prefetcher(url, setup.own_user_agent), Demand()
+        self._write_limiter = WriteLimiter(setup.config.nginx, time.monotonic)
+        self._cache_bytes = 0  # of nginx, as far as this worker knows
+        self._counts = Counter[tuple[str, str]]()
+
+    def update(self, update: Update) -> None:
+        """Follow a message of the main process, after the cache has."""
+        if room := update.changed.get("room"):
+            self._write_limiter.update_volume(room.volume, self._part.share)
+            self._cache_bytes = room.cache_bytes
+        for order in update.orders:
+            if isinstance(order, PurgeOrder):
+                self.prefetcher.on_purge(order.purge)
+            for folder, requests in order.requests.items() if isinstance(order, Watched) else ():
+                self._demand.add(folder, requests, update.sent_at)
+
+    def add_to(self, report: Report) -> None:
+        """Enter what has happened since the last report."""
+        prefetcher, counts, self._counts = self.prefetcher, self._counts, Counter()
+        counts["nginx_warmed", ""], counts["nginx_warm_errors", ""] = prefetcher.fetched, prefetcher.failed
+        prefetcher.fetched = prefetcher.failed = 0
+        report.counts += counts
+        report.is_volume_full = self._write_limiter.is_volume_full and self._part.share > 0
+        report.sent, self._writes.sent = self._writes.sent, []
+
+    async def prewarm(self, target: str, only_from: tuple[str, ...]) -> PrewarmResult:
+        """`NodeCache.prewarm`; nginx then fetches a copy, unless its volume is full."""
+        result = await self._cache.prewarm(target, only_from)
+        is_stored = result.status == 200 and not result.reason
+        if is_stored and kind_of(target) is not Kind.PLAYLIST and not self._write_limiter.is_volume_full:
+            self.prefetcher.in_nginx.pop(target, None)  # it may have been evicted long ago
+            await self.prefetcher.prefetch(target)
+        return result
+
+    async def prepare(self, request: Request, response: Response) -> tuple[Response | None, Write | None]:
+        """What nginx gets; None closes its connection. If there is a `Write`, `on_sent` has to follow."""
+        stored, fill = response.stored, Fill.parse(request.headers[CACHE_FILL], request)
+        if fill.part == SLICE:
+            return await self._prepare_slice(request, response, fill)
+        key = with_variant(request.key.target, fill.variant)
+        if response.status in REPLACED_BY_STALE and await self._may_be_stale(key, is_deleted=bool(stored)):
+            # Some versions serve stale objects only if there is no response at all. If this node or the origin
+            # refuses the viewer, nginx must not do so, and asks again without its cache.
+            return None if response.is_failure else Response(200, dict(ASK_NODE)), None
+        if stored and stored.format:
+            await self._prefetch_newest(request)
+        reason = self._reason(request, fill, response, stored) if stored else "status"
+        if stored and isinstance(stored.body, LargeBody):
+            if self._has_slices(request, fill, stored):
+                await self._main.call(LargeFile(stored.key, large_files.version_tag(stored)))
+                fields = {IS_LARGE: "1", "Cache-Status": response.headers["Cache-Status"]}
+                return Response(200, ASK_NODE | NO_STORE | fields, stored=stored), None
+            reason = reason or "large"  # this process has its slices
+        return response, await self._allow_storing(request, response, key, reason)
+
+    def on_sent(self, write: Write, streamed_bytes: int) -> None:
+        """A response has ended, complete or not."""
+        self._writes.sent.append(write.response_id.serial)
+        if (more_bytes := streamed_bytes + HEADER_BYTES - write.size_bytes) > 0:
+            self._write_limiter.count_write(more_bytes, self._cache_bytes)
+
+    async def _prepare_slice(
+        self, request: Request, response: Response, fill: Fill
+    ) -> tuple[Response | None, Write | None]:
+        stored, variant = response.stored, large_files.slice_variant(request)
+        key, reason = with_variant(request.key.target, variant), "status"
+        if response.is_failure and await self._may_be_stale(key):
+            return None, None
+        if stored and (tag := large_files.version_tag(stored)) and not stored.personal:
+            has_one_version = await self._main.call(LargeFile(request.key.target, tag))
+            if not response.headers.get("ETag", "").startswith('"'):
+                response.headers["ETag"] = f'"{tag}"'
+            response.stored = replace(stored, tags=(*stored.tags, tag))
+            if variant and response.status == 206:
+                reason = self._reason(request, fill, Response(200, {}), stored) if has_one_version else _BUSY
+        elif stored:
+            await self._main.call(LargeFile(request.key.target, ""))
+            response = large_files.ask_again(request)
+        return response, await self._allow_storing(request, response, key, reason)
+
+    def _has_slices(self, request: Request, fill: Fill, stored: StoredResponse) -> bool:
+        """Whether nginx can store the slices of a large object."""
+        return bool(large_files.version_tag(stored)) and not self._reason(
+            request, fill, Response(200, {}), stored
+        )
+
+    async def _allow_storing(
+        self, request: Request, response: Response, key: str, reason: str
+    ) -> Write | None:
+        """Let nginx store a response under a key, unless there is a reason against that."""
+        stored, size_bytes = response.stored, len(response.body) + HEADER_BYTES
+        now = Now(time.monotonic(), time.time())
+        if response.pace:
+            response.headers[PACE] = pacing.header(response.pace, now.monotonic - request.received_at)
+        is_urgent = request.is_prefetch or request.key.kind is Kind.PLAYLIST
+        reason = reason or self._write_limiter.reason_not_stored(
+            size_bytes, self._cache_bytes, urgent=is_urgent
+        )
+        if stored and not reason:
+            created_at = int(now.unix - stored.age_s(now.monotonic))
+            response_id = ResponseId(self._session, next_serial(self._part.number), created_at)
+            write = Write(key, size_bytes, response_id, stored.tags, stored.lifetime.stale_if_error_s > 0)
+            if not (reason := await self._enter(write, request, stored)):
+                response.headers = storable_headers(response, stored, response_id, now)
+                return write
+        if stored or response.is_failure:  # refusals have counters of their own
+            self._counts["nginx_answers_passed", reason] += 1
+        forbid_storing(request, response, reason)
+        return None
+
+    async def _enter(self, write: Write, request: Request, stored: StoredResponse) -> str:
+        """Make a response known to purges; return a reason if nginx must not store it after all.
+
+        The main process advances the epoch and then reads the log. This does the reverse. So if the two meet, either
+        the purge finds the response there, or the response finds the purge here.
+        """
+        if not self._writes.add(write):
+            return _BUSY
+        reason = _BUSY
+        with suppress(TimeoutError):
+            await self._main.catch_up()
+            reason = self._if_purged(request, stored)
+        if reason:
+            self.on_sent(write, 0)
+            return reason
+        self._cache_bytes += write.size_bytes
+        self._counts["nginx_answers_stored", ""] += 1
+        self.prefetcher.in_nginx.put(write.key, None)
+        return ""
+
+    async def _prefetch_newest(self, request: Request) -> None:
+        """Let nginx have what the viewers of a playlist will request next, all at once."""
+        live, target = self._cache.live, request.key.target
+        if "_HLS_part=" in target:  # this process fetches no parts by itself, so one viewer is enough
+            newest, upcoming = live.newest_parts(target)
+            if upcoming and live.is_watched(upcoming):
+                # The origin holds it, so it arrives with the next playlist.
+                self.prefetcher.start_fetch(upcoming)
+            wanted = [newest] if newest and live.is_watched(newest) else []
+        else:
+            last = live.last_segments(target)
+            wanted = (
+                self.prefetcher.new_of(last)
+                if last and self._demand.is_high(last[-1], time.monotonic())
+                else []
+            )
+        await self.prefetcher.prefetch(*(one for one in wanted if not live.is_growing(one)))
+
+    async def _may_be_stale(self, key: str, *, is_deleted: bool = False) -> bool:
+        """Whether nginx may have an object, and serve it stale. Without an answer, it may."""
+        return await self._main.call(MayBeStale(key, is_deleted)) is not False
+
+    def _reason(self, request: Request, fill: Fill, response: Response, stored: StoredResponse) -> str:
+        """Why nginx must not store a response, whatever its size; empty if it may."""
+        live, state = self._cache.live, self._part.state
+        reason = reason_not_storable(response, stored, fill.key, time.monotonic())
+        if reason in ("", "key") and fill.services != state.services_version:
+            return "services"  # nginx knows former ones, with which other requests may lead to the same key
+        if reason:
+            return reason
+        if not fill.checked and state.protection.requirement(path_of(fill.key)):
+            return "unchecked"  # nginx would serve it without a token, e.g. with an outdated configuration
+        restricted = state.protection.restricted.requirement(path_of(fill.key))
+        if restricted and restricted.service.name != fill.restricted_by:
+            return "unchecked"
+        if live.is_growing(stored.key):
+            return "growing"  # nginx would not notice that a range exists by now
+        if stored.completeness is Completeness.EARLY:
+            return "early"  # the encoder may still be writing it
+        if stored.status != 200 and live.expected(request.key):
+            return "expected"  # nginx would say for up to a second more that the segment is missing
+        return self._if_purged(request, stored)
+
+    def _if_purged(self, request: Request, stored: StoredResponse) -> str:
+        return (
+            "purged" if self._cache.purges.purged_since(stored.key, stored.tags, request.received_at) else ""
+        )

@@ -1,0 +1,95 @@
+"""Collects in the main process what workers need to know to fill and serve objects."""
+
+import logging
+import time
+
+from edge.cache.reports import verdicts_of
+from edge.decide.degradation import is_last_resort
+from edge.decide.popularity import Popularity
+from edge.gossip.node import GossipNode
+from edge.http_client import ClientTls
+from edge.nginx.workers.caches import WorkerCaches
+from edge.nginx.workers.messages import Guidance, Room
+from edge.public.audience import Audience
+from edge.public.caps import ZoneCaps
+from edge.public.ladders import VariantIndex
+from edge.state.view import ClusterView
+
+
+class Guide:
+    """Creates `Guidance`.
+
+    Args:
+        gossip: knows the members and the keys.
+        caches: of the workers.
+        audience: has the policy and the caps.
+        ladders: as new sessions have got them.
+        popularity: of streams in the zone.
+        peer_tls: how this process verifies other nodes.
+    """
+
+    def __init__(
+        self,
+        gossip: GossipNode,
+        caches: WorkerCaches,
+        *,
+        audience: Audience,
+        ladders: VariantIndex,
+        popularity: Popularity,
+        peer_tls: ClientTls,
+    ) -> None:
+        self._gossip, self._caches, self._audience = gossip, caches, audience
+        self._ladders, self._popularity, self._peer_tls = ladders, popularity, peer_tls
+        self._view = self._seen = gossip.view()
+        self._roles = _roles(self._view)
+        self._sent_ladders: dict[str, bytes] = {}
+
+    @property
+    def has_new_ladders(self) -> bool:
+        """Whether workers need the bitrates of a playlist that the last guidance did not have."""
+        return self._needed_ladders() != self._sent_ladders
+
+    def guidance(self, room: Room, *, asks_first: bool) -> Guidance:
+        """As of now; the arguments are fields of it."""
+        audience, caches, keys, view = self._audience, self._caches, self._gossip.keys, self._view_for_fills()
+        rates = self._popularity.snapshot(time.monotonic()).stream_rates
+        loggers = [one for one in logging.root.manager.loggerDict.values() if isinstance(one, logging.Logger)]
+        self._sent_ladders = self._needed_ladders()
+        return Guidance(
+            view=view,
+            rings={one.name: keys.ring_for(one.name) for one in view.nodes} if keys.ring.keys[1:] else {},
+            wall_offset_s=round(self._gossip.wall_s(0.0), 1),
+            peer_tls=id(self._peer_tls.context),
+            hot_rates={
+                stream: rate for stream, rate in rates.items() if rate >= caches.origins.settings.hot_rate
+            },
+            verdicts=verdicts_of(caches),
+            retained=caches.retained,
+            shares=caches.shares(),
+            room=room,
+            policy=audience.policy,
+            caps=ZoneCaps(audience.zone_cap_kbps, frozenset(audience.withdrawn)),
+            ladders=self._sent_ladders,
+            asks_first=asks_first,
+            log_levels={one.name: one.level for one in (logging.root, *loggers) if one.level},
+        )
+
+    def _needed_ladders(self) -> dict[str, bytes]:
+        has_caps = self._audience.zone_cap_kbps is not None or self._audience.withdrawn
+        return self._ladders.bodies if has_caps else {}
+
+    def _view_for_fills(self) -> ClusterView:
+        """A view that leads to the same sources as the current one. Loads change far too often to send each."""
+        if (view := self._gossip.view()) is not self._seen:
+            self._seen = view
+            if (roles := _roles(view)) != self._roles:
+                self._view, self._roles = view, roles
+        return self._view
+
+
+def _roles(view: ClusterView) -> list[object]:
+    """All that `edge.decide.placement` reads of a view."""
+    return [
+        (one.member, one.takes_viewers, one.serves, one.quarantined, is_last_resort(one))
+        for one in view.nodes
+    ]

@@ -1,0 +1,193 @@
+"""A worker's part of the node's cache, and how it follows the main process."""
+
+import logging
+import math
+import random
+import ssl
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+
+from edge.cache.cache import EdgeCache
+from edge.cache.purge_log import PurgeLog
+from edge.cache.reports import follow, take_report
+from edge.cache.streams import Moved
+from edge.cache.upstream.client import UpstreamClient
+from edge.cache.upstream.origin import Origins
+from edge.decide.popularity import stream_of
+from edge.decide.sightings import Stuck
+from edge.http.observer import Observer
+from edge.http.services import ServiceIndex
+from edge.http_client import ClientTls
+from edge.model import ConfigError
+from edge.net.tls import NamedFile, client_context
+from edge.nginx.owners import owner_of
+from edge.nginx.workers.messages import (
+    Guidance,
+    Order,
+    PurgeOrder,
+    Report,
+    Setup,
+    StreamMoved,
+    StreamNames,
+    Update,
+    Watched,
+)
+from edge.public.caps import CapEnforcer
+from edge.public.peers import FillSources, PeerAuth
+from edge.state.view import ClusterView
+from edge.wire.keys import KeyRing
+
+log = logging.getLogger(__name__)
+
+_STUCK_EVERY_S = 0.25
+
+
+class CachePart:
+    """The cache of one worker.
+
+    Args:
+        setup: of the worker.
+        update: the first one.
+        observer: of fills.
+        report_now: sends a report before it is due.
+    """
+
+    def __init__(
+        self, setup: Setup, update: Update, observer: Observer, report_now: Callable[[], None]
+    ) -> None:
+        assert update.state
+        config, self.number, self.report_now = setup.config, setup.number, report_now
+        self.state, self.guidance, self._config = update.state, Guidance(**update.changed), config
+        self._settings = replace(setup.settings, disk_path="") if setup.number else setup.settings
+        self._tls = ClientTls(name=config.public.tls_peer_name or None)
+        self.peer_auth = PeerAuth(config.node.name, config.node.cluster, self, self.view, self._wall_s)
+        sources = FillSources(self.view, self._stream_rate, config.cache.hot_rate, config.cache.shield_zone)
+        cluster = sources.as_cluster(config.node.zone, self.peer_auth, self._tls)
+        client = UpstreamClient(config.node.name, self._settings, time.monotonic, observer.client_traces())
+        self.cache = EdgeCache(
+            Origins(client, ServiceIndex(), random.Random()),
+            cluster if config.cache.peer_fill else None,
+            observer=observer,
+            monsoon=config.monsoon,
+        )
+        self.cache.fills.owns, self.cache.streams.on_moved = self.owns, self._on_moved
+        self.caps = CapEnforcer(config.node.name, self.guidance.caps)
+        self._moves: list[StreamMoved] = []
+        self._recorded = 0
+        self._stuck: tuple[float, dict[str, tuple[str, Stuck]]] = (-math.inf, {})  # with the time
+
+    @property
+    def ring(self) -> KeyRing:
+        """The cluster's keys."""
+        return self.state.ring
+
+    @property
+    def share(self) -> float:
+        """See `WorkerCaches.shares`."""
+        shares = self.guidance.shares
+        return shares[self.number] if self.number < len(shares) else 0.0
+
+    def ring_for(self, name: str) -> KeyRing:
+        """See `Rings`."""
+        return self.guidance.rings.get(name, self.ring)
+
+    def view(self) -> ClusterView:
+        """The cluster. Its loads may be old."""
+        return self.guidance.view
+
+    def owner_of(self, target: str) -> int:
+        """The number of the worker that has an object."""
+        return owner_of(target, len(self.guidance.shares))
+
+    def owns(self, target: str) -> bool:
+        """Whether that is this one."""
+        return self.owner_of(target) == self.number
+
+    def update(self, update: Update) -> None:
+        """Follow the state and the guidance in a message."""
+        cache, changed = self.cache, update.changed
+        if update.state:
+            self.state = update.state
+            if self.state.table != cache.services.table:
+                cache.use_services(self.state.table)  # the main process orders the purges
+            cache.origins.use_credentials(self.state.credentials)
+        if not changed:
+            return
+        levels, guidance = self.guidance.log_levels, replace(self.guidance, **changed)
+        self.guidance, self.caps.audience = guidance, guidance.caps
+        follow(cache, guidance.verdicts)
+        cache.retain(guidance.retained)
+        cache.store.memory.limit(int(self.share * self._settings.memory_bytes))
+        cache.bodies.limit(int(self.share * self._settings.in_flight_bytes))
+        for target, body in changed.get("ladders", {}).items():
+            self.caps.ladders.learn(target, body)
+        if "peer_tls" in changed and self._config.public.tls_ca_file:
+            self._read_authorities()
+        for name in levels | guidance.log_levels if "log_levels" in changed else ():
+            logging.getLogger(name).setLevel(guidance.log_levels.get(name, logging.NOTSET))
+
+    def carry_out(self, order: Order) -> None:
+        """Do what an order means for the cache."""
+        cache = self.cache
+        match order:
+            case PurgeOrder():
+                self._purge(order)
+            case PurgeLog():
+                cache.purges.take_over(order)
+            case StreamNames(names):
+                for path, name in names.items():
+                    cache.streams.on_name(path, name)
+            case StreamMoved(stream, moved):
+                # The worker that fills the playlist renews or ends the move.
+                known, playlist = cache.streams.moved.get(stream), moved.move.playlist
+                fills_it = self.owns(playlist) or bool(
+                    known and known.is_own and known.move.playlist == playlist
+                )
+                cache.streams.follow(stream, moved._replace(is_own=moved.is_own and fills_it))
+            case Watched(requests):
+                for folder in requests:
+                    cache.live.on_viewer_request(folder)
+
+    def add_to(self, report: Report) -> None:
+        """Enter what has happened since the last report."""
+        if (now := time.monotonic()) >= self._stuck[0] + _STUCK_EVERY_S or self._moves:
+            self._stuck = (now, self.cache.stuck_streams())
+        self.cache.counters.purges = 0  # the main process counts each once
+        report.cache, report.figures = take_report(self.cache), self.cache.figures()
+        report.stuck, report.recorded = self._stuck[1], self._recorded
+        report.moves, self._moves = self._moves, []
+
+    def _purge(self, order: PurgeOrder) -> None:
+        if order.made_by != self.number:
+            self.cache.purge(order.purge, order.ident, order.issued_s)
+        if order.purge.soft and not order.ident:  # a stream may have other numbers now
+            self.cache.live.on_restart()
+        if self._settings.disk_path:
+            self.cache.when_recorded(partial(self._on_recorded, order.number))
+
+    def _on_recorded(self, number: int) -> None:
+        self._recorded = number
+
+    def _on_moved(self, stream: str, moved: Moved) -> None:
+        self._moves.append(StreamMoved(stream, moved))
+        self.report_now()
+
+    def _read_authorities(self) -> None:
+        try:
+            self._tls.context = client_context(
+                NamedFile(self._config.public.tls_ca_file, "public.tls_ca_file")
+            )
+        except ConfigError as error:
+            log.warning(
+                "worker process %d trusts no other node until this is corrected: %s", self.number, error
+            )
+            self._tls.context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+
+    def _wall_s(self) -> float:
+        return time.monotonic() + self.guidance.wall_offset_s
+
+    def _stream_rate(self, path: str, _now: float) -> float:
+        rates = self.guidance.hot_rates
+        return rates.get(stream_of(path), 0.0) if rates else 0.0

@@ -1,0 +1,109 @@
+"""The phases of a request from `lookup` to `deliver`. They run in the process that has the object."""
+
+import logging
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from edge.cache.cache import EdgeCache
+from edge.cache.upstream import peer
+from edge.http import ranges
+from edge.http.body import Body
+from edge.http.keys import Kind
+from edge.http.marks import without_tokens
+from edge.http.observer import Observer
+from edge.http.request import Client, Request
+from edge.http.response import Response
+from edge.public.authorization import Authorizer
+from edge.public.caps import CapEnforcer
+from edge.public.compression import PlaylistCompressor
+from edge.public.editor import BEGIN_SESSIONS, Editor
+from edge.public.service_headers import make_private, set_cors, set_response_headers
+
+if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
+    from edge.public.signing.accepted import AcceptedToken
+
+log = logging.getLogger("edge.public.server")  # the name by which operators know these lines
+
+BeginSession = Callable[[Request, Response, "AcceptedToken | None"], Awaitable[Response]]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ObjectPhases:
+    """Answers requests that may get an object. Without one of the optional parts, its feature is off."""
+
+    cache: EdgeCache
+    authorizer: Authorizer | None
+    caps: CapEnforcer | None
+    editor: Editor | None
+    begin_session: BeginSession | None  # see `Sessions.begin`
+    observer: Observer
+    accepted_encodings: Callable[[Request], str] = lambda request: request.headers.get("Accept-Encoding", "")
+    compressor: PlaylistCompressor = field(default_factory=PlaylistCompressor)
+
+    async def answer(self, request: Request, token: "AcceptedToken | None") -> Response:
+        """The response. A hit in memory passes all phases without waiting."""
+        cache = self.cache
+        is_for_viewer = request.client is not Client.PEER  # other nodes get objects as they are stored
+        # Phases `lookup` and `fill`
+        with self.observer.lookup() as on_found:
+            response = cache.lookup(request) or await cache.fill(request)
+            on_found(response)
+        form = response.stored.format if response.stored else None
+        # Phases `admit` and `edit`
+        if is_for_viewer and form in BEGIN_SESSIONS and self.begin_session:
+            response = await self.begin_session(request, response, token)
+            if response.stored is None:
+                self.count(request, 0)
+                response.holder = token.grant.holder if token else None
+                set_cors(request, response)
+                return response
+        elif is_for_viewer and (form or "Location" in response.headers) and self.editor:
+            self.editor.edit(request, response, token, "")
+        # Phase `deliver`
+        is_final = not (response.has_token and request.relay)  # else a worker has to replace the placeholder
+        if is_final:
+            ranges.select(request, response)
+        if is_for_viewer and (form or request.key.kind is Kind.PLAYLIST):
+            await self.compressor.compress(self.accepted_encodings(request) if is_final else "", response)
+        self._set_headers(request, response, token)
+        self.count(request, bytes_at_once(request, response))
+        return response
+
+    def count(self, request: Request, size_bytes: int, requests: int = 1) -> None:
+        """Add to the counters of the cache and of the service."""
+        totals = self.cache.counters
+        totals.requests += requests
+        totals.served_bytes += size_bytes
+        if request.client is not Client.PEER:
+            service = self.cache.services.counters_of(request.key.service)
+            service.requests += requests
+            service.served_bytes += size_bytes
+
+    def _set_headers(self, request: Request, response: Response, token: "AcceptedToken | None") -> None:
+        """Set the fields of an object that depend on who gets it."""
+        is_for_peer = request.client is Client.PEER
+        if is_for_peer and peer.PRIVATE_HEADER in request.headers:
+            peer.hide_lifetime(response.headers)
+        elif self.authorizer and self.authorizer.is_guarded(request.path):
+            make_private(request, response)
+        if is_for_peer:
+            return
+        if self.caps:
+            self.caps.apply(request, response)
+        set_response_headers(request, response)
+        set_cors(request, response)
+        if token and request.client is Client.VIEWER:  # a cache in front sets the cookie itself
+            token.add_cookie(request, response)
+            response.holder = token.grant.holder
+
+
+def bytes_at_once(request: Request, response: Response) -> int:
+    """The size of a body in memory. A `Body` is counted while it is sent."""
+    return 0 if request.method == "HEAD" or isinstance(response.body, Body) else len(response.body)
+
+
+def log_response(request: Request, response: Response) -> None:
+    """A line for debugging, without the query, which may have a token."""
+    if log.isEnabledFor(logging.DEBUG):
+        log.debug("%s %s: %d", request.method, without_tokens(request.raw_path), response.status)
