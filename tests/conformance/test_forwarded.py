@@ -11,6 +11,7 @@ from conformance.conftest import BACKENDS
 from conformance.zone import force_level, started_zone
 from edge.cache.purge import Purge
 from http_client import Viewer
+from nginx.site import caches_of
 from wait import until
 
 COUNTRIES = ("IN", "GB", "AU")
@@ -115,7 +116,7 @@ async def test_public_object_from_a_peer_is_stored_for_viewers_with_cookies(
     async with started_zone(backend, running, http, tmp_path, ["localhost"] * 2, **settings) as nodes:
         for node in nodes:
             await node.get(SEGMENT, Cookie="id=asha")
-            assert node.node.cache.holds(SEGMENT)
+            assert any(cache.holds(SEGMENT) for cache in caches_of(node.node))
 
 
 async def test_every_slice_is_requested_with_the_forwarded_fields(subject, origin, monkeypatch):

@@ -9,7 +9,7 @@ from aiohttp import web
 
 from conformance.conftest import BACKENDS, started
 from needs import needs
-from nginx.site import Site
+from nginx.site import Site, caches_of
 from volumes import fill_up, small_volume
 from wait import until
 
@@ -85,7 +85,8 @@ async def test_more_objects_than_fit_on_the_volume(subject, origin, speed_limit)
         was_full = was_full or subject.disk_full
     await until(lambda: was_full or subject.disk_full)
     assert subject.not_stored > 0
-    assert subject.stored > VOLUME_MIB * (1 << 20) // BODY_BYTES // 2
+    # These requests may be over before the free space is divided among the workers again.
+    assert subject.stored > VOLUME_MIB * (1 << 20) // BODY_BYTES // 2 // len(caches_of(subject.node))
     assert not subject.node._not_ready()  # it still accepts viewers
     assert origin.counts.total() == len(paths)
 

@@ -8,6 +8,7 @@ from aiohttp import web
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from cache.tap import Client
+from nginx.site import caches_of, fills_of, reported
 from wait import PATIENCE_S, until
 
 MIB = 1 << 20
@@ -21,7 +22,7 @@ pytestmark = pytest.mark.parametrize(("folder", "wanted"), CASES.values(), ids=C
 def settings(tmp_path):
     (file := tmp_path / "services.toml").write_text('[[services]]\nname = "archive"\npaths = ["/archive/"]\n')
     limits = {"cache__in_flight_bytes": str(8 * MIB), "cache__fill_timeout_s": str(PATIENCE_S)}
-    return {"cache__services_file": str(file), **limits}
+    return {"cache__services_file": str(file), "node__workers": "1", **limits}  # so that all share one limit
 
 
 def arriving(may_end, *, has_header=True):
@@ -54,9 +55,11 @@ async def slow_recordings(subject, origin, folder, count, *, has_header):
     origin.otherwise = arriving(ended.is_set, has_header=has_header)
     viewers = [await Client.ask(port, f"GET {folder}/{number}.m4s HTTP/1.1") for number in range(count)]
     try:
-        await until(lambda: len(cache.fills) == count)
+        caches = caches_of(subject.node)
+        await until(lambda: fills_of(caches) == count)
         yield
-        assert (len(cache.fills) >= count, cache.counters.fill_errors) == (True, {})
+        await reported(subject.node)
+        assert (fills_of(caches) >= count, cache.counters.fill_errors) == (True, {})
     finally:
         ended.set()
         await asyncio.gather(*(viewer.leave() for viewer in viewers))

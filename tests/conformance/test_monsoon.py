@@ -14,6 +14,7 @@ from edge.decide import origin_link, outages
 from edge.decide.signals import Side
 from edge.node import monsoon
 from http_client import metric_lines
+from nginx.site import caches_of, fills_of
 from running_node import joined
 from wait import until
 
@@ -139,7 +140,7 @@ async def test_slow_segment_is_completed_by_way_of_another_zone(subject, origin,
     link = ThinLink(origin, node.member.name)
     assert await has_hd(subject, "/tv")
     assert (await subject.get("/tv/hd/0.m4s")).body == BODY
-    assert links.detours == 1
+    await until(lambda: links.detours == 1)
     second = await subject.get("/tv/hd/1.m4s")
     assert (second.body, '"delhi"' in second.headers["Cache-Status"]) == (BODY, True)
     await until(lambda: "link" in shortages(subject))
@@ -168,7 +169,7 @@ async def test_rendition_that_does_not_fit_is_withdrawn_and_returns(subject, ori
     monkeypatch.setattr(origin_link._Backoff, "pause_s", 1000)  # until the test has seen it
     async with repeating(lambda number: subject.get(f"/tv/hd/{number % 8}.m4s")):
         await until(lambda: audience.withdrawn == {"/tv/hd/index.m3u8"})
-    await until(lambda: len(subject.node.cache.fills) == 0)  # its segments use the link no longer
+    await until(lambda: not fills_of(caches_of(subject.node)))  # its segments use the link no longer
 
     async def is_refused():
         return (await subject.get("/tv/hd/index.m3u8")).status == 404
@@ -177,7 +178,7 @@ async def test_rendition_that_does_not_fit_is_withdrawn_and_returns(subject, ori
     assert b"hd/" not in (await subject.get("/tv/main.m3u8", User_Agent="new")).body
     assert (await subject.get("/tv/low/7.m4s")).body == BODY
     assert await has_hd(subject, "/news")
-    assert not (await subject.node.cache.prewarm("/tv/low/6.m4s")).response
+    assert not (await subject.node.cache.prewarm("/tv/low/6.m4s")).status
     monkeypatch.setattr(origin_link._Backoff, "pause_s", restore)
     await until(lambda: has_hd(subject, "/tv"))
 

@@ -11,6 +11,7 @@ import pytest
 from cache.fake_origin import SEGMENT
 from cache.large_files import FILM, MIB, LargeFile
 from cache.tap import Tap
+from nginx.site import reported
 from wait import PATIENCE_S, until
 
 BODY = random.Random(7).randbytes(3_000_000)
@@ -101,4 +102,4 @@ async def test_bodies_wait_for_memory(subject, origin):
         tap.let(BODY)
         tap.end()
     assert {(answer.status, answer.body == BODY) for answer in await answers} == {(200, True)}
-    assert subject.node.cache.store.memory.size_bytes <= 8 * MIB
+    assert (await reported(subject.node)).cache.figures().tiers[0].size_bytes <= 8 * MIB

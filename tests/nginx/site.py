@@ -179,6 +179,19 @@ def caches_of(node):
     return [one._part.cache for one in workers_of(node)] if node.serving.front else [node.cache]
 
 
+async def reported(node):
+    """The node, once it has counted all that its workers in this process have done so far."""
+    if node.serving.front:
+        for worker in workers_of(node):
+            worker._part.report_now()
+        await node.backend.token_addresses(())  # the answers follow the reports
+    return node
+
+
+def fills_of(caches):
+    return sum(len(cache.fills) for cache in caches)
+
+
 def total(node, metric):
     """A counter of nginx or the workers, as far as they have reported it."""
     return backend(node).figures().totals[metric]

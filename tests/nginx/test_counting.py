@@ -14,7 +14,7 @@ from edge.wire.peer_auth import HEADER
 from http_client import metric_lines
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, flags_seen, not_stored, viewers_of
+from nginx.site import Site, backend, caches_of, flags_seen, not_stored, reported, viewers_of
 from wait import PATIENCE_S, until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -108,7 +108,7 @@ async def test_first_viewer_of_a_new_segment_gets_a_hit(site, running, origin, m
                 await asyncio.sleep(0.05)
         for path in (f"/live/v240/{number}.m4s" for number in new):
             assert ((await site.get(path)).cache, origin.counts[path]) == ("hit", 1)
-    figures = backend(node).figures().totals
+    figures = (await reported(node)).backend.figures().totals
     assert (figures["nginx_warmed"], figures["nginx_warm_errors"]) == (3, 0)
     assert node.traffic.viewer_count(time.monotonic()) == 1  # the prefetches are not counted
 
@@ -121,7 +121,8 @@ async def test_nginx_prefetches_nothing_for_one_viewer(site, running, origin):
     await until(lambda: node.cache.live.is_watched("/live/v240/3.m4s"))
     origin.serve(PLAYLIST, playlist(2))
     await site.get(PLAYLIST)
-    await until(lambda: node.cache.holds("/live/v240/4.m4s"))
+    caches = caches_of(node)
+    await until(lambda: any(cache.holds("/live/v240/4.m4s") for cache in caches))
     assert backend(node).figures().totals["nginx_warmed"] == 0
     assert (await site.get("/live/v240/4.m4s")).cache.startswith("hit; ttl=")  # of the main process
 
@@ -180,7 +181,7 @@ async def test_nothing_is_stored_on_a_full_volume(site, running, origin, monkeyp
     await until(lambda: backend(node).figures().gauges["nginx_disk_full"])
     for _ in range(2):
         assert (await site.get(SEGMENT)).body == b"media"
-    assert not_stored(node).keys() == {"full"}
+    assert not_stored(await reported(node)).keys() == {"full"}
     assert origin.counts[SEGMENT] == 1  # the other request was a hit in this process's cache
 
 
@@ -191,7 +192,7 @@ async def test_fill_of_another_node_goes_through_nginx_and_is_not_a_viewer(site,
     async with http.get(other.member.public + SEGMENT) as answer:
         assert await answer.read() == b"media"
     assert other.cache.counters.peer_fills == 1
-    assert owner.cache.counters.peer_requests == 1
+    assert (await reported(owner)).cache.counters.peer_requests == 1
     assert origin.counts[SEGMENT] == 1
     assert owner.traffic.requests_total == 0
     stranger = await site.get(SEGMENT, **{HEADER.replace("-", "_"): "x"})

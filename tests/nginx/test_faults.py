@@ -17,7 +17,7 @@ from edge.nginx import access_log
 from edge.nginx.config import render
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, cached_files, workers_know_of_full_volume
+from nginx.site import Site, backend, cached_files, reported, workers_know_of_full_volume
 from public.signing.signer import HOST, Signer
 from volumes import fill_up, small_volume
 from wait import until
@@ -113,7 +113,7 @@ async def test_on_a_full_volume_signed_viewers_are_served_and_counted(
                 await site.get(f"{SEGMENT}?{TOKEN_FIELD}={signer.token(sub=str(number))}")
             ).body == b"media"
         await until(lambda: node.traffic.requests_total == 50)
-        assert total(node, "nginx_errors") == total(node, "nginx_log_lost_lines") == 0
+        assert total(await reported(node), "nginx_errors") == total(node, "nginx_log_lost_lines") == 0
 
 
 @needs("mount", "umount")
@@ -130,7 +130,7 @@ async def test_lost_lines_are_counted_if_the_volume_cannot_reserve_space(
         for _ in range(50):
             assert (await site.get(SEGMENT)).status == 200
         await until(lambda: total(node, "nginx_log_lost_lines") >= 50)
-        assert total(node, "nginx_log_lost_lines") == 50
+        assert total(await reported(node), "nginx_log_lost_lines") == 50
 
 
 async def test_errors_of_nginx_are_logged_without_tokens(origin, http, running, tmp_path, caplog, capfd):
@@ -140,7 +140,7 @@ async def test_errors_of_nginx_are_logged_without_tokens(origin, http, running, 
         (site.folder / "worker-0.sock").unlink()
         assert (await site.get(f"{SEGMENT}?{TOKEN_FIELD}={token}")).status == 503
         await until(lambda: "nginx: connect() to unix:worker-0.sock failed (2: No such file" in caplog.text)
-        assert total(node, "nginx_errors") == 1
+        assert total(await reported(node), "nginx_errors") == 1
     assert token.split(".")[2] not in caplog.text + capfd.readouterr().err
 
 

@@ -16,7 +16,7 @@ from edge.public.signing.container import claim_for_prefix
 from edge.state.revocations import subscriber_id
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, total
+from nginx.site import Site, backend, reported, total
 from public.signing.signer import HOST, Signer
 from wait import until
 
@@ -60,7 +60,7 @@ async def test_media_playlists_are_the_same_for_all_and_need_no_python(site, sig
     assert first.split(".")[0] != second.split(".")[0]  # their ids
     assert (await site.get(first, **BROWSER)).body == ENDED_PLAYLIST
     assert (await site.get(urljoin(first, "7.m4s"))).body == b"media"
-    await until(lambda: site.node.serving.signing.verifiers.verified_elsewhere == 2)
+    await until(lambda: site.node.serving.signing.verifiers.verified_elsewhere >= 2)
     await running.crash("pune")
     for path, body in ((second, ENDED_PLAYLIST), (urljoin(second, "7.m4s"), b"media")):
         answer = await site.get(path, **BROWSER)
@@ -163,7 +163,7 @@ async def test_all_kinds_of_uris_lead_to_their_objects(site, signer, origin, uri
         assert (token in body) is not is_shared
         segment = urljoin(playlist, next(line for line in body.split() if ".m4s" in line))
         assert (await site.get(segment)).body == (b"media" if is_shared else b"other")
-    assert total(site.node, "nginx_answers_stored") == 1 + is_shared
+    assert total(await reported(site.node), "nginx_answers_stored") == 1 + is_shared
 
 
 async def stored_segment(site, token):

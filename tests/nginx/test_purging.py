@@ -13,7 +13,7 @@ from edge.nginx.shared_folder import OFFLINE_MAX_S, open_folder
 from http_client import fetch
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, cached_files, not_stored, only_file
+from nginx.site import Site, backend, cached_files, not_stored, only_file, reported
 from wait import PATIENCE_S, until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -151,7 +151,7 @@ async def test_fill_from_before_a_purge_is_not_stored(site, running, origin):
     await purged(node, Purge("url", SEGMENT))
     release.set()
     assert (await viewer).body == b"old"
-    assert not_stored(node) == {"purged": 1}
+    assert not_stored(await reported(node)) == {"purged": 1}
     origin.serve(SEGMENT, b"new", MEDIA)
     assert (await site.get(SEGMENT)).body == b"new"
 
@@ -258,10 +258,10 @@ async def test_scan_removes_entries_of_evicted_files(site, running):
     await site.get(SEGMENT)
     path = await only_file(site.folder)
     path.unlink()
-    for write in backend(node)._nginx.pending_writes._writes.values():
+    for write in backend(await reported(node))._nginx.pending_writes._writes.values():
         write.sent_at -= 60  # nginx cannot store it any more
     assert (await backend(node)._scanner.scan()).evicted == 1
-    assert not node.backend.holds(SEGMENT) or node.cache.holds(SEGMENT)
+    assert not node.backend.holds(SEGMENT)
 
 
 async def test_two_nodes_cannot_share_a_folder(site, running):

@@ -19,7 +19,7 @@ from edge.nginx.services import ServicesFile
 from edge.nginx.shared_folder import SharedFolder
 from edge.public.signing.container import claim_for_prefix
 from needs import needs
-from nginx.site import Site, backend, cached_files, not_stored
+from nginx.site import Site, backend, cached_files, not_stored, reported
 from nginx.test_config import for_installed_nginx
 from public.signing.signer import Signer
 from wait import PATIENCE_S, until
@@ -172,7 +172,7 @@ async def test_nothing_is_stored_until_nginx_knows_the_services(hosted, running)
     node = await hosted.start_node(running)
     assert await served(hosted) == SERVED
     assert cached_files(hosted.folder) == []
-    assert not_stored(node).keys() == {"services"}
+    assert not_stored(await reported(node)).keys() == {"services"}
     await reload(hosted)
     await reloaded(hosted, node)
     assert await served(hosted) == SERVED

@@ -11,7 +11,16 @@ from cache.fake_origin import ENDED_PLAYLIST, PLAYLIST, SEGMENT
 from cache.tap import Tap
 from edge.cache.purge import Purge
 from needs import needs
-from nginx.site import nodes_for_viewers, not_stored, only_file, seconds_touched, total
+from nginx.site import (
+    caches_of,
+    fills_of,
+    nodes_for_viewers,
+    not_stored,
+    only_file,
+    reported,
+    seconds_touched,
+    total,
+)
 from wait import PATIENCE_S, until
 
 LARGE = random.Random(7).randbytes(600_000)
@@ -85,7 +94,7 @@ async def test_playlist_is_stored_for_a_second_and_multivariant_playlist_not_at_
     node = await site.start_node(running)
     for _ in range(3):
         assert (await site.get("/live/main.m3u8")).body == multivariant
-    assert not_stored(node).keys() == {"multivariant"}
+    assert not_stored(await reported(node)).keys() == {"multivariant"}
     since = time.time()
     misses = [(await site.get(PLAYLIST)).cache != "hit" for _ in range(10)]
     assert sum(misses) <= seconds_touched(since)
@@ -107,8 +116,8 @@ async def test_response_is_not_stored_under_the_key_of_another_object(site, runn
     origin.serve("/live//v240/7.m4s", b"another", {"Cache-Control": "max-age=60"})
     node = await site.start_node(running)
     await site.get(path)
-    assert total(node, "nginx_answers_stored") == 0
-    assert not_stored(node) == {"key": 1}
+    assert total(await reported(node), "nginx_answers_stored") == 0
+    assert not_stored(await reported(node)) == {"key": 1}
 
 
 async def test_objects_that_differ_by_query_are_stored_apart(site, running, origin):
@@ -235,7 +244,7 @@ async def test_body_is_streamed_and_stored_only_if_complete(site, running, origi
                 tap.cut()
                 with pytest.raises(ClientPayloadError):
                     await found.read()
-        await until(lambda: not len(node.cache.fills))
+        await until(lambda: not fills_of(caches_of(node)))
     again = await site.get(SEGMENT)
     assert (again.body, again.cache) == (LARGE, "hit")
     assert origin.counts[SEGMENT] == 2

@@ -146,7 +146,7 @@ async def test_viewers_cannot_send_internal_requests_or_headers(viewer, signer):
 
 
 async def test_node_prefetches_without_a_token(viewer, signer, node, site):
-    await node.backend.warm(SAME_FOLDER)
+    await node.cache.prewarm(SAME_FOLDER)
     await only_file(site.folder)
     assert (await viewer.get(signed(SAME_FOLDER, signer.token()))).cache.startswith("hit")
 

@@ -5,7 +5,15 @@ import orjson
 import pytest
 
 from needs import needs
-from nginx.site import backend, cached_files, nodes_for_viewers, not_stored, seconds_touched, total
+from nginx.site import (
+    backend,
+    cached_files,
+    nodes_for_viewers,
+    not_stored,
+    reported,
+    seconds_touched,
+    total,
+)
 from wait import until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -45,7 +53,7 @@ async def test_manifest_is_stored_for_all_queries(site, running):
         await asyncio.sleep(0.02)
     assert await manifest_count(node) <= seconds_touched(since)
     assert seen.count("hit") >= len(seen) - seconds_touched(since)
-    assert total(node, "nginx_answers_stored") == 0
+    assert total(await reported(node), "nginx_answers_stored") == 0
     assert node.traffic.requests_total == 0
 
 
@@ -115,5 +123,5 @@ async def test_steered_mpd_is_not_stored(site, running, origin):
     since = time.time()
     shards = {(await site.get("/live/main.mpd")).body.partition(b"edge-shard=")[2][:2] for _ in range(20)}
     assert len(shards) > 3
-    assert not_stored(node).keys() == {"steered"}
+    assert not_stored(await reported(node)).keys() == {"steered"}
     assert origin.counts["/live/main.mpd"] <= 1 + (time.time() - since)  # it lives for a second

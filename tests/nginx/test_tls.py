@@ -12,7 +12,7 @@ from cryptography import x509
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from needs import needs
-from nginx.site import Site, backend, nodes_for_viewers
+from nginx.site import Site, nodes_for_viewers, reported
 from wait import PATIENCE_S, until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -84,7 +84,7 @@ async def test_prefetch_works_with_tls(site, running, origin, monkeypatch):
         while b"8.m4s" not in (await site.get(PLAYLIST)).body:
             await asyncio.sleep(0.05)
     assert (await site.get(newest)).cache == "hit"
-    figures = backend(node).figures().totals
+    figures = (await reported(node)).backend.figures().totals
     assert (figures["nginx_warmed"], figures["nginx_warm_errors"]) == (1, 0)
 
 
@@ -155,7 +155,7 @@ async def test_nodes_fill_from_each_other_through_tls(site, running, authority, 
             for server in (site, other):
                 assert {(await server.get(path)).status for path in paths} == {200}
             assert origin.counts.total() == len(paths)
-            assert sum(node.cache.counters.peer_fills for node in nodes) == len(paths)
+            assert sum([(await reported(node)).cache.counters.peer_fills for node in nodes]) == len(paths)
             assert not any(node.cache.counters.peer_errors for node in nodes)
         finally:
             await other.stop_nginx()

@@ -8,7 +8,7 @@ from cache.fake_origin import ENDED_PLAYLIST, MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from edge.cache.purge import Purge
 from edge.config import TOKEN_FIELD
 from needs import needs
-from nginx.site import Site, backend, not_stored, total
+from nginx.site import Site, backend, not_stored, reported, total
 from public.signing.signer import HOST, Signer
 from public.test_sessions import MAIN, MULTIVARIANT
 from wait import until
@@ -41,7 +41,7 @@ async def test_released_nginx_stores_and_purges_objects(site, running, origin):
     node = await site.start_node(running)
     for _ in range(3):
         assert [(await site.get(path)).status for path in (SEGMENT, PLAYLIST)] == [200, 200]
-    assert total(node, "nginx_answers_stored") == 2
+    assert total(await reported(node), "nginx_answers_stored") == 2
     assert (await site.get(SEGMENT)).cache == "hit"
     await until(lambda: backend(node).figures().reasons["nginx_served"]["HIT"] >= 3)
     origin.serve(SEGMENT, b"newer", {"Cache-Control": "max-age=60"})
@@ -55,7 +55,7 @@ async def test_released_nginx_stores_no_object_with_a_query(site, running, origi
     node = await site.start_node(running)
     origin.serve(SEGMENT, b"media", {"Cache-Control": "max-age=60"})
     assert (await site.get(f"{SEGMENT}?n=1")).status == 200
-    assert not_stored(node) == {"key": 1}
+    assert not_stored(await reported(node)) == {"key": 1}
 
 
 async def test_released_nginx_gets_playlists_that_all_viewers_can_read(site, running, origin):
@@ -77,7 +77,7 @@ async def test_nginx_that_knows_of_no_tokens_serves_nothing_without_one(site, ru
     node = await site.start_node(running)
     assert (await site.get(f"{SEGMENT}?{TOKEN_FIELD}={signer.token()}")).status == 200
     assert (await site.get(SEGMENT)).status == 403
-    assert not_stored(node) == {"unchecked": 1}
+    assert not_stored(await reported(node)) == {"unchecked": 1}
 
 
 async def test_released_nginx_serves_segments_and_announces_the_cap(site, running, origin):

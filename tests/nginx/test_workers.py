@@ -14,7 +14,7 @@ from edge.decide.sizing import Machine
 from edge.nginx.config import render
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, nodes_for_viewers, total
+from nginx.site import Site, backend, nodes_for_viewers, reported, total
 from public.test_sessions import HLS, MAIN, MULTIVARIANT
 from wait import until
 
@@ -44,7 +44,7 @@ async def test_held_requests_reach_the_main_process_once(site, running, origin):
     release.set()
     assert {one.body for one in await answers} == {ENDED_PLAYLIST}
     await until(lambda: node.cache.counters.requests == 50)
-    assert (forwarded(node), total(node, "nginx_answers_stored")) == (1, 1)
+    assert (forwarded(node), total(await reported(node), "nginx_answers_stored")) == (1, 1)
 
 
 async def test_nginx_has_the_hinted_part_before_a_viewer_asks(site, running, origin):

@@ -23,7 +23,7 @@ from edge.nginx.workers.pool import WorkerPool
 from edge.state.decaying_sum import DecayingSum
 
 _PREWARM_MAX_S = 600.0
-_EQUAL_SHARE = 0.25  # of the memory is divided equally, and the rest by the bytes that each worker fills
+_EQUAL_SHARE = 0.5  # of the memory is divided equally, and the rest by the bytes that each worker fills
 _SHARE_STEPS = 256
 
 

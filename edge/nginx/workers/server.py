@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import msgspec
+from multidict import CIMultiDict
 
 from edge.http.body import Body
 from edge.http.keys import MEDIA, BadTargetError
@@ -36,7 +37,7 @@ from edge.nginx.workers.part import CachePart
 from edge.nginx.workers.playlists import PlaylistExchange
 from edge.nginx.workers.replies import CHUNKED, HEAD_END, RelayedBody, Reply, head_of, with_field
 from edge.nginx.workers.sharing import Answer, SharedReplies
-from edge.nginx.workers.viewer import Headers, Viewer
+from edge.nginx.workers.viewer import Viewer
 from edge.public.authorization import Authorizer
 from edge.public.geo import Locator
 from edge.public.parser import RequestParser
@@ -76,7 +77,6 @@ class WorkerServer:
         config, state = setup.config, part.state
         self._setup, self._part, self._main = setup, part, main
         self._counter, self._locator = counter, locator
-        self._address_header = config.routing.address_header.lower()
         self._services, self._rng = part.cache.services, random.Random()
         self._parser = RequestParser(
             self._services,
@@ -168,8 +168,9 @@ class WorkerServer:
         first, *lines = head[:-4].decode(errors="surrogateescape").split("\r\n")
         method, target, *_ = first.split(" ")
         path, _, query = target.partition("#")[0].partition("?")
+        headers = CIMultiDict([(name, value) for name, _, value in (line.partition(": ") for line in lines)])
         with suppress(BadTargetError):
-            request = self._parser.parse_head(method, path, query, Headers.parse(lines, self._address_header))
+            request = self._parser.parse_head(method, path, query, headers)
             if self._tokens and path == AUTHORIZE_PATH:
                 return _answer_of(self._answer_question(self._tokens, request)), None
             token = None if request.client is Client.PEER else self._authorizer.authorize(request)

@@ -140,7 +140,7 @@ class SharedReplies:
         bytes_max = BODIES_MAX_BYTES if sharing.is_live or not is_arriving else BODIES_MAX_BYTES // 2
         has_room = self._size_bytes + len(body) <= bytes_max and len(self._exchanges) < EXCHANGES_MAX
         is_shared = sharing.viewers_max > 0 and (
-            not isinstance(body, ArrivingBody) or (has_room and body.is_kept)
+            not isinstance(body, RelayedBody) or (has_room and body.is_kept)
         )
         self._varies.put(viewer.subject, sharing.vary if is_shared else None)
         if not is_shared:

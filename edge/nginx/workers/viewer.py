@@ -34,31 +34,6 @@ if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs n
 _OWN_PATHS, _OWN_PREFIXES = (ROUTE_PATH, READY_PATH, ECHO_PATH), (STEERING_PREFIX, QUESTION_PREFIX)
 
 
-class Headers(dict[str, str]):
-    """The fields of a request by their names in any case. Of equal names the first counts, as in aiohttp."""
-
-    __slots__ = ()
-
-    @classmethod
-    def parse(cls, lines: list[str], joined: str = "") -> "Headers":
-        """From lines as nginx writes them. All lines of the field `joined`, in lower case, count as one list."""
-        fields = [line.partition(": ") for line in lines]
-        headers = cls({name.lower(): value for name, _, value in reversed(fields)})
-        if len(headers) < len(fields) and joined in headers:
-            headers[joined] = ", ".join([value for name, _, value in fields if name.lower() == joined])
-        return headers
-
-    def __contains__(self, name: object) -> bool:
-        return isinstance(name, str) and super().__contains__(name.lower())
-
-    def __getitem__(self, name: str) -> str:
-        return super().__getitem__(name.lower())
-
-    def get(self, name: str, default: str = "") -> str:  # type: ignore[override]
-        """The value of a field."""
-        return super().get(name.lower(), default)
-
-
 @dataclass(slots=True)
 class Viewer:
     """One request with its valid token."""
