@@ -4,11 +4,11 @@ import asyncio
 import logging
 from collections.abc import Collection
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import NamedTuple
 
-import msgspec
+from msgspec.structs import replace
 
 from edge.cache.bodies_in_flight import BodiesInFlight
 from edge.cache.counters import CacheCounters
@@ -249,7 +249,7 @@ class Filler:
             if isinstance(error := body.reading.exception(), UpstreamError):
                 await self._resume(fill, response.headers.get("ETag", ""), body, error)
             content = body.finish()
-            complete = msgspec.structs.replace(new, body=content) if body.is_kept else new
+            complete = replace(new, body=content) if body.is_kept else new
             return self._finish(fill, response, NewResponse(complete, storable and body.is_kept))
         finally:
             self._counters.filled_bytes += body.received_bytes

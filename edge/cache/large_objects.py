@@ -3,7 +3,8 @@
 import math
 import secrets
 from collections.abc import Mapping
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from edge.cache.lifetime import is_personal
 from edge.cache.tiers import TieredStore

@@ -5,7 +5,6 @@ with the dynamic thresholds of a switch's buffer. So nothing is set aside for id
 """
 
 import asyncio
-from collections import Counter
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from enum import IntEnum
@@ -61,7 +60,7 @@ class SharedLimit:
         self.used = 0
         self._is_of_one_service = is_of_one_service
         self._held: dict[Hashable, tuple[str, int]] = {}  # service and amount, by holder
-        self._used_by = Counter[str]()  # by service
+        self._used_by = dict[str, int]()  # by service
         self._queues: dict[tuple[Priority, str], dict[_Waiter, None]] = {}  # the oldest first; none is empty
 
     def __contains__(self, holder: Hashable) -> bool:
@@ -76,7 +75,7 @@ class SharedLimit:
         """Whether an amount leaves enough free for others."""
         if not self.used:
             return self.size > 0
-        needed = self._used_by[claim.service] // _TIMES_FREE[claim.priority]
+        needed = self._used_by.get(claim.service, 0) // _TIMES_FREE[claim.priority]
         if claim.priority is not Priority.LIVE:
             needed = max(needed, self.size // _LIVE_ONLY_PART)
         elif self._is_of_one_service:
@@ -115,7 +114,7 @@ class SharedLimit:
         """Count an amount whether or not it fits, in place of the one that the holder had."""
         self._forget(holder)
         self._held[holder] = claim.service, amount
-        self._used_by[claim.service] += amount
+        self._used_by[claim.service] = self._used_by.get(claim.service, 0) + amount
         self.used += amount
 
     def release(self, holder: Hashable) -> None:
@@ -124,16 +123,18 @@ class SharedLimit:
         self._grant()
 
     def _forget(self, holder: Hashable) -> None:
-        service, amount = self._held.pop(holder, ("", 0))
-        self.used -= amount
-        self._used_by[service] -= amount
-        if not self._used_by[service]:
-            del self._used_by[service]
+        if holder in self._held:
+            service, amount = self._held.pop(holder)
+            self.used -= amount
+            if left := self._used_by.pop(service, 0) - amount:
+                self._used_by[service] = left
 
     def _grant(self) -> None:
         """End the waits that can end: by priority, then for the service that has least, then the oldest."""
-        while ready := [one for one in map(_first, self._queues.values()) if self._is_next(one)]:
-            waiter = min(ready, key=lambda one: (one.claim.priority, self._used_by[one.claim.service]))
+        while self._queues and (
+            ready := [one for one in map(_first, self._queues.values()) if self._is_next(one)]
+        ):
+            waiter = min(ready, key=lambda one: (one.claim.priority, self._used_by.get(one.claim.service, 0)))
             self._dequeue(waiter)
             if not waiter.granted.done():  # else it was cancelled
                 self.count(waiter.holder, waiter.claim, waiter.amount)
@@ -147,7 +148,9 @@ class SharedLimit:
 
     def _is_queued(self, service: str, up_to: int) -> bool:
         """Whether a fill of the service waits whose priority has at most this number."""
-        return any((priority, service) in self._queues for priority in Priority if priority <= up_to)
+        return bool(self._queues) and any(
+            (priority, service) in self._queues for priority in Priority if priority <= up_to
+        )
 
     def _dequeue(self, waiter: _Waiter) -> None:
         for priority in Priority:

@@ -1,7 +1,8 @@
 """Reads large bodies slice by slice, and only as far as viewers request them."""
 
 import asyncio
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from edge.cache.collapse import Fills
 from edge.cache.fill import Filler

@@ -6,7 +6,6 @@ origin that had listed it. Other copies are revalidated once a playlist lists th
 
 import math
 from collections.abc import Callable
-from dataclasses import replace as replace_fields
 
 from msgspec.structs import replace
 
@@ -54,7 +53,7 @@ class Versions:
             source = self.streams.media_source(stream, origin)
         else:
             source = self.streams.source_of(fetch.key)
-        return replace_fields(fetch, expected=own if is_own_better else fetch.expected, source=source)
+        return replace(fetch, expected=own if is_own_better else fetch.expected, source=source)
 
     def newest(
         self, key: CacheKey, received: UpstreamResponse, new: NewResponse, before: StoredResponse | None

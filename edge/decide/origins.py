@@ -103,6 +103,8 @@ class OriginPool:
             tried: origins that failed in this fill, in order; used again only if no other is usable.
             wanted: name of the origin that comes before all others, if it is usable.
         """
+        if len(self.states) == 1:
+            return self.states[0]
         if usable := [one for one in self.states if one not in tried and self.is_usable(one, now)]:
             return min(usable, key=lambda one: (one.server.name != wanted, *self._rank(path, one)))
         if tried and self.is_up(tried[-1]):

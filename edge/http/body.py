@@ -6,6 +6,7 @@ the whole.
 
 import asyncio
 from abc import abstractmethod
+from bisect import bisect_right
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any, Self
@@ -14,7 +15,7 @@ from edge.http.keys import CacheKey, Slice
 
 PIECE_BYTES = 256 * 1024
 LARGE_BYTES = 8 * 1024 * 1024  # of a larger object, ranges are fetched without the rest
-_COPIED_BYTES = 64 * 1024  # at a time, while a body arrives; nothing is copied once it is complete
+_JOINED_BYTES = 4096  # smaller pieces of an arriving body are joined, so that their number has a bound
 _UNREAD_MAX_BYTES = 256 * 1024  # of a body that is paused, or that has a single reader
 
 Pieces = AsyncGenerator[bytes | memoryview, None]
@@ -99,8 +100,9 @@ class ArrivingBody(Body):
         self.is_incomplete = True  # whether more may arrive
         self._size_max = size_max
         self._unread_max = size_max if size is None else _UNREAD_MAX_BYTES  # once it is not kept
-        self._content: bytes | bytearray = bytearray()  # bytes once it is complete
-        self._dropped_bytes = 0  # before `_content`
+        self.received_bytes = 0
+        self._pieces: list[bytes] = []  # as they have arrived; a single one once it is complete
+        self._offsets: list[int] = []  # of each piece
         self._is_broken = self._is_paused = self._has_copy = False
         self._error: Exception | None = None  # see `abort`
         self.was_paused = False  # then its speed says nothing about the network
@@ -118,21 +120,25 @@ class ArrivingBody(Body):
     def of(cls, content: bytes) -> Self:
         """A body that is complete."""
         body = cls(len(content), len(content))
-        body._content, body.is_incomplete = content, False
+        body._pieces, body._offsets, body.received_bytes, body.is_incomplete = (
+            [content],
+            [0],
+            len(content),
+            False,
+        )
         return body
 
     def __len__(self) -> int:
         return self.received_bytes if self.size is None else self.size
 
     @property
-    def received_bytes(self) -> int:
-        """How many bytes have arrived."""
-        return self._dropped_bytes + len(self._content)
+    def _held_bytes(self) -> int:
+        return self.received_bytes - self._offsets[0] if self._offsets else 0
 
     @property
     def memory_bytes(self) -> int:
         """The memory that it takes, or will take according to its Content-Length."""
-        return len(self) if self.is_kept else len(self._content)
+        return len(self) if self.is_kept else self._held_bytes
 
     @property
     def is_complete(self) -> bool:
@@ -146,23 +152,28 @@ class ArrivingBody(Body):
 
     def has_content(self, content: object) -> bool:
         """Whether it is complete, and `content` is its copy in memory."""
-        return self._content is content
+        return self.is_complete and self._pieces[0] is content
 
     def add(self, piece: bytes) -> None:
         """Append bytes that have arrived."""
-        self._content += piece
-        self.is_kept = self.is_kept and len(self._content) <= self._size_max
+        if self._pieces and len(self._pieces[-1]) + len(piece) <= _JOINED_BYTES:
+            self._pieces[-1] += piece
+        elif piece:
+            self._pieces.append(piece)
+            self._offsets.append(self.received_bytes)
+        self.received_bytes += len(piece)
+        self.is_kept = self.is_kept and self._held_bytes <= self._size_max
         self._notify()
 
     def complete_with(self, copy: bytes) -> bool:
         """Take the rest from a copy, and stop receiving. False if it is not the same body, or none is missing."""
         if self.reading.done() or not (self.is_incomplete and self.is_kept):
             return False
-        if len(copy) != self.size or not copy.startswith(self._content):
+        if len(copy) != self.size or not all(map(copy.startswith, self._pieces, self._offsets)):
             return False
         self._has_copy = True
         self.reading.cancel()
-        self.add(copy[len(self._content) :])
+        self.add(copy[self.received_bytes :])
         return True
 
     def abort(self, error: Exception) -> None:
@@ -185,7 +196,8 @@ class ArrivingBody(Body):
 
     def finish(self) -> bytes:
         """Mark the body as complete, and return it, as far as it is kept."""
-        content = self._content = bytes(self._content)
+        content = b"".join(self._pieces)
+        self._pieces, self._offsets = [content], [self.received_bytes - len(content)]
         self.size, self.is_incomplete = self.received_bytes, False
         self._notify()
         return content
@@ -217,15 +229,18 @@ class ArrivingBody(Body):
             raise
 
     def _needs_more(self) -> bool:
-        if len(self._content) < _UNREAD_MAX_BYTES:
+        if self._held_bytes < _UNREAD_MAX_BYTES:
             return True
         if self.is_kept:
             return not self._is_paused and (self.size is not None or self.may_grow(self))
-        read = min(min(self._positions.values(), default=0) - self._dropped_bytes, len(self._content))
-        if read > 0 and isinstance(self._content, bytearray):
-            del self._content[:read]
-            self._dropped_bytes += read
-        return len(self._content) < max(self._unread_max, _UNREAD_MAX_BYTES)
+        read = min(self._positions.values(), default=0)
+        done = (
+            len(self._pieces)
+            if read >= self.received_bytes
+            else max(0, bisect_right(self._offsets, read) - 1)
+        )
+        del self._pieces[:done], self._offsets[:done]
+        return self._held_bytes < max(self._unread_max, _UNREAD_MAX_BYTES)
 
     async def pieces(self, first: int = 0, size: int | None = None) -> Pieces:
         """See `Body.pieces`. The origin may pause only for a limited time, so this does not wait for ever."""
@@ -251,13 +266,11 @@ class ArrivingBody(Body):
 
     def _piece(self, first: int, size: int) -> bytes | memoryview:
         """At most `size` bytes from offset `first`; empty at the end of the body."""
-        first -= self._dropped_bytes
-        if self._is_broken or first < 0:
+        if self._is_broken or first < self.received_bytes - self._held_bytes:
             raise BrokenBodyError("the origin's response was interrupted")
-        if isinstance(self._content, bytes):
-            return memoryview(self._content)[first : first + min(size, PIECE_BYTES)]
-        with memoryview(self._content) as content:
-            return bytes(content[first : first + min(size, _COPIED_BYTES)])
+        number = bisect_right(self._offsets, first) - 1
+        first -= self._offsets[number]
+        return memoryview(self._pieces[number])[first : first + min(size, PIECE_BYTES)]
 
     def _notify(self) -> None:
         self._changed.set()

@@ -9,13 +9,15 @@ from multidict import MultiMapping
 
 def field_lines(headers: Mapping[str, str], name: str) -> list[str]:
     """The values of all lines of a field, without empty ones."""
+    if name not in headers:
+        return []
     lines = headers.getall(name, ()) if isinstance(headers, MultiMapping) else [headers.get(name, "")]
     return list(filter(None, lines))
 
 
 def joined_field(headers: Mapping[str, str], name: str) -> str:
     """The value of a list field: all its lines, joined by commas."""
-    return ", ".join(field_lines(headers, name))
+    return ", ".join(field_lines(headers, name)) if name in headers else ""
 
 
 def parse_http_date(text: str | None) -> datetime | None:

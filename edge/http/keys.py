@@ -140,6 +140,7 @@ def is_slice(text: str) -> bool:
 
 
 @lru_cache(maxsize=1024)  # this runs for every line of nginx's log
+@lru_cache(maxsize=1024)  # a miss asks several times
 def kind_of(path: str) -> Kind:
     """The kind of an object, by its name. Some packagers call a playlist just `.m3u8`."""
     stem, dot, suffix = path_of(path).rpartition("/")[2].lower().rpartition(".")
@@ -222,7 +223,9 @@ def normal_path(path: str) -> str:
         plain = unquote(path, errors="replace")
     if _CONTROL.search(plain):
         raise BadTargetError(400, "the path must not have control characters or backslashes")
-    if not {".", ".."}.isdisjoint(segment.partition(";")[0] for segment in plain.split("/")):
+    if "/." in plain and not {".", ".."}.isdisjoint(
+        segment.partition(";")[0] for segment in plain.split("/")
+    ):
         raise BadTargetError(400, "the path must not have dot segments")
     return path
 

@@ -9,10 +9,11 @@ import math
 import re
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from http import HTTPStatus
 from urllib.parse import quote, unquote
 
+from msgspec.structs import replace
 from multidict import CIMultiDict
 from yarl import URL
 

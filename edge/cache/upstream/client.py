@@ -23,7 +23,8 @@ from edge.cache.shared_limit import Claim, SharedLimit
 from edge.cache.upstream.cookies import drop_cookies
 from edge.cache.upstream.dns import CachingResolver, FollowingConnector
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
-from edge.http.body import LARGE_BYTES, PIECE_BYTES, ArrivingBody
+from edge.cache.waiting import first_of
+from edge.http.body import LARGE_BYTES, ArrivingBody
 from edge.http.keys import MEDIA, SLICE_BYTES, Kind
 from edge.http.ranges import parse_content_range
 from edge.http_client import ClientTls, create_client
@@ -111,7 +112,8 @@ class UpstreamClient:
                     server_hostname=tls.name if url.scheme == "https" else None,
                 )
                 release.callback(response.close)
-                timeout.reschedule(fetch.deadline)
+                if slow_at < fetch.deadline:
+                    timeout.reschedule(fetch.deadline)
                 delay_s = self.clock() - started_at
                 _check_status(response, fetch, is_node=PEER_HEADER in fields)
                 body = await self._receive(response, fetch, release)
@@ -133,6 +135,8 @@ class UpstreamClient:
         """The body. If it is streamed, `release` is put off until it has ended."""
         size, size_max = response.content_length, self.settings.object_max_bytes
         size_max = max(size_max, SLICE_BYTES) if fetch.key.slice else size_max
+        if response.content.is_eof() and response.content.total_bytes <= size_max:  # it came with the header
+            return response.content.read_nowait()
         may_stream = _may_stream(response, fetch, size_max)
         content = bytearray()
         # A body that stalls must leave time for another origin.
@@ -156,7 +160,7 @@ class UpstreamClient:
         ) > LARGE_BYTES:  # nothing is read before the caller has decided whether to request slices
             return body
         try:
-            await asyncio.wait((body.reading,), timeout=self.settings.stream_after_s)
+            await first_of((body.reading,), self.settings.stream_after_s)
         except asyncio.CancelledError:
             body.cancel()
             raise
@@ -174,10 +178,10 @@ class UpstreamClient:
     async def _read_piece(self, response: aiohttp.ClientResponse, pause_s: float) -> bytes:
         """The next bytes of a body; empty at its end. The server may pause for `pause_s`."""
         try:
-            if (piece := response.content.read_nowait(PIECE_BYTES)) or response.content.at_eof():
+            if (piece := response.content.read_nowait()) or response.content.at_eof():
                 return piece
             async with asyncio.timeout(pause_s):
-                return await response.content.read(PIECE_BYTES)
+                return await response.content.readany()
         except TimeoutError:
             raise UpstreamError(Failure.TIMEOUT) from None
         except aiohttp.ClientError:

@@ -1,12 +1,14 @@
 """Reads the body of a response with status 200: parses playlists, and refuses what must not replace a whole object."""
 
 import re
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from edge.cache.lifetime import is_playlist
 from edge.cache.upstream.bucket import missing_object
 from edge.cache.upstream.fetch import Failure, Fetch, Listing, UpstreamError, UpstreamResponse
 from edge.http.keys import MEDIA
+from edge.http.response import StoredResponse
 from edge.playlists.parse import PARSED, Playlist, format_of, parse_playlist
 from edge.playlists.truncation import is_truncated
 
@@ -47,7 +49,7 @@ def read_content(fetch: Fetch, response: UpstreamResponse, now: float) -> Upstre
         )
         if is_truncated(body, form, before):
             raise UpstreamError(Failure.TRUNCATED)
-        return replace(response, playlist=_parse(body, fetch) if form else None)
+        return replace(response, playlist=parse_again(body, stale) if form else None)
     is_empty = not body and fetch.expected is not None and not key.path.endswith(_MAY_BE_EMPTY)
     if key.kind in MEDIA and (is_empty or _HTML.match(body) or _OTHER_TEXT.match(body)):
         if fetch.expected and fetch.expected.listing is Listing.NEXT and not (stale and stale.status == 200):
@@ -56,9 +58,8 @@ def read_content(fetch: Fetch, response: UpstreamResponse, now: float) -> Upstre
     return response
 
 
-def _parse(body: bytes, fetch: Fetch) -> Playlist | None:
+def parse_again(body: bytes, before: StoredResponse | None) -> Playlist | None:
     """The parsed playlist. What was parsed for the version before is used again."""
-    before = fetch.stale
     if before is None or before.playlist is None or not isinstance(before.body, bytes):
         return parse_playlist(body)
     return before.playlist if body == before.body else parse_playlist(body, before.body, before.playlist)

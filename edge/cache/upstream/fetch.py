@@ -3,10 +3,11 @@
 import asyncio
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum
 from typing import NamedTuple, Self
 
+from msgspec import Struct
+from msgspec.structs import replace
 from multidict import CIMultiDict
 
 from edge.cache.shared_limit import Claim
@@ -174,17 +175,16 @@ class Source(NamedTuple):
 NO_SOURCE = Source()
 
 
-@dataclass(frozen=True, slots=True)
-class Fetch:
+class Fetch(Struct, frozen=True):
     """An upstream request for one object, before an origin or another node is chosen for it."""
 
     key: CacheKey
-    forwarded: Forwarded = field(default_factory=dict)
+    forwarded: Forwarded = {}
     cdn_loop: CdnLoop = NO_LOOP
     needed: float = 0  # bytes of the body that a range needs, counted from the start; 0 without a range
     expected: Expected | None = None
     only_from: tuple[str, ...] = ()  # names of the only nodes to ask, and only for their copies
-    fields: Mapping[str, str] = field(default_factory=dict)  # conditions and range
+    fields: Mapping[str, str] = {}  # conditions and range
     deadline: float = math.inf  # the event loop's time until which a response has to begin, with all attempts
     is_prefetch: bool = False  # no viewer has asked for the object yet
     claim: Claim | None = None  # that of its fill; None: it is part of no fill
@@ -244,8 +244,7 @@ class Fetch:
         return replace(self, deadline=asyncio.get_running_loop().time() + seconds)
 
 
-@dataclass(frozen=True, slots=True)
-class UpstreamResponse:
+class UpstreamResponse(Struct, frozen=True):
     """A response of an origin or another node."""
 
     status: int

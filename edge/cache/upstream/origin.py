@@ -5,10 +5,11 @@ import math
 import random
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from string import punctuation
 from urllib.parse import quote
 
+from msgspec.structs import replace
 from yarl import URL
 
 from edge.cache.upstream.bucket import VIEWER_FIELDS, Bucket, BucketKeys, missing_object, object_name

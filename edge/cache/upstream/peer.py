@@ -6,13 +6,14 @@ response: it would give it to viewers without a token, and to nodes after a purg
 """
 
 import asyncio
+import dataclasses
 import logging
 import math
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from typing import NamedTuple
 from urllib.parse import quote, unquote
 
+from msgspec.structs import replace
 from multidict import CIMultiDict
 
 from edge.cache.counters import CacheCounters
@@ -130,7 +131,7 @@ class Peers:
         except UpstreamError as error:
             if error.failure.is_unconnected and not is_skipped:
                 self._skipped_until.put(server, self._clock() + _SKIP_S)
-                return await self.fetch(fetch, replace(source, peer_url=""))
+                return await self.fetch(fetch, dataclasses.replace(source, peer_url=""))
             if error.failure.is_unconnected:
                 self._on_outage(source, error.failure)
             if not source.cached_only:

@@ -3,10 +3,9 @@
 import asyncio
 from collections.abc import Coroutine, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from typing import Protocol
 
-import msgspec
+from msgspec.structs import replace
 
 from edge.cache.upstream.fetch import MISSING, Failure, Fetch, Source, UpstreamError, UpstreamResponse
 from edge.cache.upstream.origin import Origin
@@ -171,7 +170,7 @@ class _Run:
     async def check(self, name: str) -> None:
         """Ask one origin for the playlist as it is now."""
         key = self.fetch.key
-        plain = msgspec.structs.replace(key, target=without_directives(key.target))
+        plain = replace(key, target=without_directives(key.target))
         fetch = replace(self.fetch, key=plain, fields={}, stale=None)
         try:
             # A paused origin may have recovered, and a stream does not leave it on suspicion.

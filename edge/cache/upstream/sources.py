@@ -4,12 +4,15 @@
 """
 
 import asyncio
+import dataclasses
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
+
+from msgspec.structs import replace
 
 from edge.cache.counters import CacheCounters
 from edge.cache.purge_log import PurgeLog
@@ -19,6 +22,7 @@ from edge.cache.upstream.origin import Origin, Origins
 from edge.cache.upstream.peer import Peers, is_stale_copy
 from edge.cache.upstream.playlists import PlaylistFetcher, Streams
 from edge.cache.upstream.remedies import Remedies
+from edge.cache.waiting import first_of
 from edge.decide.outages import WINDOW_S
 from edge.decide.placement import FillSource, Order
 from edge.decide.source_health import ORIGIN, SourceHealth
@@ -181,7 +185,7 @@ class Sources:
         failing, last = health.failing(self._clock()), []
         for source in self._cluster.choose(target, fetch.cdn_loop.caches, failing, fetch.only_from, order):
             if source.is_shield and not health.shield.admit(self._clock(), is_held=fetch.shield_hold_s > 0):
-                last.append(replace(source, is_extra=True))
+                last.append(dataclasses.replace(source, is_extra=True))
             else:
                 yield source
         yield from last
@@ -278,13 +282,13 @@ class Sources:
             if last and not events:
                 return None
             events += [one.task for one in running]
-            done, _ = await asyncio.wait(events, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+            done = await first_of(events, timeout_s)
             if not done and latest.health.may_hedge():
                 return None
             if not done:
                 timeout_s = None
             for attempt in running:
-                if attempt.task not in done or not attempt.running:  # in flight, or given up
+                if not attempt.task.done() or not attempt.running:  # in flight, or given up
                     continue
                 attempt.running = False
                 try:

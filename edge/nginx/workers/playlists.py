@@ -11,8 +11,9 @@ import msgspec
 
 from edge.cache.fill import FillResult
 from edge.cache.purge import Purge
+from edge.cache.upstream.content import parse_again
 from edge.cache.upstream.fetch import Fetch
-from edge.http.keys import linked_target, path_of
+from edge.http.keys import linked_target, path_of, without_directives
 from edge.http.response import Lifetime, StoredResponse
 from edge.nginx.workers.channel import Channel
 from edge.nginx.workers.client import Clients
@@ -21,7 +22,7 @@ from edge.nginx.workers.part import CachePart
 from edge.nginx.workers.replies import HEAD_END
 from edge.playlists.dash import Mpd
 from edge.playlists.hls import MediaPlaylist, MultivariantPlaylist
-from edge.playlists.parse import Playlist, parse_playlist
+from edge.playlists.parse import Playlist
 
 METHOD = b"PLAYLIST "  # of the request to another worker, followed by the size of its body
 _WAIT_S = 0.75  # for other processes; a little longer than they wait for the newest segment
@@ -65,10 +66,13 @@ class PlaylistExchange:
         """Act on a playlist of another worker."""
         version, cache = msgspec.msgpack.decode(message, type=_Version), self._cache
         key = cache.services.key_of(version.target)
+        # The last version is kept under a key that no request has, so that only its new lines need to be parsed.
+        kept_as = f"copy of {without_directives(key.target)}"
         stored = StoredResponse(
-            key.text, 200, {}, version.body, "", "", time.monotonic(), 0.0, Lifetime(0.0),
-            playlist=parse_playlist(version.body), origin=version.origin,
+            kept_as, 200, {}, version.body, "", "", time.monotonic(), 0.0, Lifetime(0.0),
+            playlist=parse_again(version.body, cache.store.get(kept_as)), origin=version.origin,
         )  # fmt: skip
+        cache.store.memory.put(kept_as, stored, stored.memory_bytes)
         cache.streams.on_name(key.path, version.stream)
         cache.fills.learn(Fetch(key, version.forwarded), FillResult(stored, 200, version.is_stored))
         self._part.caps.learn(key.target, stored)

@@ -95,17 +95,39 @@ def static_file(path: str, body: bytes, folder: Path, sendfile: str = "on") -> I
 
 
 @contextmanager
+def cache_for_misses(origin: str, folder: Path) -> Iterator[RunningNginx]:
+    """As `minimal_cache`, with what makes a miss cheap: connections that stay open, and large buffers."""
+    with _run_minimal(folder, origin=origin, for_misses=True) as running:
+        yield running
+
+
+@contextmanager
+def same_file_everywhere(body: bytes, folder: Path) -> Iterator[RunningNginx]:
+    """An origin that has one body at every path."""
+    (folder / "files").mkdir(parents=True)
+    (folder / "files" / "object").write_bytes(body)
+    with _run_minimal(folder, for_misses=True) as running:
+        yield running
+
+
+@contextmanager
 def _run_minimal(
     folder: Path,
     *,
     origin: str = "",
     sendfile: str = "on",
+    for_misses: bool = False,
     certificate: Certificate | None = None,
 ) -> Iterator[RunningNginx]:
     port = reserve_port()
     template = Template(_MINIMAL.read_text("utf-8"))
     config = template.render(
-        folder=folder, port=port, origin=origin, sendfile=sendfile, certificate=certificate
+        folder=folder,
+        port=port,
+        origin=origin,
+        sendfile=sendfile,
+        for_misses=for_misses,
+        certificate=certificate,
     )
     with run_nginx(config, folder) as program:
         yield RunningNginx(f"http{'s' if certificate else ''}://127.0.0.1:{port}", program)

@@ -47,6 +47,7 @@ class Players:
         sends_cmcd: whether their queries have CMCD data.
         leave_at_once: they leave after their first segments.
         network: selects their addresses; groups in different processes need different ones.
+        tracks: that they play; v for video, a for audio.
     """
 
     def __init__(
@@ -56,11 +57,12 @@ class Players:
         sends_cmcd: bool = True,
         leave_at_once: bool = False,
         network: int = 0,
+        tracks: str = "va",
     ) -> None:
         self.results = Results()
         self._url, self._sends_cmcd, self._leave_at_once = url, sends_cmcd, leave_at_once
         self._sessions: dict[asyncio.Task[None], Client] = {}
-        self._network, self._past_requests = network, 0
+        self._network, self._tracks, self._past_requests = network, tracks, 0
 
     @property
     def requests(self) -> int:
@@ -75,7 +77,7 @@ class Players:
             number = next(_numbers)
             client = Client(f"127.{1 + self._network}.{number // 254 % 256}.{1 + number % 254}")
             session = _Session(client, self.results, self._sends_cmcd, self._leave_at_once)
-            task = asyncio.create_task(session.watch(self._url()))
+            task = asyncio.create_task(session.watch(self._url(), self._tracks))
             self._sessions[task] = client
             task.add_done_callback(self._on_end)
 
@@ -102,7 +104,7 @@ class _Session:
             for kind in ("mva" if sends_cmcd else "")
         }
 
-    async def watch(self, url: str) -> None:
+    async def watch(self, url: str, tracks: str) -> None:
         try:
             url, body = await self._get(url)
         except OSError as error:
@@ -111,7 +113,8 @@ class _Session:
         self._results.sessions += 1
         self._results.hosts[url.split("/")[2]] += 1
         async with asyncio.TaskGroup() as tasks:
-            for kind, pattern in (("v", _VIDEO), ("a", _AUDIO)):
+            for kind in tracks:
+                pattern = _VIDEO if kind == "v" else _AUDIO
                 tasks.create_task(self._play(_resolve(url, pattern.findall(body)[0]), kind))
             if found := _STEERING.search(body):
                 tasks.create_task(self._steer(_resolve(url, found[1])))
