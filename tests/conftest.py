@@ -134,4 +134,5 @@ def _in_this_process(request, monkeypatch):
     monkeypatch.setattr(LoadPublisher, "measure", lambda _: asyncio.Event().wait())
     if not request.node.get_closest_marker("worker_processes"):
         monkeypatch.setattr("edge.nginx.workers.pool.child_process", worker_task)
+        monkeypatch.setattr("edge.nginx.workers.pool.kill_when_blocked", lambda *_: asyncio.sleep(0))
         monkeypatch.setattr("edge.dns.supervisor.child_process", dns_task)

@@ -19,6 +19,7 @@ import uvloop
 import edge
 from edge.net.backoff import Backoff
 from edge.net.event_loop import EventLoop
+from edge.net.processor import read_processes
 from edge.net.tasks import Job
 
 log = logging.getLogger(__name__)
@@ -27,6 +28,7 @@ SILENCE_MAX_S = 10.0  # a child reports at least every second
 START_MAX_S = 60.0
 END_MAX_S = 2.0  # after its channel is closed
 _RESTART_MIN_S, _RESTART_MAX_S = 0.1, 10.0
+_BLOCKED_CHECKS, _CHECK_EVERY_S = 4, 0.5
 _SIZE = struct.Struct("=I")
 
 
@@ -51,6 +53,21 @@ async def child_process(module: str, files: Sequence[int]) -> AsyncIterator[int]
             process.kill()
             with suppress(subprocess.TimeoutExpired):
                 process.wait(END_MAX_S / 2)  # it ends at once, unless it hangs in the kernel
+
+
+async def kill_when_blocked(name: str, pid: int) -> None:
+    """Kill a child that has frequent timers once it no longer runs. One that is only slow has `SILENCE_MAX_S`.
+
+    This counts checks and not seconds, so that it does nothing if both processes were paused.
+    """
+    last, equal = None, 0
+    while equal < _BLOCKED_CHECKS:
+        await asyncio.sleep(_CHECK_EVERY_S)
+        times = read_processes([pid]).times.get(pid)
+        last, equal = times, equal + 1 if times and times.running_s and times == last else 0
+    log.error("%s has not run for %g s; it is killed", name, _BLOCKED_CHECKS * _CHECK_EVERY_S)
+    with suppress(ProcessLookupError):
+        os.kill(pid, signal.SIGKILL)
 
 
 def run_as_child(work: Coroutine[Any, Any, None]) -> None:

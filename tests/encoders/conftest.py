@@ -1,12 +1,14 @@
 """Nodes in front of packagers whose encoders fail."""
 
 import asyncio
+import os
 import time
 from functools import partial
 
 import pytest
 
 from cache.conftest import clock  # noqa: F401
+from edge.demo.reserved_ports import reserve_ports
 from encoders.packager import Packager, Viewer
 from http_client import fetch
 from nginx.site import nodes_for_viewers
@@ -30,12 +32,46 @@ def origins_of(*packagers, ranked=True):
 
 
 @pytest.fixture
-def start_zones(running):
+def workers():
+    """How many workers fill at each node; 0: the node is one process."""
+    return int(os.environ.get("ENCODER_WORKERS", "0"))
+
+
+@pytest.fixture
+def processes(workers, tmp_path, monkeypatch):
+    """Gives the settings for `workers`. nginx has no virtual time, so its status is a mock, and requests bypass it."""
+
+    async def is_up(status):
+        status.is_up = True
+        await asyncio.Event().wait()
+
+    def settings():
+        own, public = reserve_ports(2)
+        return {
+            "cache__backend": "nginx",
+            "node__workers": str(workers),
+            "nginx__folder": str(tmp_path / str(own)),
+            "nginx__bind": f"127.0.0.1:{own}",
+            "public__bind": f"127.0.0.1:{public}",
+            "public__advertise": f"http://127.0.0.1:{own}",
+        }
+
+    if not workers:
+        return dict
+    monkeypatch.setattr("edge.nginx.status.StubStatus.run", is_up)
+    monkeypatch.setattr("edge.public.peers.is_loopback", lambda _: True)  # nginx would name the address
+    return settings
+
+
+@pytest.fixture
+def start_zones(running, processes):
     """Starts nodes, given the zone of each."""
 
     async def start(zones, origins, **settings):
         nodes = [
-            await running.start(f"{zone}-{number}", node__zone=zone, cache__origins=origins, **settings)
+            await running.start(
+                f"{zone}-{number}", node__zone=zone, cache__origins=origins, **processes(), **settings
+            )
             for number, zone in enumerate(zones)
         ]
         await until(lambda: all(nodes_for_viewers(one) == len(nodes) for one in nodes))

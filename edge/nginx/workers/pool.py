@@ -21,6 +21,7 @@ from edge.net.children import (
     START_MAX_S,
     child_process,
     keep_running,
+    kill_when_blocked,
 )
 from edge.nginx.cache_state import Write
 from edge.nginx.owners import owner_count
@@ -259,6 +260,8 @@ class WorkerPool:
             self._channels[number] = channel
             async with asyncio.timeout(START_MAX_S):
                 self._on_started(number, await channel.receive())
+            watch = asyncio.create_task(kill_when_blocked(f"worker process {number}", self.pids[number]))
+            stack.callback(watch.cancel)
             while True:
                 async with asyncio.timeout(SILENCE_MAX_S):
                     self.reports[number] = await channel.receive()

@@ -37,8 +37,9 @@ limits:
   {{- /* Without a CPU limit of nginx the cores are not known here, so this is the greatest number of worker processes. */ -}}
   {{- $workers := divf $viewers 2000 | ceil | min 16 -}}
   {{- with ((.Values.nginx.resources).limits).cpu -}}
-    {{- $workers = divf (include "edge.quantity" . | ceil) 3 | ceil | min $workers | max 1 -}}
+    {{- $workers = divf (include "edge.quantity" . | ceil) 2 | ceil | min $workers | max 1 -}}
   {{- end -}}
+  {{- $workers = ((.Values.config).node).workers | int64 | default $workers -}}
   {{- $millicores = add $millicores (div (mul 15 $more) 1000) -}}
   {{- $mib = add $mib (mul 64 (sub $workers 1)) (div $more 1024) -}}
 {{- else -}}

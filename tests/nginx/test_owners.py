@@ -1,0 +1,202 @@
+"""Several workers fill, each for its folders, and act as one cache."""
+
+import asyncio
+import itertools
+import os
+import signal
+import subprocess
+import sys
+from urllib.parse import unquote
+
+import pytest
+
+from cache.fake_origin import SEGMENT
+from cache.tap import Tap
+from conformance.zone import started_zone
+from edge.cache.purge import Purge
+from edge.nginx.owners import owner_of
+from needs import needs
+from nginx.conftest import MEDIA
+from nginx.site import Site, cached_files, caches_of, flags_seen, only_file, reported, total, workers_of
+from public.test_sessions import HLS
+from tracing.conftest import collector  # noqa: F401
+from wait import until
+
+pytestmark = [pytest.mark.integration, needs("nginx")]
+
+WORKERS = 3
+SETTINGS = {"node__workers": str(WORKERS), "routing__trusted_proxies": "127.0.0.1"}
+
+
+def folder_of(worker, below="/live"):
+    folders = (f"{below}/{number}" for number in itertools.count())
+    return next(one for one in folders if owner_of(f"{one}/", WORKERS) == worker)
+
+
+SEGMENTS = [f"{folder_of(worker)}/7.m4s" for worker in range(WORKERS)]
+# A playlist whose segments have another owner.
+INDEX, BELOW = f"{folder_of(0)}/index.m3u8", folder_of(1, folder_of(0))
+
+
+@pytest.fixture
+async def site(origin, http, tmp_path):
+    site = Site(tmp_path / "shared", origin.url, http, **SETTINGS)
+    for path in SEGMENTS:
+        origin.serve(path, b"old", MEDIA)
+    await site.start_nginx()
+    yield site
+    await site.stop_nginx()
+
+
+def publish(origin, number, end=""):
+    text = f"#EXTM3U\n#EXT-X-TARGETDURATION:20\n#EXT-X-MEDIA-SEQUENCE:{number}\n#EXTINF:20,\n{BELOW}/{number}.m4s\n"
+    origin.serve(INDEX, (text + end).encode(), HLS | {"Cache-Control": "no-cache"})
+
+
+async def many_viewers(site, path, count=12):
+    return await asyncio.gather(*(site.get(path, X_Forwarded_For=f"10.0.0.{one}") for one in range(count)))
+
+
+async def purged(node, purge):
+    node.backend.purge(purge)
+    await until(lambda: node.backend.recorded)
+
+
+async def test_nginx_sends_each_miss_to_its_owner_and_none_to_the_main_process(site, running, origin):
+    node = await site.start_node(running)
+    node._server.answer = None
+    paths = [f"/{name}/{number}/7.m4s" for name in ("vod", "caf%C3%A9", "a%20b") for number in range(8)]
+    for path in paths:
+        origin.serve(unquote(path), b"media", MEDIA)
+        assert (await site.get(f"/v1/route/edge-node=pune{path}")).body == b"media"
+    assert total(await reported(node), "worker_relayed") == 0
+    held = [len(cache.store.memory) for cache in caches_of(node)]
+    assert (sum(held), all(held), node.cache.counters.fills) == (len(paths), True, len(paths))
+    assert node.cache.figures().tiers[0].objects == len(paths)
+
+
+async def test_a_zone_asks_the_origin_once_for_each_segment(origin, running, http, tmp_path):
+    paths = [f"/live/{number}/7.m4s" for number in range(12)]
+    for path in paths:
+        origin.serve(path, bytes(300_000), MEDIA)
+    hosts = ["127.0.0.1"] * 3
+    async with started_zone(
+        "nginx", running, http, tmp_path, hosts, cache__origin=origin.url, **SETTINGS
+    ) as zone:
+        for path in paths:
+            answers = await asyncio.gather(*(many_viewers(one, path, 3) for one in zone))
+            assert {len(one.body) for one in itertools.chain(*answers)} == {300_000}
+    assert origin.counts == dict.fromkeys(paths, 1)
+
+
+@pytest.mark.parametrize("size", [600_000, None])
+async def test_a_crowd_waits_at_all_workers_for_one_fill(site, running, origin, monkeypatch, size):
+    monkeypatch.setattr("edge.nginx.workers.totals.CROWD_RATE", 1.0)
+    node, tap, body = await site.start_node(running), Tap(size, MEDIA), os.urandom(600_000)
+    release, first = origin.hold(SEGMENT, b"part", MEDIA), asyncio.create_task(many_viewers(site, SEGMENT))
+    await until(lambda: node.cache.counters.collapsed == 11)
+    release.set()
+    await first
+    await until((site.folder / "flags" / "crowded").exists)
+    await flags_seen()
+    origin.on(SEGMENTS[0], tap)
+    answers = asyncio.create_task(many_viewers(site, SEGMENTS[0]))
+    await until(lambda: total(node, "worker_relayed") == WORKERS - 1)
+    tap.let(body)
+    tap.end()
+    assert ({one.body == body for one in await answers}, origin.counts[SEGMENTS[0]]) == ({True}, 1)
+
+
+async def test_the_owner_of_a_segment_knows_the_playlist_of_another_worker(site, running, origin):
+    node, upcoming = await site.start_node(running), f"{BELOW}/8.m4s"
+    publish(origin, 7)
+    await site.get(INDEX)
+    origin.serve(upcoming, b"half", MEDIA)
+    assert (await site.get(upcoming)).headers["Cache-Control"] == "no-cache"
+    origin.serve(upcoming, b"whole", MEDIA)
+    publish(origin, 8)
+    assert b"8.m4s" in (await site.get(INDEX)).body
+    await origin.arrivals(upcoming, 2)  # before a viewer asks
+    assert ((await site.get(upcoming)).body, origin.counts[upcoming]) == (b"whole", 2)
+    assert total(await reported(node), "worker_playlist_errors") == 0
+
+
+async def test_a_node_with_a_late_worker_refuses_recordings_and_serves_live(site, running, origin):
+    site.settings |= {"monsoon__dwell_s": "1", "monsoon__smoothing_s": "0.5"}
+    node, recording = await site.start_node(running), f"{BELOW}/7.m4s"
+    publish(origin, 7, "#EXT-X-ENDLIST\n")
+    await site.get(INDEX)
+    workers_of(node)[0]._lag = type("Late", (), {"lag_s": 0.75})
+    await until(lambda: node.serving.audience.policy.shed_recorded)
+    assert [(await site.get(path)).status for path in (recording, SEGMENT)] == [503, 200]
+    assert (origin.counts[recording], node.serving.audience.shed["recorded"]) == (0, 1)
+
+
+async def test_workers_ask_a_main_process_that_has_been_silent(site, running, monkeypatch):
+    node = await site.start_node(running)
+    monkeypatch.setattr("edge.nginx.workers.main_process.SILENCE_MAX_S", 0.0)
+    node._server._shed = lambda _: node._server._refuse(451, "asked")
+    assert (await site.get(SEGMENT)).status == 451
+
+
+async def test_workers_trace_their_fills(site, running, collector):  # noqa: F811
+    site.settings |= {
+        "tracing__enabled": "true",
+        "tracing__endpoint": collector.url,
+        "tracing__sample_ratio": "1",
+    }
+    node = await site.start_node(running)
+    await site.get(SEGMENT)
+    await collector.wait_for("GET /{path}", "cache lookup", "fill", "GET")
+    await until(lambda: node._tracing._sender.of_workers["sent"] == 4)
+
+
+@pytest.mark.worker_processes
+async def test_a_purge_finds_the_file_of_a_worker_that_hangs_before_its_report(site, running, origin, caplog):
+    node, path = await site.start_node(running), SEGMENTS[1]
+    await site.get(path)
+    os.kill(node.backend.workers.pids[1], signal.SIGSTOP)
+    await only_file(site.folder)
+    origin.serve(path, b"new", MEDIA)
+    await purged(node, Purge("tag", "final"))
+    assert not cached_files(site.folder)
+    assert (await site.get(SEGMENTS[2])).body == b"old"  # the others go on
+    await until(lambda: node.backend.workers.restarts == 1)
+    assert "worker process 1 has not run" in caplog.text
+    assert (await site.get(path)).body == b"new"
+
+
+@pytest.mark.worker_processes
+async def test_the_disk_tier_gets_the_purges_from_while_its_worker_was_dead(site, running, origin, tmp_path):
+    """Its objects are those of a node without nginx."""
+    site.settings["cache__disk_path"] = disk = str(tmp_path / "disk")
+    node = await running.start("pune", cache__origin=origin.url, cache__disk_path=disk)
+    for path in SEGMENTS:
+        await node.cache.prewarm(path)
+    await until(lambda: node.cache.counters.disk_written == WORKERS)
+    await running.stop("pune")
+    node = await site.start_node(running)
+    assert node.backend.has_earlier_objects
+    for path in SEGMENTS:
+        assert (await site.get(path)).body == b"old"
+        origin.serve(path, b"new", MEDIA)
+    os.kill(node.backend.workers.pids[0], signal.SIGKILL)
+    await purged(node, Purge("url", SEGMENTS[1]))
+    assert node.backend.workers.restarts == 1
+    await until(lambda: node.backend.workers.is_ready)
+    assert [(await site.get(path)).body for path in SEGMENTS] == [b"old", b"new", b"old"]
+
+
+async def test_a_disk_tier_that_cannot_be_used_stops_the_start(site, tmp_path):
+    (tmp_path / "file").touch()
+    site.settings["cache__disk_path"] = str(tmp_path / "file" / "disk")
+    ports = {"gossip__bind": "127.0.0.1:0", "admin__bind": "127.0.0.1:0"}
+    flags = [
+        f"--{name.replace('__', '-').replace('_', '-')}={one}"
+        for name, one in (site.settings | ports).items()
+    ]
+    process = await asyncio.create_subprocess_exec(
+        sys.executable, "-m", "edge", "run", *flags, stderr=subprocess.PIPE
+    )
+    _, errors = await process.communicate()
+    assert (process.returncode, b"disk cannot be used" in errors, b"Traceback" in errors) == (2, True, False)
