@@ -1,7 +1,7 @@
 """Keeps a cache that is divided among processes in step: each part reports what it sees, and follows the verdicts.
 
-Outages and thin links are judged from the fills of all parts, as if there were one. Each part has its own connections
-and circuit breakers.
+Origins, outages and thin links are judged from the fills of all parts, as if there were one. Each part has its own
+connections, and finds out by itself which other nodes are slow.
 """
 
 from collections import Counter
@@ -13,7 +13,7 @@ from edge.cache.counters import CacheCounters
 from edge.cache.live import LiveReport
 from edge.decide.degradation import DegradationPolicy
 from edge.decide.origin_link import LinkReport, LinkVerdict
-from edge.decide.origins import OriginPool, OriginState
+from edge.decide.origins import Health, OriginPool, OriginState
 from edge.decide.outages import FillCounts, Stream
 from edge.http.services import ServiceCounters
 
@@ -49,6 +49,7 @@ class Verdicts:
     outages: list[Stream]
     links: dict[str, LinkVerdict] | None  # by service; None: they are not measured
     checks: dict[OriginName, tuple[int, int]]  # health checks so far, and failed ones in a row
+    healths: dict[OriginName, Health]  # of origins that have ever failed
 
 
 def take_report(cache: NodeCache) -> CacheReport:
@@ -100,6 +101,7 @@ def verdicts_of(cache: NodeCache) -> Verdicts:
         remedies.outages.streams,
         {name: link.verdict for name, link in links.states.items()} if links.is_enabled else None,
         {name: (one.checks, one.check_failures_in_row) for name, (one, _) in _origins(cache).items()},
+        {name: one.health for name, (one, _) in _origins(cache).items() if one.failures_by_reason},
     )
 
 
@@ -112,6 +114,8 @@ def follow(cache: NodeCache, verdicts: Verdicts) -> None:
     for service, verdict in (verdicts.links or {}).items():
         remedies.links.state_of(service).follow(verdict)
     for name, (state, pool) in _origins(cache).items():
+        if health := verdicts.healths.get(name):
+            state.merge(health)
         checks, failures = verdicts.checks.get(name, (0, 0))
         if checks != state.checks:
             pool.on_check(state, not failures, cache.origins.clock())

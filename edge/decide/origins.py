@@ -13,12 +13,23 @@ import math
 import random
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from edge.config.origins import OriginConfig, OriginServer
 from edge.decide.circuit_breaker import CircuitBreaker
 from edge.decide.rendezvous import score
 
 _MEAN_SHARE = 0.1  # of the latest value in moving means
+
+
+class Health(NamedTuple):
+    """The circuit breaker of an origin, for other processes of the node."""
+
+    last_success: float
+    failing_since: float  # the first of the failures in a row
+    failures_in_row: int
+    pauses_in_row: int
+    paused_until: float | None
 
 
 @dataclass(slots=True, eq=False)
@@ -28,6 +39,8 @@ class OriginState(CircuitBreaker):
     server: OriginServer = field(kw_only=True)
     check_failures_in_row: int = 0
     last_failure: float = -math.inf
+    last_success: float = -math.inf
+    failing_since: float = -math.inf
     last_reason: str = ""
     requests: int = 0
     checks: int = 0
@@ -56,7 +69,7 @@ class OriginState(CircuitBreaker):
         return report
 
     def add_report(self, report: "OriginState") -> None:
-        """Add the fills of another process. An origin that one has paused is down until any has a success."""
+        """Add the fills of another process."""
         self.requests += report.requests
         for reason, count in report.failures_by_reason.items():
             self.failures_by_reason[reason] = self.failures_by_reason.get(reason, 0) + count
@@ -65,8 +78,26 @@ class OriginState(CircuitBreaker):
         self.error_ratio, self.latency_s = report.error_ratio, report.latency_s
         if report.last_failure > self.last_failure:
             self.last_failure, self.last_reason = report.last_failure, report.last_reason
-        if self.paused_until is None or report.paused_until is not None or not report.failures_in_row:
-            self.paused_until, self.failures_in_row = report.paused_until, report.failures_in_row
+        self.merge(report.health)
+
+    @property
+    def health(self) -> Health:
+        """For `merge`."""
+        return Health(
+            self.last_success, self.failing_since, self.failures_in_row, self.pauses_in_row, self.paused_until
+        )
+
+    def merge(self, other: Health) -> None:
+        """Learn from another process: a success in either ends a row of failures, and else the longer pause counts."""
+        if other.last_success > max(self.last_success, self.failing_since):
+            self.on_success()
+        self.last_success = max(self.last_success, other.last_success)
+        is_worse = (other.paused_until or 0, other.failures_in_row) > (
+            self.paused_until or 0,
+            self.failures_in_row,
+        )
+        if is_worse and other.failing_since > self.last_success:
+            _, self.failing_since, self.failures_in_row, self.pauses_in_row, self.paused_until = other
 
 
 class OriginPool:
@@ -129,10 +160,10 @@ class OriginPool:
         state.requests += 1
         state.on_request(now)
 
-    def on_success(self, state: OriginState) -> None:
+    def on_success(self, state: OriginState, now: float) -> None:
         """The origin answered a fill."""
         state.error_ratio -= _MEAN_SHARE * state.error_ratio
-        state.has_news = True
+        state.has_news, state.last_success = True, now
         state.on_success()
 
     def on_failure(self, state: OriginState, reason: str, now: float) -> None:
@@ -141,6 +172,7 @@ class OriginPool:
         state.last_failure, state.last_reason = now, reason
         state.error_ratio += _MEAN_SHARE * (1 - state.error_ratio)
         state.has_news = True
+        state.failing_since = state.failing_since if state.failures_in_row else now
         state.record_failure(now, self._config, self._rng)
 
     def on_abort(self, state: OriginState) -> None:

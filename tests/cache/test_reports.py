@@ -19,6 +19,7 @@ def caches():
 def exchange(sums, *parts):
     for number, part in enumerate(parts):
         add_report(sums, number, pickle.loads(pickle.dumps(take_report(part))))
+    for part in parts:
         follow(part, verdicts_of(sums))
 
 
@@ -67,10 +68,10 @@ def test_an_origin_is_down_from_the_first_pause_until_the_first_success(caches):
         first.on_failure(first.states[0], "connect", 0.0)
     second.on_failure(second.states[0], "connect", 0.0)
     exchange(*caches)
-    assert not whole.is_up(whole.states[0])
-    second.on_success(second.states[0])
+    assert not any(pool.is_up(pool.states[0]) for pool in (whole, first, second))
+    second.on_success(second.states[0], 1.0)
     exchange(*caches)
-    assert whole.is_up(whole.states[0])
+    assert all(pool.is_up(pool.states[0]) for pool in (whole, first, second))
 
 
 def test_parts_follow_the_health_checks(caches):

@@ -59,7 +59,7 @@ def test_only_failures_in_a_row_count():
     pool = pool_of(A, B)
     for _ in range(5):
         fail(pool, A, 0.0, times=2)
-        pool.on_success(state_of(pool, A))
+        pool.on_success(state_of(pool, A), 0.0)
     assert pool.is_up(state_of(pool, A))
     fail(pool, A, 0.0)
     assert not pool.is_up(state_of(pool, A))
@@ -73,7 +73,7 @@ def test_after_a_pause_one_request_tries_the_origin():
     assert pool.choose("/1", 11.0) is failed
     pool.on_request(failed, 11.0)
     assert pool.choose("/2", 11.1).server == BACKUP
-    pool.on_success(failed)
+    pool.on_success(failed, 0.0)
     assert pool.choose("/2", 11.2) is failed
     assert pool.is_up(failed)
 
@@ -110,7 +110,7 @@ def test_if_all_origins_are_down_they_take_turns():
         chosen.append(state.server)
         pool.on_failure(state, "connect", now)
     assert chosen == [A, BACKUP, A, BACKUP]
-    pool.on_success(state_of(pool, BACKUP))
+    pool.on_success(state_of(pool, BACKUP), 0.0)
     assert pool.choose("/1", 0.05).server == BACKUP
 
 
@@ -137,7 +137,7 @@ def test_failed_checks_remove_an_origin_until_it_passes_one():
     for passed, up in ((False, True), (False, True), (False, False), (False, False), (True, True)):
         pool.on_check(checked, passed, 0.0)
         # A successful fill does not bring it back, so a health page can take it out of service.
-        pool.on_success(checked)
+        pool.on_success(checked, 0.0)
         assert pool.is_up(checked) is up
         assert servers_in_use(pool) == ({A, B} if up else {B})
     assert (checked.checks, checked.checks_failed) == (5, 4)
@@ -170,7 +170,7 @@ def test_no_failed_origin_is_chosen_while_a_healthy_one_exists(check_path, data)
         state, now = pool.states[index], now + pause_s
         match result:
             case "success":
-                pool.on_success(state)
+                pool.on_success(state, 0.0)
             case "failure":
                 pool.on_failure(state, "timeout", now)
             case "request":

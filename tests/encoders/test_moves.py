@@ -11,7 +11,7 @@ from edge.decide.stream_moves import KEY_PREFIX, MOVE_TTL_S
 from encoders.conftest import origins_of
 from encoders.packager import RENDITIONS, SEGMENT_S, iso
 from http_client import fetch
-from wait import until
+from wait import PATIENCE_S, until
 
 FORMATS = ("hls", "ll", "dash")
 # Players begin three segments or parts behind the end, and the time to their next reload is part of the wait.
@@ -155,7 +155,9 @@ async def test_all_zones_serve_such_a_backup_within_three_target_durations(
 
     async def waited_s(viewer):
         began = time.time()
-        await until(lambda: viewer.sources[-1] == "b", every_s=0.05)
+        async with asyncio.timeout(PATIENCE_S):
+            while viewer.sources[-1] != "b":
+                await asyncio.sleep(0.05)
         return time.time() - began
 
     waits_s = await asyncio.gather(*map(waited_s, viewers))

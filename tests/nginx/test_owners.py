@@ -115,6 +115,7 @@ async def test_the_owner_of_a_segment_knows_the_playlist_of_another_worker(site,
     assert (await site.get(upcoming)).headers["Cache-Control"] == "no-cache"
     origin.serve(upcoming, b"whole", MEDIA)
     publish(origin, 8)
+    await purged(node, Purge("url", INDEX))
     assert b"8.m4s" in (await site.get(INDEX)).body
     await origin.arrivals(upcoming, 2)  # before a viewer asks
     assert ((await site.get(upcoming)).body, origin.counts[upcoming]) == (b"whole", 2)

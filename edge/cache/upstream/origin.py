@@ -277,7 +277,7 @@ class Origin:
         elif failure and failure.is_servers_fault:
             self.pool.on_failure(state, failure.value, self._shared.clock())
         else:
-            self.pool.on_success(state)
+            self.pool.on_success(state, self._shared.clock())
 
 
 class Origins:
