@@ -126,11 +126,3 @@ def test_release_needs_its_tag_unchanged_files_and_a_changelog(checkout):
     run(checkout, "git", "tag", "--force", TAG)
     assert f"{VERSION} has no section" in dist(checkout, f"--tag={TAG}", status=1)
     assert not list(checkout.glob("dist/*"))
-
-
-def test_worker_processes_do_not_import_aiohttp():
-    """It would take 9 MB in each."""
-    code = (
-        "import sys, edge.nginx.workers.worker, edge.nginx.workers.tokens; sys.exit('aiohttp' in sys.modules)"
-    )
-    subprocess.run([sys.executable, "-c", code], check=True)

@@ -23,7 +23,6 @@ from edge.cache.tiers import TieredStore
 from edge.cache.upstream.fetch import Failure, Fetch
 from edge.cache.upstream.origin import Origins
 from edge.cache.versions import Versions
-from edge.cache.waiting import first_of
 from edge.http.body import ArrivingBody
 from edge.http.keys import without_directives
 from edge.http.request import has_credentials
@@ -112,7 +111,7 @@ class Fills:
             fill = self.start(fetch, stale, is_alone=is_alone)
             if isinstance(fill, Failure):
                 return fill
-            await first_of((fill.ended, fill.streamed))
+            await asyncio.wait((fill.ended, fill.streamed), return_when=asyncio.FIRST_COMPLETED)
             body = None if fill.ended.done() else fill.streamed.result().response.body
             if isinstance(body, ArrivingBody) and body.size is None:
                 await _wait_for_bytes(body, fetch.needed)

@@ -10,7 +10,7 @@ from edge.http.keys import CacheKey
 from edge.http.request import Request
 from edge.http.response import Response
 
-if TYPE_CHECKING:  # worker processes start sooner without it
+if TYPE_CHECKING:
     from aiohttp import TraceConfig
 
 _UNOBSERVED = nullcontext(lambda _: None)

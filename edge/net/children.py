@@ -19,7 +19,7 @@ import uvloop
 import edge
 from edge.net.backoff import Backoff
 from edge.net.event_loop import EventLoop
-from edge.net.processor import read_processes
+from edge.net.processor import read_processes, waits_for_disk
 from edge.net.tasks import Job
 
 log = logging.getLogger(__name__)
@@ -58,13 +58,15 @@ async def child_process(module: str, files: Sequence[int]) -> AsyncIterator[int]
 async def kill_when_blocked(name: str, pid: int) -> None:
     """Kill a child that has frequent timers once it no longer runs. One that is only slow has `SILENCE_MAX_S`.
 
-    This counts checks and not seconds, so that it does nothing if both processes were paused.
+    This counts checks and not seconds, so that it does nothing if both processes were paused. A slow disk would
+    block the next child too.
     """
     last, equal = None, 0
     while equal < _BLOCKED_CHECKS:
         await asyncio.sleep(_CHECK_EVERY_S)
         times = read_processes([pid]).times.get(pid)
-        last, equal = times, equal + 1 if times and times.running_s and times == last else 0
+        is_blocked = times and times.running_s and times == last and not waits_for_disk(pid)
+        last, equal = times, equal + 1 if is_blocked else 0
     log.error("%s has not run for %g s; it is killed", name, _BLOCKED_CHECKS * _CHECK_EVERY_S)
     with suppress(ProcessLookupError):
         os.kill(pid, signal.SIGKILL)

@@ -40,6 +40,13 @@ def read_processes(pids: Iterable[int]) -> Reading:
     return Reading(time.clock_gettime(time.CLOCK_BOOTTIME), times)
 
 
+def waits_for_disk(pid: int) -> bool:
+    """Whether a process is in uninterruptible sleep."""
+    with suppress(OSError):
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].startswith("D")
+    return False
+
+
 class Usage(NamedTuple):
     """Of some processes between two readings."""
 

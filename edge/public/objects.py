@@ -23,7 +23,7 @@ from edge.public.service_headers import make_private, set_cors, set_response_hea
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.public.signing.accepted import AcceptedToken
 
-log = logging.getLogger("edge.public.server")  # the name by which operators know these lines
+log = logging.getLogger(__name__)
 
 BeginSession = Callable[[Request, Response, "AcceptedToken | None"], Awaitable[Response]]
 

@@ -15,7 +15,7 @@ from edge.public.front import Forwarding
 from edge.public.proxies import Proxies
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
-if TYPE_CHECKING:  # worker processes do not need it
+if TYPE_CHECKING:
     from aiohttp import web
 
 NOT_UTF8 = "the request target must be ASCII; percent-encode other characters"

@@ -111,7 +111,7 @@ def prewarmer(bench, events):
         view=bench.node.view,
         popularity=Popularity(bench.node.view),
         cache=cache,
-        front=None,
+        backend=cache,
         traffic=Traffic(),
         policy=DegradationPolicy,
         events=events,

@@ -23,7 +23,6 @@ from edge.cache.shared_limit import Claim, SharedLimit
 from edge.cache.upstream.cookies import drop_cookies
 from edge.cache.upstream.dns import CachingResolver, FollowingConnector
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
-from edge.cache.waiting import first_of
 from edge.http.body import LARGE_BYTES, ArrivingBody
 from edge.http.keys import MEDIA, SLICE_BYTES, Kind
 from edge.http.ranges import parse_content_range
@@ -160,7 +159,7 @@ class UpstreamClient:
         ) > LARGE_BYTES:  # nothing is read before the caller has decided whether to request slices
             return body
         try:
-            await first_of((body.reading,), self.settings.stream_after_s)
+            await asyncio.wait((body.reading,), timeout=self.settings.stream_after_s)
         except asyncio.CancelledError:
             body.cancel()
             raise

@@ -22,7 +22,6 @@ from edge.cache.upstream.origin import Origin, Origins
 from edge.cache.upstream.peer import Peers, is_stale_copy
 from edge.cache.upstream.playlists import PlaylistFetcher, Streams
 from edge.cache.upstream.remedies import Remedies
-from edge.cache.waiting import first_of
 from edge.decide.outages import WINDOW_S
 from edge.decide.placement import FillSource, Order
 from edge.decide.source_health import ORIGIN, SourceHealth
@@ -282,13 +281,13 @@ class Sources:
             if last and not events:
                 return None
             events += [one.task for one in running]
-            done = await first_of(events, timeout_s)
+            done, _ = await asyncio.wait(events, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
             if not done and latest.health.may_hedge():
                 return None
             if not done:
                 timeout_s = None
             for attempt in running:
-                if not attempt.task.done() or not attempt.running:  # in flight, or given up
+                if attempt.task not in done or not attempt.running:  # in flight, or given up
                     continue
                 attempt.running = False
                 try:

@@ -91,8 +91,10 @@ class PlaylistExchange:
 
     def _on_filled(self, fetch: Fetch, result: FillResult) -> None:
         key, stored = fetch.key, result.response
-        if isinstance(stored.playlist, MultivariantPlaylist) or self._cache.live.is_recording(key.target):
-            self._part.report_now()  # the next request may depend on the name of its stream, or on its end
+        guidance = self._part.guidance
+        names_streams = isinstance(stored.playlist, MultivariantPlaylist) and len(guidance.shares) > 1
+        if names_streams or (guidance.policy.shed_recorded and self._cache.live.is_recording(key.target)):
+            self._part.report_now()  # another process needs that for the viewer's next request
         others = self._owners_of_media(key.target, stored.playlist) - {self._part.number}
         if not (others and isinstance(stored.body, bytes)):
             return
