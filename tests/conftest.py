@@ -19,7 +19,7 @@ from dns_server.in_process import dns_task
 from edge.decide.source_health import ShieldHealth, SourceHealth
 from edge.net.lag import LagMeter
 from edge.node.publishing import LoadPublisher
-from nginx.site import worker_task
+from nginx.site import RecordedWorker, worker_task
 from running_node import Running
 from wait import PATIENCE_S
 
@@ -135,4 +135,5 @@ def _in_this_process(request, monkeypatch):
     if not request.node.get_closest_marker("worker_processes"):
         monkeypatch.setattr("edge.nginx.workers.pool.child_process", worker_task)
         monkeypatch.setattr("edge.nginx.workers.pool.kill_when_blocked", lambda *_: asyncio.sleep(0))
+        monkeypatch.setattr("edge.nginx.workers.worker.Worker", RecordedWorker)
         monkeypatch.setattr("edge.dns.supervisor.child_process", dns_task)

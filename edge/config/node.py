@@ -97,8 +97,8 @@ class NodeConfig:
     workers: Annotated[
         int,
         setting(
-            "With nginx: the node's worker processes, which fill misses. 0: one for each 2,000 viewers or each 4 GiB "
-            "of memory, whichever gives more, but at most one for every two CPUs.",
+            "With nginx: the node's worker processes, which fill misses. 0: one for each 2,000 viewers of "
+            "capacity, but at most one for every two CPUs.",
             ge=0,
             le=16,
         ),

@@ -12,7 +12,6 @@ from edge.config import Config
 WORKERS_MAX = 16
 # With nginx. Viewers of low-latency HLS cost most, so the numbers of processes are enough for them.
 _VIEWERS_PER_NGINX_WORKER, _VIEWERS_PER_WORKER, _CORES_PER_WORKER = 250, 2000, 2
-_MEMORY_PER_WORKER = 4 << 30  # a large machine may have many streams, whatever the number of viewers
 _CONNECTIONS_PER_VIEWER = 2  # with HTTP/1.1, for video and audio
 # As a factor: held requests have a second connection, and nginx's workers get unequal shares.
 _CONNECTIONS_SPARE = 3
@@ -46,8 +45,8 @@ def size_nginx(config: Config, machine: Machine) -> NginxSizing:
     """The sizes for the capacity of a node, as far as nginx's machine allows them."""
     viewers, cores = config.node.capacity, math.ceil(machine.cores)
     nginx_workers = config.nginx.workers or min(cores, max(2, math.ceil(viewers / _VIEWERS_PER_NGINX_WORKER)))
-    useful = max(math.ceil(viewers / _VIEWERS_PER_WORKER), machine.memory_bytes // _MEMORY_PER_WORKER)
-    workers = config.node.workers or min(math.ceil(cores / _CORES_PER_WORKER), useful, WORKERS_MAX)
+    useful = min(math.ceil(cores / _CORES_PER_WORKER), math.ceil(viewers / _VIEWERS_PER_WORKER), WORKERS_MAX)
+    workers = config.node.workers or useful
     wanted = max(_CONNECTIONS_MIN, _CONNECTIONS_SPARE * _CONNECTIONS_PER_VIEWER * viewers // nginx_workers)
     open_files = min(machine.open_files, int(_FILES_PER_CONNECTION * wanted))
     return NginxSizing(nginx_workers, max(1, workers), int(open_files / _FILES_PER_CONNECTION), open_files)

@@ -207,6 +207,10 @@ class ArrivingBody(Body):
         self.reading.cancel()
         if self.is_incomplete:
             self._is_broken, self.is_incomplete = True, False
+            self._pieces, self._offsets = (
+                [],
+                [],
+            )  # its error refers to it, so only the garbage collector frees it
             self._notify()
 
     async def wait_until(self, condition: Callable[[], bool]) -> None:

@@ -78,7 +78,6 @@ def run_as_child(work: Coroutine[Any, Any, None]) -> None:
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)
     gc.freeze()
-    gc.set_threshold(50_000)  # a burst of requests creates many objects, and no cycles
     uvloop.run(work, loop_factory=EventLoop)
 
 

@@ -17,7 +17,6 @@ def config(capacity, **settings):
         (1000, Machine(64, GIB, MANY_FILES), NginxSizing(4, 1, 16_384, 20_480)),
         (1000, Machine(0.5, GIB, 4096), NginxSizing(1, 1, 3276, 4096)),
         (100_000, Machine(16, 8 * GIB, MANY_FILES), NginxSizing(16, 8, 37_500, 46_875)),
-        (1000, Machine(16, 24 * GIB, MANY_FILES), NginxSizing(4, 6, 16_384, 20_480)),
         (0, Machine(2, GIB, MANY_FILES), NginxSizing(2, 1, 16_384, 20_480)),
     ],
 )

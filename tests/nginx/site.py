@@ -1,12 +1,12 @@
 """Starts a real nginx in front of a real node."""
 
 import asyncio
-import gc
 import getpass
 import os
 import signal
 import sys
 import time
+import weakref
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
@@ -145,6 +145,16 @@ class Site:
             return False
 
 
+class RecordedWorker(Worker):
+    """In place of `Worker`, so that tests can look into it."""
+
+    all = weakref.WeakSet()  # noqa: RUF012
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.all.add(self)
+
+
 @asynccontextmanager
 async def worker_task(_module, files):
     """In place of `child_process`: the same worker with the same sockets, as a task."""
@@ -169,9 +179,9 @@ def viewers_of(node):
 
 def workers_of(node):
     """The workers of a node that run in this process."""
-    setup = backend(node).workers.setup
-    found = [one for one in gc.get_referrers(Worker) if isinstance(one, Worker)]
-    return [one for one in found if one._server._setup.secret == setup.secret]
+    return [
+        one for one in RecordedWorker.all if one._server._setup.secret == backend(node).workers.setup.secret
+    ]
 
 
 def caches_of(node):

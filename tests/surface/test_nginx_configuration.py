@@ -33,6 +33,7 @@ async def test_nginx_serves_stores_and_refuses_until_its_reload_and_after_it(
     signer = Signer(tmp_path)
     settings = paid_settings(tmp_path, origin, signer, SERVICES) | {"log__access_path": str(tmp_path / "log")}
     site = Site(tmp_path / "shared", origin.url, http, **settings)
+    del site.settings["node__workers"]  # which the release does not know
     flags = [
         f"--{name.replace('__', '-').replace('_', '-')}={value}" for name, value in site.settings.items()
     ]

@@ -172,6 +172,7 @@ class UpstreamClient:
         with self._look_up_after_failure(response.url):
             while piece := await self._read_piece(response, self.settings.read_timeout_s):
                 body.add(piece)
+                del piece  # the traceback of an error would keep it
                 await body.wait_until_needed()
 
     async def _read_piece(self, response: aiohttp.ClientResponse, pause_s: float) -> bytes:

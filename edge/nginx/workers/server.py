@@ -132,19 +132,20 @@ class WorkerServer:
         """Answer the requests of a connection. nginx has the timeouts, and closes it."""
         connections, is_open = self._connections, True
         try:
-            with suppress(OSError, EOFError, asyncio.LimitOverrunError, asyncio.CancelledError):
-                while is_open:
-                    connections[writer] = False
-                    head = await reader.readuntil(HEAD_END)
-                    connections[writer] = True
-                    await self._main.catch_up()
-                    if head.startswith(playlists.METHOD):
-                        await self._playlists.receive(await reader.readexactly(int(head.split()[1])))
-                        is_open = await self._send(
-                            _answer_of(Reply(head_of(204, ()), b"", Sharing())), None, writer
-                        )
-                    else:
-                        is_open = await self._send(*await self._answer(head), writer)
+            while is_open:
+                connections[writer] = False
+                head = await reader.readuntil(HEAD_END)
+                connections[writer] = True
+                await self._main.catch_up()
+                if head.startswith(playlists.METHOD):
+                    await self._playlists.receive(await reader.readexactly(int(head.split()[1])))
+                    is_open = await self._send(
+                        _answer_of(Reply(head_of(204, ()), b"", Sharing())), None, writer
+                    )
+                else:
+                    is_open = await self._send(*await self._answer(head), writer)
+        except (OSError, EOFError, asyncio.LimitOverrunError, asyncio.CancelledError) as error:
+            error.__traceback__ = None  # the stream keeps its error, which would keep the body
         except Exception:
             log.exception("a request to worker process %d has failed", self._setup.number)
         finally:
