@@ -1,6 +1,6 @@
-"""nginx as the cache in front of this process.
+"""nginx as the cache in front of a node.
 
-nginx serves cache hits. It sends misses through worker processes to this one, which fills them and gives nginx
+nginx serves cache hits. It sends misses to the worker processes, which fill them and give nginx
 responses to store. Purges remove nginx's cache files, and its access log is the source of load and popularity.
 
 nginx's configuration is in `templates`; server.conf.j2 follows a request. `protocol` has the names that both sides use.

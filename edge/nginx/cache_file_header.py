@@ -1,6 +1,6 @@
 """Reads and changes the header of nginx's cache files.
 
-A file begins with a binary part, a line `KEY: …` and the response headers as this process sent them; then comes the
+A file begins with a binary part, a line `KEY: …` and the response headers as the node sent them; then comes the
 body. Of the binary part only the version and the expiry times are used (`ngx_http_file_cache_header_t`, which has
 version 5 since nginx 1.11.10).
 """

@@ -1,6 +1,6 @@
 """An index of nginx's cache, by which purges find cache files.
 
-This process adds an entry for each response that it lets nginx store, and reads the files of earlier processes at
+The node adds an entry for each response that it lets nginx store, and reads the files of earlier processes at
 start. nginx evicts files without notice, so an entry can remain without its file until the next scan. The reverse does
 not last: when the index itself evicts an entry, the file is removed as well.
 """
@@ -39,7 +39,7 @@ class PurgeMatches(NamedTuple):
 
 
 class NginxCacheIndex(IndexedStore[CacheEntry]):
-    """The entries, by this process's cache keys.
+    """The entries, by the node's cache keys.
 
     Args:
         objects_max: how many objects nginx may store.

@@ -114,7 +114,7 @@ class NginxCacheState:
     index: NginxCacheIndex
     clock: Callable[[], float]  # monotonic, seconds
     pending_writes: PendingWrites = field(default_factory=PendingWrites)
-    # Identifies this process in cache files.
+    # Identifies this run of the node in cache files.
     session: str = field(default_factory=lambda: secrets.token_hex(8))
     was_scanned: asyncio.Event = field(default_factory=asyncio.Event)  # the index contains all files
 

@@ -63,7 +63,7 @@ def reason_not_storable(response: Response, stored: StoredResponse, key: str, no
     Args:
         response: for nginx.
         stored: what it was created from.
-        key: this process's key for what nginx would store. nginx may know other services, or find another query.
+        key: the node's key for what nginx would store. nginx may know other services, or find another query.
         now: monotonic, seconds.
     """
     if response.status not in _STORABLE_STATUSES or response.status != stored.status:
@@ -83,7 +83,7 @@ def reason_not_storable(response: Response, stored: StoredResponse, key: str, no
     if sum(len(name) + len(value) for name, value in response.headers.items()) > _HEADERS_MAX_BYTES:
         return "headers"
     if stored.format is Format.MULTIVARIANT:
-        return "multivariant"  # sessions begin with it, and this process decides on their admission
+        return "multivariant"  # sessions begin with it, and the node decides on their admission
     return ""
 
 
@@ -131,7 +131,7 @@ def _nginx_cache_control(stored: StoredResponse) -> str:
     """How long nginx may serve an object stale.
 
     Media with an explicit lifetime do not change, so nginx may serve them stale while it fetches a newer copy. While
-    this process or the origin fails, nginx serves all but playlists without limit, unless the origin states one.
+    the node or the origin fails, nginx serves all but playlists without limit, unless the origin states one.
     """
     lifetime = stored.lifetime
     if _is_playlist(stored):

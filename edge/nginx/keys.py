@@ -1,10 +1,10 @@
-"""Converts between this process's cache keys and those of nginx.
+"""Converts between the node's cache keys and those of nginx.
 
 nginx's key is `$uri`, which is the decoded path, and the fields of the query that name the object (`edge.http.keys`).
 The content encoding is not part of it, because the origin is asked for `identity` only: there is one representation of
 each object.
 
-Before a variant, nginx's key has its name and a tab. In this process's key it follows a `#`, so purges match it. Slices
+Before a variant, nginx's key has its name and a tab. In the node's key it follows a `#`, so purges match it. Slices
 are variants, and so are playlists at paths with marks, because their URIs differ.
 """
 
@@ -33,10 +33,10 @@ _UNESCAPED = "/:@!$&'()*+,;=~"
 
 
 def query_patterns(rule: QueryRule) -> dict[str, str]:
-    """The entries of a map by which nginx finds the fields of a query that name the object, as this process does.
+    """The entries of a map by which nginx finds the fields of a query that name the object, as the node does.
 
     A map cannot remove all matches of an expression. Each of these finds a certain number of runs of fields that name
-    the object. If there are more, nginx's key differs from that of this process, and nginx does not store the response.
+    the object. If there are more, nginx's key differs from that of the node, and nginx does not store the response.
     """
     names = "|".join(map(re.escape, sorted(rule.names)))
     ignored, runs = f"(?:{IGNORED_FIELD})", 2
@@ -62,7 +62,7 @@ class Fill(NamedTuple):
     """What nginx would store as the response to its request."""
 
     services: str  # version of the services that nginx knows
-    key: str  # this process's key of the object; empty if no object has such a key
+    key: str  # the node's key of the object; empty if no object has such a key
     checked: bool = False  # whether nginx checks the tokens of requests for it
     variant: str = ""  # of a playlist
     part: str = ""  # see `SLICE`
@@ -81,7 +81,7 @@ class Fill(NamedTuple):
         services, slash, scope = selected.partition("/")
         services, _, restricted_by = services.partition(":")
         marks, key, variant = request.marks or Marks(request.raw_path), "", ""
-        # If nginx has removed other marks than this process, they mean different objects.
+        # If nginx has removed other marks than the node, they mean different objects.
         if (route, secret_id) == (marks.route, marks.token.secret_id if marks.token else ""):
             with suppress(BadTargetError):
                 key = normal_path(slash + scope + marks.path) + (f"?{query}" if query else "")
@@ -98,24 +98,24 @@ class Fill(NamedTuple):
 
 
 def with_variant(target: str, variant: str) -> str:
-    """This process's key of a variant in nginx's cache."""
+    """The node's key of a variant in nginx's cache."""
     return f"{target}{'' if '?' in target else '?'}#{variant}" if variant else target
 
 
 def nginx_key(key: str) -> bytes:
-    """nginx's key of the object that this process knows under `key`."""
+    """nginx's key of the object that the node knows under `key`."""
     path, _, query = target_of(key).partition("?")
     own = unquote_to_bytes(path) + (_BEFORE_QUERY + query.encode() if query else _WITHOUT_QUERY)
     return unquote_to_bytes(key.partition("#")[2]) + _BEFORE_QUERY + own if "#" in key else own
 
 
 def cache_file_name(key: str) -> str:
-    """The name of nginx's cache file of the object that this process stores under `key`."""
+    """The name of nginx's cache file of the object that the node stores under `key`."""
     return hashlib.md5(nginx_key(key), usedforsecurity=False).hexdigest()
 
 
 def node_key(key: bytes) -> str:
-    """This process's key of the object that nginx stores under `key`; empty if no object has such a key."""
+    """The node's key of the object that nginx stores under `key`; empty if no object has such a key."""
     variant = b""
     if not key.startswith(b"/"):
         variant, _, key = key.partition(_BEFORE_QUERY)

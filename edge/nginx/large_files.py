@@ -1,8 +1,8 @@
 """Large files, which nginx stores in slices.
 
-Only this process knows which objects are large. It answers a request for one by sending nginx on to its location for
+Only the node knows which objects are large. It answers a request for one by sending nginx on to its location for
 slices, and creates an empty file under the object's path. From then on nginx goes there by itself with every range.
-An nginx without the module for slices is sent on to this process instead.
+An nginx without the module for slices is sent on to the node instead.
 
 All slices of a file that nginx has are of one version: they have it as a tag, and are purged when another one is seen.
 If that happens during a response, nginx notices it by the ETag, and closes the connection.

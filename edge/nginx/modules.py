@@ -14,7 +14,7 @@ from edge.nginx import protocol
 SEAL, SLICE = "secure_link", "slice"
 SLOWER = {  # what happens without each
     SEAL: "worker processes check each viewer's token once a minute",
-    SLICE: "the main process serves large files",
+    SLICE: "worker processes serve large files",
 }
 _SINCE = "# since 1.25.1: "
 

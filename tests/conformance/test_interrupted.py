@@ -27,11 +27,13 @@ async def test_bodies_are_freed_if_one_side_breaks_off(subject, origin, allocate
         origin.on(path := f"/vod/{number}.m4s", tap := Tap(2 * len(BODY), {"Cache-Control": "no-store"}))
         tap.let(BODY)
         viewer = await Client.ask(int(subject.url.rpartition(":")[2]), f"GET {path} HTTP/1.1")
-        await viewer.take(len(BODY) * 9 // 10)
+        await viewer.take(len(BODY) * 9 // 10 if who == "origin" else 1)
         if who == "viewer":
             await viewer.leave()
             tap.let(BODY)
-        tap.cut()
+            tap.end()
+        else:
+            tap.cut()
         await until(lambda: not fills_of(caches_of(subject.node)))
         await viewer.leave()
     await until(lambda: allocated() < TRANSFERS * len(BODY) // 2, within_s=10)

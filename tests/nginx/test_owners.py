@@ -20,7 +20,7 @@ from nginx.conftest import MEDIA
 from nginx.site import Site, cached_files, caches_of, flags_seen, only_file, reported, total, workers_of
 from public.test_sessions import HLS
 from tracing.conftest import collector  # noqa: F401
-from wait import until
+from wait import PATIENCE_S, until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
 
@@ -201,3 +201,16 @@ async def test_a_disk_tier_that_cannot_be_used_stops_the_start(site, tmp_path):
     )
     _, errors = await process.communicate()
     assert (process.returncode, b"disk cannot be used" in errors, b"Traceback" in errors) == (2, True, False)
+
+
+async def test_a_node_that_stops_ends_its_transfers_and_refuses_new_ones(site, running, origin, monkeypatch):
+    monkeypatch.setattr("edge.app.CLOSE_S", PATIENCE_S)
+    workers, release = workers_of(await site.start_node(running)), origin.hold(SEGMENT, b"media", MEDIA)
+    waiting = asyncio.create_task(site.get(SEGMENT))
+    await origin.arrivals(SEGMENT)
+    stopping = asyncio.create_task(running.stop("pune"))
+    await until(lambda: all(one._server._is_closing for one in workers))
+    assert [(await site.get(path)).status for path in SEGMENTS] == [503] * WORKERS
+    release.set()
+    assert (await waiting).body == b"media"
+    await stopping

@@ -105,6 +105,7 @@ class WorkerServer:
         )
         self._counts = Counter[tuple[str, str]]()  # as in a report
         self._connections: dict[asyncio.StreamWriter, bool] = {}  # whether each has a request
+        self._is_closing = False
 
     def update(self, state: State) -> None:
         """Use a new state of the main process."""
@@ -132,16 +133,14 @@ class WorkerServer:
         """Answer the requests of a connection. nginx has the timeouts, and closes it."""
         connections, is_open = self._connections, True
         try:
-            while is_open:
+            while is_open and not self._is_closing:
                 connections[writer] = False
                 head = await reader.readuntil(HEAD_END)
                 connections[writer] = True
                 await self._main.catch_up()
                 if head.startswith(playlists.METHOD):
                     await self._playlists.receive(await reader.readexactly(int(head.split()[1])))
-                    is_open = await self._send(
-                        _answer_of(Reply(head_of(204, ()), b"", Sharing())), None, writer
-                    )
+                    is_open = await _write(writer, head_of(204, ()))
                 else:
                     is_open = await self._send(*await self._answer(head), writer)
         except (OSError, EOFError, asyncio.LimitOverrunError, asyncio.CancelledError) as error:
@@ -153,8 +152,8 @@ class WorkerServer:
             writer.close()
 
     async def close(self, within_s: float) -> None:
-        """Let responses end for some time, and close all connections."""
-        end = time.monotonic() + within_s
+        """Let responses end for some time, and close all connections. New requests fail at once."""
+        self._is_closing, end = True, time.monotonic() + within_s
         while self._connections and time.monotonic() < end:
             for writer in [one for one, is_busy in self._connections.items() if not is_busy]:
                 writer.close()

@@ -108,7 +108,7 @@ class Worker:
             sampler,
             self._request_log,
         )
-        self._has_revocations, self._is_finishing = asyncio.Event(), asyncio.Event()
+        self._has_revocations = asyncio.Event()
         self._server = WorkerServer(
             setup, self._part, self._main,
             responder=self._responder, counter=self._counter, locator=self._locator, observer=self._observer,
@@ -149,8 +149,7 @@ class Worker:
         with closing(
             await asyncio.start_unix_server(serve, sock=listener, limit=HEAD_MAX_BYTES, backlog=BACKLOG)
         ):
-            await self._is_finishing.wait()
-        await asyncio.Event().wait()
+            await asyncio.Event().wait()
 
     def _close_logs(self) -> None:
         if self._request_log:
@@ -170,7 +169,6 @@ class Worker:
             case Prewarm(target, only_from):
                 return await self._responder.prewarm(target, only_from)
             case Finish(within_s):
-                self._is_finishing.set()
                 await self._server.close(within_s)
         return None
 
