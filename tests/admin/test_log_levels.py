@@ -73,8 +73,8 @@ async def test_stopping_node_restores_levels(post, running):
 
 async def test_released_logger_names_still_work(post):
     status = await post(level="debug", logger="edge.shell.public")
-    assert [one["logger"] for one in status["changed"]] == ["edge.public.server"]
-    assert logging.getLogger("edge.public.server").level == logging.DEBUG
+    assert [one["logger"] for one in status["changed"]] == ["edge.public.objects"]
+    assert logging.getLogger("edge.public.objects").level == logging.DEBUG
     assert (await post(level=None, logger="edge.shell.public"))["changed"] == []
 
 

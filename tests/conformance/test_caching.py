@@ -8,6 +8,7 @@ from email.utils import formatdate
 import pytest
 
 from cache.fake_origin import SEGMENT
+from nginx.site import reported
 from wait import PATIENCE_S
 
 FILM = "/films/one.mp4"
@@ -45,7 +46,7 @@ async def test_expired_object_is_revalidated(subject, origin):
             assert (await subject.get(FILM)).body == DATA
             await asyncio.sleep(0.05)
     assert origin.seen[-1].headers["If-None-Match"] == '"1"'
-    assert subject.node.cache.counters.revalidated == 1
+    assert (await reported(subject.node)).cache.counters.revalidated == 1
 
 
 async def test_all_accept_encodings_share_one_object(subject, origin):

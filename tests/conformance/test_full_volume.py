@@ -84,7 +84,7 @@ async def test_more_objects_than_fit_on_the_volume(subject, origin, speed_limit)
         await request_all(subject, paths[first : first + VIEWERS])
         was_full = was_full or subject.disk_full
     await until(lambda: was_full or subject.disk_full)
-    assert subject.not_stored > 0
+    await until(lambda: subject.not_stored > 0)
     # These requests may be over before the free space is divided among the workers again.
     assert subject.stored > VOLUME_MIB * (1 << 20) // BODY_BYTES // 2 // len(caches_of(subject.node))
     assert not subject.node._not_ready()  # it still accepts viewers
@@ -114,7 +114,7 @@ async def test_volume_that_is_filled_by_another_process(subject, origin, volume,
         await until(lambda: subject.disk_full)
     await request_all(subject, films(100, 200))
     await until(lambda: subject.disk_full)
-    assert subject.not_stored > 0
+    await until(lambda: subject.not_stored > 0)
     assert all(cache.startswith("hit") for cache in await request_all(subject, held[-10:]))
 
     ballast.unlink()

@@ -8,6 +8,7 @@ from aiohttp import web
 
 from cache.fake_origin import ENDED_PLAYLIST, MEDIA_PLAYLIST, PLAYLIST, SEGMENT, PretendOrigin
 from edge.config.cache import DEFAULT_ORIGIN
+from nginx.site import reported
 from wait import until
 
 KEPT = {"Cache-Control": "max-age=60"}
@@ -136,7 +137,7 @@ async def test_the_503_of_a_blocking_reload_is_no_fault_of_the_origin(subject, o
     origin.serve(PLAYLIST, status=503)
     for number in range(10):
         assert (await subject.get(f"{PLAYLIST}?_HLS_msn={number}")).status == 503
-    [state] = subject.node.cache.origins.pools[""].states
+    [state] = (await reported(subject.node)).cache.origins.pools[""].states
     assert (origin.counts[PLAYLIST], state.failures_by_reason) == (10, {})
     assert subject.node.cache.services.others.origin_errors == 0
 

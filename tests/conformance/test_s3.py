@@ -8,7 +8,7 @@ import pytest
 from conformance.conftest import BACKENDS, started
 from http_client import Viewer, fetch
 from needs import needs
-from nginx.site import Site
+from nginx.site import Site, reported
 from seaweedfs import KEY_ID, SECRET, run_s3
 from wait import until
 
@@ -57,7 +57,7 @@ async def test_viewers_get_the_objects_of_the_folder_and_nothing_else(s3, backen
             assert (answer.status, answer.body) == (404, b"Not Found\n"), path
         part = await subject.get("/film.mp4", Range="bytes=5000000-5000099")
         assert (part.status, part.body) == (206, FILM[5_000_000:5_000_100])
-        assert subject.node.cache.counters.filled_bytes < len(FILM) / 2
+        assert (await reported(subject.node)).cache.counters.filled_bytes < len(FILM) / 2
         assert (await subject.get("/film.mp4")).body == FILM
 
 

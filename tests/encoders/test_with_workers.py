@@ -34,6 +34,7 @@ async def test_new_workers_know_where_a_stream_has_moved(start_zones, packagers,
     await asyncio.sleep(5)
     primary.encoders["hls"].restart()
     await until(lambda: all(one.sources[-1] == "b" for one in viewers), within_s=10)
+    await until(lambda: test_moves.announced(node), within_s=10)  # until then the backup only stands in
     seen = [len(one.sources) for one in viewers]
     for channel in node.backend.workers._channels.values():
         channel.close()

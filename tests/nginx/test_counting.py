@@ -191,7 +191,7 @@ async def test_fill_of_another_node_goes_through_nginx_and_is_not_a_viewer(site,
     await until(lambda: len(other.gossip.view().alive) == len(owner.gossip.view().alive) == 2)
     async with http.get(other.member.public + SEGMENT) as answer:
         assert await answer.read() == b"media"
-    assert other.cache.counters.peer_fills == 1
+    assert (await reported(other)).cache.counters.peer_fills == 1
     assert (await reported(owner)).cache.counters.peer_requests == 1
     assert origin.counts[SEGMENT] == 1
     assert owner.traffic.requests_total == 0

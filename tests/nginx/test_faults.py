@@ -123,6 +123,7 @@ async def test_lost_lines_are_counted_if_the_volume_cannot_reserve_space(
     monkeypatch.setattr(access_log, "_reserve", lambda _: False)
     site = Site(volume / "shared", origin.url, http)
     async with started(site, running) as node:
+        await until(lambda: backend(node).totals._unlogged)  # the request by which `site` has found nginx
         fill_up(volume)
         await until(
             lambda: backend(node).workers.reports[0].is_log_full and workers_know_of_full_volume(node)

@@ -69,7 +69,7 @@ async def test_media_playlists_are_the_same_for_all_and_need_no_python(site, sig
 
 async def test_it_is_not_in_the_debug_log(site, signer, caplog):
     playlist = await exchanged(site, signer.token())
-    with caplog.at_level("DEBUG", "edge.public.server"):
+    with caplog.at_level("DEBUG", "edge.public.objects"):
         await site.get(playlist, **BROWSER)
     assert "GET /live/v240/playlist.m3u8: 200" in caplog.messages
 

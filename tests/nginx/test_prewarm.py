@@ -12,7 +12,7 @@ async def test_announced_object_is_in_nginx_before_the_first_viewer(site, runnin
     node = await site.start_node(running)
     node.prewarm.announcements.announce({"path": PLAYLIST})
     await until(lambda: total(node, "nginx_warmed") == 1)
-    assert node.prewarm.counters.fetched == 2
+    await until(lambda: node.prewarm.counters.fetched == 2)
     answer = await site.get(SEGMENT)
     assert (answer.body, answer.headers["Cache-Status"].partition(";")[2].strip()[:3]) == (b"media", "hit")
     assert origin.counts[SEGMENT] == 1

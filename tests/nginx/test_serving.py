@@ -33,11 +33,11 @@ async def test_hits_do_not_reach_the_node(site, running, origin):
     first = await site.get(SEGMENT)
     assert (first.status, first.body) == (200, b"media")
     assert first.cache.startswith("fwd=uri-miss")
-    forwarded = node.cache.counters.requests
+    forwarded = (await reported(node)).cache.counters.requests
     for _ in range(20):
         again = await site.get(SEGMENT + "?CMCD=br%3D800&_HLS_pathway=x&edge-shard=3")
         assert (again.body, again.cache) == (b"media", "hit")
-    assert node.cache.counters.requests == forwarded
+    assert (await reported(node)).cache.counters.requests == forwarded
     assert origin.counts[SEGMENT] == 1
 
 
@@ -53,9 +53,9 @@ async def test_nginx_reads_a_playlist_that_another_worker_has_just_replaced(site
     await until(file.exists)
     expires = struct.pack("=q", int(time.time()) + 60)
     file.write_bytes(first[:8] + expires + first[16:])
-    forwarded = node.cache.counters.requests
+    forwarded = (await reported(node)).cache.counters.requests
     assert (await site.get(PLAYLIST)).cache == "hit"
-    assert node.cache.counters.requests == forwarded
+    assert (await reported(node)).cache.counters.requests == forwarded
 
 
 async def test_internal_headers_are_not_sent_to_viewers(site, running):
@@ -98,7 +98,7 @@ async def test_playlist_is_stored_for_a_second_and_multivariant_playlist_not_at_
     since = time.time()
     misses = [(await site.get(PLAYLIST)).cache != "hit" for _ in range(10)]
     assert sum(misses) <= seconds_touched(since)
-    first, began = node.cache.counters.requests, time.monotonic()
+    first, began = (await reported(node)).cache.counters.requests, time.monotonic()
     async with asyncio.timeout(PATIENCE_S):
         while node.cache.counters.requests == first:
             await site.get(PLAYLIST)
