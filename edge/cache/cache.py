@@ -4,7 +4,7 @@ import asyncio
 import math
 import time
 from collections.abc import Callable, Container
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 
 from msgspec.structs import replace
 
@@ -34,7 +34,6 @@ from edge.http.response import Completeness, Response, StoredResponse, failure_r
 from edge.http.variants import fits, variant_key
 
 LOOP_MAX_BYTES = 1024  # of a CDN-Loop field; a longer one has passed far too many caches
-_UNLIMITED = nullcontext()
 _EARLY = Completeness.EARLY
 _ROUNDING_S = 0.001  # of times that were on disk
 _PIECEWISE_BYTES = 1024 * 1024  # larger media is sent in pieces
@@ -134,7 +133,7 @@ class EdgeCache(NodeCache):
         # The fill continues after this time, and later requests get its response.
         patience_s = policy.patience_s if stored and is_usable_on_error(stored, policy, now) else None
         try:
-            async with _UNLIMITED if patience_s is None else asyncio.timeout(patience_s):
+            async with asyncio.timeout(patience_s):
                 outcome = await self.fills.outcome(fetch, stored)
         except TimeoutError:
             return await self._on_failure(request, key, Failure.SLOW, status, now)
