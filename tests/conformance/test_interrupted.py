@@ -2,6 +2,7 @@
 
 import gc
 import tracemalloc
+from contextlib import suppress
 
 import pytest
 
@@ -36,4 +37,8 @@ async def test_bodies_are_freed_if_one_side_breaks_off(subject, origin, allocate
             tap.cut()
         await until(lambda: not fills_of(caches_of(subject.node)))
         await viewer.leave()
-    await until(lambda: allocated() < TRANSFERS * len(BODY) // 2, within_s=10)
+    bytes_max = TRANSFERS * len(BODY) // 2
+    with suppress(TimeoutError):  # the last connections are still being closed
+        await until(lambda: allocated() < bytes_max)
+    assert allocated() < bytes_max
+    assert origin.counts.total() == TRANSFERS
