@@ -139,8 +139,7 @@ def is_slice(text: str) -> bool:
     return _SLICE_MARK in text
 
 
-@lru_cache(maxsize=1024)  # this runs for every line of nginx's log
-@lru_cache(maxsize=1024)  # a miss asks several times
+@lru_cache(maxsize=1024)  # this runs for every line of nginx's log, and several times for a miss
 def kind_of(path: str) -> Kind:
     """The kind of an object, by its name. Some packagers call a playlist just `.m3u8`."""
     stem, dot, suffix = path_of(path).rpartition("/")[2].lower().rpartition(".")

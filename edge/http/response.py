@@ -107,6 +107,7 @@ class Reuse(Struct, kw_only=True):
     retry_after_s: int = 0  # of a refusal; each of the others gets its own time, from this to twice as much
     counters: tuple[Callable[[int], None], ...] = ()  # to be called with the number of the others
     number: int = 0  # stands for the counters in other processes
+    edits: tuple[str, ...] = ()  # the others count for these in `Editor.counts`
 
 
 class Pace(Struct, frozen=True, gc=False):

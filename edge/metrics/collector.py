@@ -116,11 +116,11 @@ class NodeCollector(Collector):
         yield from cache.prewarm_metrics(sources.prewarm)
         yield from cdn_metrics(serving.cdns, sources.cdn_purges)
         yield from viewers.routing_metrics(serving.traffic, serving.routes, serving.shared_viewers.share)
-        yield from viewers.admission_metrics(serving.sessions)
+        yield from viewers.admission_metrics(serving.sessions, serving.editor)
         yield from viewers.quality_metrics(serving.audience)
         yield from viewers.connection_metrics(sources.viewer_connections)
         yield from viewers.tls_metrics(sources.tls)
-        yield from viewers.steering_metrics(serving.steering)
+        yield from viewers.steering_metrics(serving.steering, serving.editor)
         if sources.name_server:
             yield from dns_metrics(sources.name_server, sources.zones.choice())
         if serving.signing:

@@ -11,9 +11,10 @@ from edge.net.tls import PublicTls
 from edge.node.member_queries import MemberQueries
 from edge.public.audience import Audience
 from edge.public.connections import ViewerConnections
+from edge.public.editor import CAPPED, Editor
 from edge.public.redirects import Routes
 from edge.public.sessions import Sessions
-from edge.public.steering import SteeringApi
+from edge.public.steering import FORMATS, SteeringApi
 from edge.state.revocations import Revocations
 from edge.state.traffic import Traffic
 
@@ -66,7 +67,7 @@ def connection_metrics(viewers: ViewerConnections) -> Iterator[Metric]:
     )
 
 
-def steering_metrics(steering: SteeringApi) -> Iterator[Metric]:
+def steering_metrics(steering: SteeringApi, editor: Editor) -> Iterator[Metric]:
     """Content steering."""
     shards = steering.shards
     yield counter(
@@ -78,7 +79,7 @@ def steering_metrics(steering: SteeringApi) -> Iterator[Metric]:
     yield counter(
         "edge_steering_playlists",
         "Multivariant playlists and MPDs to which content steering was added.",
-        steering.playlists,
+        {name: editor.counts[name] for name in FORMATS},
         "format",
     )
     yield counter("edge_steering_refused", "Refused steering requests.", steering.refused, "reason")
@@ -89,7 +90,7 @@ def steering_metrics(steering: SteeringApi) -> Iterator[Metric]:
     yield gauge("edge_steering_shards", "Viewer shards with a pathway order.", len(shards))
 
 
-def admission_metrics(sessions: Sessions) -> Iterator[Metric]:
+def admission_metrics(sessions: Sessions, editor: Editor) -> Iterator[Metric]:
     """New sessions, and the viewers that this node can serve."""
     safe = sessions.audience.safe_load
     yield counter(
@@ -102,7 +103,7 @@ def admission_metrics(sessions: Sessions) -> Iterator[Metric]:
     yield counter(
         "edge_multivariant_filtered",
         "Multivariant playlists served without the bitrates above the cap.",
-        sessions.caps.filtered,
+        editor.counts[CAPPED],
     )
     yield gauge(
         "edge_safe_load_viewers",

@@ -4,6 +4,7 @@ import asyncio
 import logging
 import os
 import time
+from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import replace
 from functools import partial
@@ -61,12 +62,12 @@ from edge.nginx.workers.messages import (
 )
 from edge.nginx.workers.totals import Totals
 from edge.nginx.write_limit import WriteLimiter
-from edge.public import objects
 from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
 from edge.public.front import Forwarding, Send
 from edge.public.geo import Locator
 from edge.public.node_urls import NodeUrls
+from edge.public.session_start import Admit
 from edge.state.revocations import Revocations
 from edge.state.token_use import Addresses
 from edge.state.traffic import Traffic
@@ -90,7 +91,8 @@ class NginxBackend:
         *,
         cache: WorkerCaches,
         guide: Guide,
-        begin_session: objects.BeginSession,
+        admit: Admit,
+        edits: Counter[str],  # gets the workers' `Editor.counts`
         observer: Observer,
         traffic: Traffic,
         audience: Audience,
@@ -114,7 +116,7 @@ class NginxBackend:
         )
         self.user_agent = setup.own_user_agent
         self._scanner = Scanner(self._nginx)
-        grants = Grants(cache)
+        grants = Grants(cache, edits)
         self.totals = Totals(
             cache, traffic, audience, grants, authorizer, log_lines=log_lines, observer=observer
         )
@@ -139,7 +141,7 @@ class NginxBackend:
         self.route_cache = RouteCache(self._nginx, self._purger.start)
         self._responder = MainResponder(
             workers=self.workers, clients=Clients(node_config), grants=grants, nginx=self._nginx,
-            routes=self.route_cache, authorizer=authorizer, begin=begin_session,
+            routes=self.route_cache, admit=admit,
         )  # fmt: skip
         self._was_volume_full = False
         self._knew_services = False  # whether nginx has had the current services since this process started
@@ -386,8 +388,8 @@ class NginxBackend:
         """See `Coordinator`."""
         self.workers.read_writes()
         match call:
-            case BeginSession(request, response):
-                result = await self._responder.begin_session(request, response)
+            case BeginSession(request, start):
+                result = await self._responder.begin_session(request, start)
                 if self._guide.has_new_ladders:
                     self.end_reuse()
                 return result

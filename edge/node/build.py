@@ -132,6 +132,7 @@ class Serving:
         )
         audience = self.audience = Audience(config, quality)
         self.caps = CapEnforcer(config.node.name, audience)
+        self.steering = SteeringApi(view, config.steering, locator, self.routes.shards, rng, cdns=cdns)
         self.sessions = Sessions(
             config.admission,
             rng,
@@ -141,9 +142,9 @@ class Serving:
             routes=self.routes,
             live=live,
             cdns=cdns,
+            steering=self.steering,
         )
-        self.steering = SteeringApi(view, config.steering, locator, self.routes.shards, rng, cdns=cdns)
-        self._editor = Editor(self.caps, self.steering, gossip.member, node_urls)
+        self.editor = Editor(gossip.member, node_urls)
         self.backend, self.front = self._create_backend()
         self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, audience, self.front)
         self.load_shedder = LoadShedder(
@@ -183,7 +184,7 @@ class Serving:
             load_shedder=self.load_shedder,
             caps=self.caps,
             sessions=self.sessions,
-            editor=self._editor,
+            editor=self.editor,
             steering=self.steering,
             echo=EchoApi(
                 self._node.gossip.member,
@@ -321,7 +322,8 @@ class Serving:
             self._node.config,
             cache=self.cache,
             guide=guide,
-            begin_session=partial(self.sessions.begin, self._editor),
+            admit=self.sessions.admit,
+            edits=self.editor.counts,
             observer=self._node.observer,
             traffic=self.traffic,
             audience=self.audience,

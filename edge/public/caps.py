@@ -15,7 +15,6 @@ from dataclasses import dataclass
 from edge.http.keys import Kind, without_directives
 from edge.http.request import Client, Request
 from edge.http.response import Response, Reuse, StoredResponse, count, text_response
-from edge.playlists.multivariant import allowed_uris, parse_variants, remove_variants
 from edge.playlists.parse import PLAYLISTS
 from edge.public.audience import Audience
 from edge.public.ladders import VariantIndex
@@ -56,7 +55,6 @@ class CapEnforcer:
         self._pacer = Pacer(self.ladders)
         self._release_until = -math.inf  # monotonic
         self.refused = 0  # requests for media playlists
-        self.filtered = 0  # multivariant playlists served without some bitrates
 
     def is_withheld(self, request: Request) -> bool:
         """Whether a request is for the media playlist of a rendition that is withdrawn, or of a higher one."""
@@ -77,18 +75,9 @@ class CapEnforcer:
         count(response, self._count_refused)
         return response
 
-    def without_capped(self, request: Request, response: Response) -> bytes:
-        """A multivariant playlist without the renditions that new sessions are not to know; else the body itself."""
-        body = response.body
-        assert isinstance(body, bytes)
-        if (cap_kbps := self._below_withdrawn(request, self.audience.listed_kbps(request))) is None:
-            return body
-        text = body.decode(errors="surrogateescape")
-        shortened = remove_variants(text, allowed_uris(parse_variants(text), cap_kbps))
-        if shortened == text:
-            return body
-        count(response, self._count_filtered)
-        return shortened.encode(errors="surrogateescape")
+    def listed_kbps(self, request: Request) -> int | None:
+        """The highest bitrate in the multivariant playlist of a new session; None if it lists all."""
+        return self._below_withdrawn(request, self.audience.listed_kbps(request))
 
     def apply(self, request: Request, response: Response) -> None:
         """Tell the player its cap, or that it has ended, and pace a segment. This runs for every hit."""
@@ -129,6 +118,3 @@ class CapEnforcer:
 
     def _count_refused(self, number: int) -> None:
         self.refused += number
-
-    def _count_filtered(self, number: int) -> None:
-        self.filtered += number

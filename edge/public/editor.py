@@ -1,23 +1,27 @@
 """The phase `edit`: adapts a whole playlist, or the Location of a redirect, to its viewer."""
 
 import re
+from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING
 
-from edge.http.keys import Kind
+from edge.http.keys import Kind, without_directives
 from edge.http.marks import route_of
 from edge.http.request import Request
-from edge.http.response import NO_STORE, Response
+from edge.http.response import NO_STORE, Response, Vary
 from edge.model import Member
 from edge.playlists import variables
+from edge.playlists.multivariant import allowed_uris, parse_variants, remove_variants
 from edge.playlists.parse import HLS, Format
-from edge.playlists.steered_mpd import with_base_and_location
+from edge.playlists.steered_hls import add_hls_steering
+from edge.playlists.steered_mpd import add_mpd_steering, with_base_and_location
 from edge.playlists.uris import Hosts, follows_its_base, has_absolute_uris, map_mpd_bases, map_uris
-from edge.public.caps import CapEnforcer
+from edge.public.ladders import read_ladder
 from edge.public.links import MarkedLinks, add_token, with_field, with_query_token
 from edge.public.node_urls import NodeUrls, split_url
+from edge.public.session_start import BEGIN_SESSIONS, Admission, SessionStart, SteeringPlan
 from edge.public.shards import QUERY, is_reload
-from edge.public.steering import SteeringApi
+from edge.public.steering import STEERING_HEADER
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.public.signing.accepted import AcceptedToken
@@ -25,64 +29,64 @@ if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs n
 EDITED_MAX_BYTES = 4 * 1024 * 1024  # a longer playlist stays as it is: it would block the event loop
 _OF_ORIGINAL = ("ETag", "Last-Modified", "Accept-Ranges")  # fields that do not fit a changed playlist
 _LEAVES_FOLDER = re.compile(r"^/|^https?:|\.\.")
-BEGIN_SESSIONS = (Format.MULTIVARIANT, Format.MPD)
+CAPPED = "capped"
 
 
 class Editor:
     """Removes capped bitrates, and adds steering, the viewer's node and token, and the path prefix of a proxy.
 
     Args:
-        caps: knows the bitrate caps.
-        steering: knows the order of nodes; None in a process that begins no sessions.
         member: this node.
         node_urls: of all nodes.
     """
 
     def __init__(
         self,
-        caps: CapEnforcer,
-        steering: SteeringApi | None,
         member: Member,
         node_urls: NodeUrls,
     ) -> None:
-        self._caps = caps
-        self._steering = steering
+        self.counts = Counter[str]()  # of playlists: `CAPPED`, and the formats of those with steering
         self._node_urls = node_urls
         # Behind a proxy that removes a prefix, an absolute path leads here only with that prefix, and at its host.
         self._root = member.viewer_url.encode() if split_url(member.viewer_url)[1] else b""
         self._has_zone_address = member.zone_url != ""
 
-    def can_mark(self, request: Request, response: Response) -> bool:
-        """Whether the playlist that begins a session can lead its player to paths with marks."""
-        stored = response.stored
-        if stored is None or stored.format not in BEGIN_SESSIONS or not _is_editable(response):
-            return False
-        if not (self._node_urls.all_know_marks and _has_normal_path(request)):
-            return False
-        assert isinstance(response.body, bytes)
-        return stored.format is not Format.MPD or (
-            request.key.kind is Kind.PLAYLIST
-            and follows_its_base(response.body, self._own_hosts(request))
-            and with_base_and_location(response.body, "") is not None
+    def session_start(self, request: Request, response: Response) -> SessionStart | None:
+        """What `Sessions.admit` needs to know of a response; None if it begins no session."""
+        stored, body = response.stored, response.body
+        if stored is None or (form := stored.format) not in BEGIN_SESSIONS or response.status != 200:
+            return None
+        assert form
+        ladder = None
+        if form is Format.MULTIVARIANT and isinstance(body, bytes):
+            ladder = read_ladder(without_directives(request.key.target), body)
+        needs_node = request.is_routed and not (request.marks and request.marks.node)
+        return SessionStart(
+            form,
+            ladder,
+            is_markable=needs_node and self._can_mark(request, response),
+            is_steerable=_is_editable(response) and not self._route_of(request, form),
         )
 
-    def edit(self, request: Request, response: Response, token: "AcceptedToken | None", node: str) -> None:
+    def edit(
+        self, request: Request, response: Response, token: "AcceptedToken | None", admission: Admission
+    ) -> None:
         """Change a response of the cache in place.
 
         Args:
             request: the viewer's.
             response: for it.
             token: that of the request, if its path needs one.
-            node: that the viewer is to stay with; empty unless `can_mark`.
+            admission: empty unless the response begins a session.
         """
-        stored, original = response.stored, response.body
+        stored, original, node = response.stored, response.body, admission.node
         if stored and "Location" in response.headers:
             self._edit_location(request, response, token)
         if stored is None or not (form := stored.format) or not _is_editable(response):
             return
         assert isinstance(original, bytes)
         folder = self._token_folder(request, response, token)
-        body = self._caps.without_capped(request, response) if form is Format.MULTIVARIANT else original
+        body = self._without_capped(response, original, admission.listed_kbps)
         is_capped = body is not original
         if token and form in HLS and b"#EXT-X-DEFINE:" in body and token.for_segments(request):
             body = self._without_variables(request, body, form, has_path_token=bool(folder))
@@ -92,7 +96,7 @@ class Editor:
         # Below the BaseURLs of several nodes, no one prefix would be right.
         if form is Format.MPD and not route:
             body = self._rooted(body, form)
-        steered = body if route or not self._steering else self._steering.add(request, form, body, response)
+        steered = self._with_steering(response, body, form, admission.steering)
         is_steered = steered is not body
         if is_capped or node or is_steered or leaves_route:
             response.headers |= NO_STORE
@@ -117,6 +121,54 @@ class Editor:
             for name in _OF_ORIGINAL:
                 response.headers.pop(name, None)
 
+    def _can_mark(self, request: Request, response: Response) -> bool:
+        """Whether the playlist that begins a session can lead its player to paths with marks."""
+        stored = response.stored
+        if stored is None or stored.format not in BEGIN_SESSIONS or not _is_editable(response):
+            return False
+        if not (self._node_urls.all_know_marks and _has_normal_path(request)):
+            return False
+        assert isinstance(response.body, bytes)
+        return stored.format is not Format.MPD or (
+            request.key.kind is Kind.PLAYLIST
+            and follows_its_base(response.body, self._own_hosts(request))
+            and with_base_and_location(response.body, "") is not None
+        )
+
+    def _without_capped(self, response: Response, body: bytes, cap_kbps: int | None) -> bytes:
+        """A multivariant playlist without the renditions above a cap; `body` itself if it has none."""
+        if cap_kbps is None:
+            return body
+        text = body.decode(errors="surrogateescape")
+        shortened = remove_variants(text, allowed_uris(parse_variants(text), cap_kbps))
+        if shortened == text:
+            return body
+        self._count(response, CAPPED)
+        return shortened.encode(errors="surrogateescape")
+
+    def _with_steering(
+        self, response: Response, body: bytes, form: Format, plan: SteeringPlan | None
+    ) -> bytes:
+        """A multivariant playlist or an MPD with content steering; `body` itself if it gets none."""
+        if plan is None:
+            return body
+        if form is Format.MPD:
+            steered = add_mpd_steering(body, plan.path, plan.info, plan.reload_uris)
+        else:
+            steered = add_hls_steering(body, plan.path, plan.info)
+        if steered is None:
+            return body
+        self._count(response, "dash" if form is Format.MPD else "hls")
+        if response.reuse:
+            response.reuse.vary |= Vary.SHARD
+        response.headers[STEERING_HEADER] = plan.reason
+        return steered
+
+    def _count(self, response: Response, name: str) -> None:
+        self.counts[name] += 1
+        if response.reuse:
+            response.reuse.edits += (name,)
+
     def _without_variables(
         self, request: Request, body: bytes, form: Format, *, has_path_token: bool
     ) -> bytes:
@@ -139,7 +191,7 @@ class Editor:
             follows = form is not Format.MPD or follows_its_base(response.body, self._own_hosts(request))
             return request.marks.folder if follows else ""
         # Only nginx gains by the exchange: this process checks a known token as fast as a seal.
-        return token.folder_for_path(request) if request.relay and self.can_mark(request, response) else ""
+        return token.folder_for_path(request) if request.relay and self._can_mark(request, response) else ""
 
     def _route_of(self, request: Request, form: Format) -> str:
         """What the paths in a document are to begin with. A session at a zone address is routed only once."""

@@ -2,6 +2,7 @@
 
 from collections import OrderedDict
 from collections.abc import Collection, Container
+from functools import lru_cache
 from typing import NamedTuple
 
 from edge.http.keys import linked_target
@@ -36,27 +37,21 @@ class VariantIndex:
     """
 
     def __init__(self) -> None:
-        self._playlists = OrderedDict[str, tuple[bytes, Ladder]]()  # by target, with their bodies
+        self.playlists = OrderedDict[str, Ladder]()  # by target
         self._ladders = dict[str, dict[Ladder, int]]()  # by media playlist; how many playlists have each
 
-    @property
-    def bodies(self) -> dict[str, bytes]:
-        """The playlists that it has learned from, by target."""
-        return {path: body for path, (body, _) in self._playlists.items()}
-
-    def learn(self, path: str, body: bytes) -> None:
+    def learn(self, path: str, ladder: Ladder) -> None:
         """Note the variants of a multivariant playlist. An unchanged one costs a comparison."""
-        if (known := self._playlists.get(path)) and known[0] == body:
-            self._playlists.move_to_end(path)
+        if self.playlists.get(path) == ladder:
+            self.playlists.move_to_end(path)
             return
         self._forget(path)
-        ladder = _read_ladder(path, body.decode(errors="replace"))
-        self._playlists[path] = (body, ladder)
+        self.playlists[path] = ladder
         for target in ladder.targets:
             counts = self._ladders.setdefault(target, {})
             counts[ladder] = counts.get(ladder, 0) + 1
-        if len(self._playlists) > PLAYLISTS_MAX:
-            self._forget(next(iter(self._playlists)))
+        if len(self.playlists) > PLAYLISTS_MAX:
+            self._forget(next(iter(self.playlists)))
 
     def has_lower(self, target: str) -> bool:
         """Whether a media playlist is a known variant whose players have a lower video rendition to go to."""
@@ -74,8 +69,8 @@ class VariantIndex:
 
     def limit_kbps(self, target: str, withdrawn: Container[str]) -> int | None:
         """The bitrate just below the withdrawn variants of the stream that a playlist of any kind belongs to."""
-        known = self._playlists.get(target)
-        ladders: Collection[Ladder] = (known[1],) if known else self._ladders.get(target, ())
+        known = self.playlists.get(target)
+        ladders: Collection[Ladder] = (known,) if known else self._ladders.get(target, ())
         return min((kbps for one in ladders if (kbps := one.limit_kbps(withdrawn)) is not None), default=None)
 
     def choices_kbps(self, target: str) -> tuple[int, ...]:
@@ -87,17 +82,15 @@ class VariantIndex:
     def knows(self, path: str) -> bool:
         """Whether a target is a known multivariant playlist or a variant of one."""
         ladders = self._ladders.get(path, ())
-        return path in self._playlists or any(
-            one.uri == path for ladder in ladders for one in ladder.variants
-        )
+        return path in self.playlists or any(one.uri == path for ladder in ladders for one in ladder.variants)
 
     def first_variant(self, path: str) -> str:
         """The target of the first variant of a multivariant playlist; empty if it is not known."""
-        known = self._playlists.get(path)
-        return known[1].variants[0].uri if known and known[1].variants else ""
+        known = self.playlists.get(path)
+        return known.variants[0].uri if known and known.variants else ""
 
     def _forget(self, path: str) -> None:
-        _, ladder = self._playlists.pop(path, (b"", Ladder()))
+        ladder = self.playlists.pop(path, Ladder())
         for target in ladder.targets:
             counts = self._ladders[target]
             counts[ladder] -= 1
@@ -107,10 +100,13 @@ class VariantIndex:
                 del self._ladders[target]
 
     def __len__(self) -> int:
-        return len(self._playlists)
+        return len(self.playlists)
 
 
-def _read_ladder(path: str, text: str) -> Ladder:
+@lru_cache(maxsize=PLAYLISTS_MAX)
+def read_ladder(path: str, body: bytes) -> Ladder:
+    """The ladder of the multivariant playlist at a target."""
+    text = body.decode(errors="replace")
     playable = [one for one in parse_variants(text) if one.playable][:VARIANTS_MAX]
     variants = tuple(one._replace(uri=linked_target(path, one.uri)) for one in playable)
     others = [one.uri for one in parse_multivariant(text).streams if one.tag == RENDITION and one.uri]

@@ -1,7 +1,7 @@
 """The phases of a request from `lookup` to `deliver`. They run in the process that has the object."""
 
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -17,15 +17,14 @@ from edge.http.response import Response
 from edge.public.authorization import Authorizer
 from edge.public.caps import CapEnforcer
 from edge.public.compression import PlaylistCompressor
-from edge.public.editor import BEGIN_SESSIONS, Editor
+from edge.public.editor import Editor
 from edge.public.service_headers import make_private, set_cors, set_response_headers
+from edge.public.session_start import Admission, Admit
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.public.signing.accepted import AcceptedToken
 
 log = logging.getLogger(__name__)
-
-BeginSession = Callable[[Request, Response, "AcceptedToken | None"], Awaitable[Response]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,7 +35,7 @@ class ObjectPhases:
     authorizer: Authorizer | None
     caps: CapEnforcer | None
     editor: Editor | None
-    begin_session: BeginSession | None  # see `Sessions.begin`
+    admit: Admit | None
     observer: Observer
     accepted_encodings: Callable[[Request], str] = lambda request: request.headers.get("Accept-Encoding", "")
     compressor: PlaylistCompressor = field(default_factory=PlaylistCompressor)
@@ -51,15 +50,16 @@ class ObjectPhases:
             on_found(response)
         form = response.stored.format if response.stored else None
         # Phases `admit` and `edit`
-        if is_for_viewer and form in BEGIN_SESSIONS and self.begin_session:
-            response = await self.begin_session(request, response, token)
-            if response.stored is None:
+        if is_for_viewer and (form or "Location" in response.headers) and self.editor:
+            start = self.editor.session_start(request, response)
+            admission = await self.admit(request, start) if start and self.admit else Admission()
+            if isinstance(admission, Response):
                 self.count(request, 0)
-                response.holder = token.grant.holder if token else None
-                set_cors(request, response)
-                return response
-        elif is_for_viewer and (form or "Location" in response.headers) and self.editor:
-            self.editor.edit(request, response, token, "")
+                admission.holder = token.grant.holder if token else None
+                set_cors(request, admission)
+                return admission
+            response.reuse = admission.reuse
+            self.editor.edit(request, response, token, admission)
         # Phase `deliver`
         is_final = not (response.has_token and request.relay)  # else a worker has to replace the placeholder
         if is_final:

@@ -258,13 +258,12 @@ class PublicServer:
 
 
 def _object_phases(cache: EdgeCache, features: PublicFeatures) -> ObjectPhases:
-    sessions, editor = features.sessions, features.editor
     return ObjectPhases(
         cache=cache,
         authorizer=features.authorizer,
         caps=features.caps,
-        editor=editor,
-        begin_session=partial(sessions.begin, editor) if sessions and editor else None,
+        editor=features.editor,
+        admit=features.sessions.admit if features.sessions else None,
         observer=features.observer,
     )
 

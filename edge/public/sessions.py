@@ -10,7 +10,7 @@ import random
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from edge.cache.live import Content, LiveStreams
 from edge.config import AdmissionConfig
@@ -34,23 +34,19 @@ from edge.http.keys import without_directives
 from edge.http.request import Request
 from edge.http.response import Response, Reuse, add_to, count, text_response
 from edge.net.text import printable
-from edge.playlists.parse import Format
 from edge.public.audience import Audience
 from edge.public.caps import CapEnforcer
 from edge.public.cdns import CdnAnswer, CdnRedirects
-from edge.public.editor import Editor
 from edge.public.redirects import FindCdn, Routes, mark_as_moved, place_in_query
+from edge.public.session_start import Admission, SessionStart
 from edge.public.shards import is_reload
+from edge.public.steering import SteeringApi
 from edge.state.traffic import Traffic
 from edge.state.view import ClusterView
-
-if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
-    from edge.public.signing.accepted import AcceptedToken
 
 _REFUSAL = "no node has capacity for another viewer; please try again later\n"
 _PRIORITIES = {Content.LIVE: Priority.LIVE, Content.DVR: Priority.DVR, Content.VOD: Priority.VOD}
 
-CanMark = Callable[[Request, Response], bool]  # see `Editor.can_mark`
 Room = TypeVar("Room")  # where a session can start
 
 
@@ -73,6 +69,7 @@ class Sessions:
         routes: Routes,
         live: LiveStreams,
         cdns: CdnRedirects,
+        steering: SteeringApi,
     ) -> None:
         self.audience = audience
         self.caps = caps
@@ -80,6 +77,7 @@ class Sessions:
         self._routes = routes
         self._live = live
         self._cdns = cdns
+        self._steering = steering
         self._config = config
         self._rng = rng
         # Routers among the nodes below a load limit; the key says whether this node is one of them, and the limit.
@@ -88,53 +86,21 @@ class Sessions:
         self.refused = {"full": 0}
         self.redirected = 0  # new sessions that this full node sent to another one
 
-    async def begin(
-        self, editor: Editor, request: Request, response: Response, token: "AcceptedToken | None"
-    ) -> Response:
-        """The phases `admit` and `edit` for a multivariant playlist or an MPD: that playlist, or a refusal."""
-        admitted = self.admit(request, response, editor.can_mark)
-        if isinstance(admitted, Response):
-            return admitted
-        editor.edit(request, response, token, admitted)
-        return response
+    async def admit(self, request: Request, start: SessionStart) -> Admission | Response:
+        """How a multivariant playlist or an MPD is to be edited, or a redirect or refusal in its place.
 
-    def admit(self, request: Request, response: Response, can_mark: CanMark) -> Response | str:
-        """A redirect or refusal if a response would start a session that this node does not admit.
-
-        That holds for conditional requests, too: the player has the playlist from an earlier session.
-
-        Returns:
-            Otherwise the node that a viewer at `/v1/route/<path>` is to stay with, or "".
+        Conditional requests need admission too: the player has the playlist from an earlier session.
         """
-        form = response.stored.format if response.stored and response.status == 200 else None
-        if form not in (Format.MULTIVARIANT, Format.MPD):
-            return ""
         target = without_directives(request.key.target)
-        if form is Format.MULTIVARIANT and isinstance(response.body, bytes):
-            self.ladders.learn(target, response.body)
-        if request.method != "GET":
-            return ""
-        is_watching = self.is_watching(request)
-        response.reuse = Reuse()
-        if request.is_routed:
-            return self._admit_routed(request, response, can_mark, is_watching=is_watching)
-        if is_watching:
-            if not request.relay:
-                self._traffic.add_viewer(request.viewer, request.address, time.monotonic())
-            return ""
-        find_cdn = partial(self._cdns.find, request=request)
-        found: Response | CdnAnswer | None = find_cdn(Need.SHARE)
-        if found is None and self._config.enabled:
-            session = Session(watching=False, priority=self._priority(target))
-            limit = load_limit(session.priority, self._config.safe_load, self.audience.policy.level)
-            found = self._find_room(
-                limit, partial(self._here_or_redirect, request, session, response), find_cdn
-            )
-        if isinstance(found, CdnAnswer):
-            return text_response(302, "", found.headers)
-        if self._cdns.have_share:
-            (found or response).reuse = None
-        return "" if found is None or found is response else found
+        if start.ladder:
+            self.ladders.learn(target, start.ladder)
+        found = self._admit(request, target, start.is_markable) if request.method == "GET" else Admission()
+        if isinstance(found, Admission):
+            if start.ladder:
+                found.listed_kbps = self.caps.listed_kbps(request)
+            if start.is_steerable and not found.node:
+                found.steering = self._steering.plan(request, start.format)
+        return found
 
     def is_watching(self, request: Request) -> bool:
         """Whether the viewer of a request has a session here, or has been admitted by another node."""
@@ -198,26 +164,46 @@ class Sessions:
         count(response, partial(add_to, self.refused, "full"))
         return response
 
+    def _admit(self, request: Request, target: str, is_markable: bool) -> Admission | Response:
+        is_watching, here = self.is_watching(request), Admission(Reuse())
+        if request.is_routed:
+            return self._admit_routed(request, is_markable=is_markable, is_watching=is_watching) or here
+        if is_watching:
+            if not request.relay:
+                self._traffic.add_viewer(request.viewer, request.address, time.monotonic())
+            return here
+        find_cdn = partial(self._cdns.find, request=request)
+        found: Admission | Response | CdnAnswer | None = find_cdn(Need.SHARE)
+        if found is None and self._config.enabled:
+            session = Session(watching=False, priority=self._priority(target))
+            limit = load_limit(session.priority, self._config.safe_load, self.audience.policy.level)
+            found = self._find_room(limit, partial(self._here_or_redirect, request, session), find_cdn)
+        if isinstance(found, CdnAnswer):
+            return text_response(302, "", found.headers)
+        found = found or here
+        if self._cdns.have_share:
+            found.reuse = None
+        return found
+
     def _admit_routed(
-        self, request: Request, response: Response, can_mark: CanMark, *, is_watching: bool
-    ) -> Response | str:
-        """`admit` at `/v1/route/<path>`. It is the load of the chosen node that counts, not that of this one."""
+        self, request: Request, *, is_markable: bool, is_watching: bool
+    ) -> Admission | Response | None:
+        """At `/v1/route/<path>`, the load of the chosen node counts. None if no node is chosen."""
         if request.marks and request.marks.node:
-            return ""
+            return None
         routes = self._routes
         if is_watching and routes.zone_url and place_in_query(request.query) == UNKNOWN_PLACE:
-            return ""
-        is_markable = can_mark(request, response)
+            return None
         if is_watching and not is_markable:
-            return ""
+            return None
         admit = None if is_watching else partial(self.place, is_proxied=request.is_proxied)
         found = routes.begin_session(request, admit)
         if not isinstance(found, RouteAnswer):
-            return found or ""
+            return found
         if redirect := routes.move_session(request, found, is_markable=is_markable):
             return redirect
-        response.reuse = routes.allow_reuse(found)
-        return found.node if is_markable and found.url != routes.zone_url else ""
+        node = found.node if is_markable and found.url != routes.zone_url else ""
+        return Admission(routes.allow_reuse(found), node)
 
     def _count_redirected(self, number: int) -> None:
         self.redirected += number
@@ -248,18 +234,16 @@ class Sessions:
         return next((name for name in usable if self._has_room(name, limit)), "")
 
     def _here_or_redirect(
-        self, request: Request, session: Session, response: Response, limit: float
-    ) -> Response | None:
-        """`response` if this node is below a load limit, and counts the viewer; else a redirect to one that is."""
+        self, request: Request, session: Session, limit: float
+    ) -> Admission | Response | None:
+        """Admit and count the viewer if this node is below a load limit; else redirect them to one that is."""
         now, capacity = time.monotonic(), self.audience.safe_load.capacity
         if admits(session, viewers := self._traffic.viewer_count(now), capacity, limit):
             self._traffic.add_viewer(request.viewer, request.address, now)
-            response.reuse = Reuse(viewers_max=followers_max(viewers, capacity, limit), starts_session=True)
-            return response
+            return Admission(Reuse(viewers_max=followers_max(viewers, capacity, limit), starts_session=True))
         if other := self._room_behind_proxy(request, limit):
             self._routes.router.add(other, now, 1)
-            response.reuse = self._routes.allow_reuse(RouteAnswer(other, self._routes.zone_url, ""))
-            return response
+            return Admission(self._routes.allow_reuse(RouteAnswer(other, self._routes.zone_url, "")))
         query = mark_as_moved(request.query)
         route = RouteQuery(request.path, self.audience.quality.place(request).zone, viewer=request.viewer)
         if query is None or (chosen := self._find_node(route, limit, or_this=False)) is None:

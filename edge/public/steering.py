@@ -10,7 +10,6 @@ playlist or the MPD.
 import random
 from base64 import b64encode
 from collections.abc import Callable
-from functools import partial
 from typing import Any, NamedTuple
 from urllib.parse import quote, unquote, urlsplit
 
@@ -21,13 +20,13 @@ from edge.decide.shards import Shard
 from edge.decide.steering import SteeringAnswer
 from edge.http.cors import CORS, EXPOSE_HEADERS
 from edge.http.request import STEERING_PREFIX, Request
-from edge.http.response import NO_STORE, Response, Reuse, Vary, add_to, count, text_response
+from edge.http.response import NO_STORE, Response, Reuse, Vary, text_response
 from edge.http.tokens import token_in_uri
 from edge.playlists.parse import Format
-from edge.playlists.steered_hls import DEFAULT_PATHWAY, Pathway, SteeringInfo, add_hls_steering, clone_base_id
-from edge.playlists.steered_mpd import add_mpd_steering
+from edge.playlists.steered_hls import DEFAULT_PATHWAY, Pathway, SteeringInfo, clone_base_id
 from edge.public.cdns import CdnRedirects
 from edge.public.geo import Locator
+from edge.public.session_start import SteeringPlan
 from edge.public.shards import QUERY, STORED_S, Shards, shard_number
 from edge.state.bounded import BoundedDict
 from edge.state.view import ClusterView, NodeView
@@ -84,7 +83,6 @@ class SteeringApi:
     ) -> None:
         self.enabled = config.enabled
         self.manifests = dict.fromkeys(FORMATS, 0)  # sent by this process
-        self.playlists = dict.fromkeys(FORMATS, 0)  # to which steering was added
         self.refused = dict.fromkeys(_REFUSALS, 0)
         self.shards = shards
         self._cdns = cdns
@@ -113,10 +111,10 @@ class SteeringApi:
         # Only the normal path is stored by caches in front, so that all players share one copy.
         return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path, reuse=reuse)
 
-    def add(self, request: Request, form: Format, body: bytes, response: Response) -> bytes:
-        """A multivariant playlist or MPD with steering, for a response; `body` itself if it gets none."""
-        if not (self.enabled and request.key.service.steering and form in (Format.MULTIVARIANT, Format.MPD)):
-            return body
+    def plan(self, request: Request, form: Format) -> SteeringPlan | None:
+        """The steering for a multivariant playlist or an MPD; None if it gets none."""
+        if not (self.enabled and request.key.service.steering):
+            return None
         # Routing has chosen a zone address for the viewer, perhaps because the nearest one was full.
         zone = "" if self._zone_url() else self._locator.place(request).zone
         shard = Shard(
@@ -125,44 +123,32 @@ class SteeringApi:
         )
         manifest_id = ManifestId("dash" if form is Format.MPD else "hls", shard)
         if (steering := self.shards.order(shard)) is None:
-            return body
+            return None
         # All pathways of an MPD share its segment templates, so another CDN would get the token in them.
         shares_token = form is Format.MPD and token_in_uri(request) != ""
         fallbacks = () if shares_token else self._fallbacks(shard, request.path)
-        target = request.public_target(request.path)
-        if (steered := self._add_steering(manifest_id, target, body, steering, fallbacks)) is None:
-            return body
-        count(response, partial(add_to, self.playlists, manifest_id.format))
-        if response.reuse:
-            response.reuse.vary |= Vary.SHARD
-        response.headers[STEERING_HEADER] = _reason_header(manifest_id, steering)
-        return steered
-
-    def _add_steering(
-        self,
-        manifest_id: ManifestId,
-        target: str,
-        body: bytes,
-        steering: SteeringAnswer,
-        fallbacks: tuple[Pathway, ...],
-    ) -> bytes | None:
-        path, _, query = target.partition("?")
         pathways = tuple(Pathway(one.node, one.url) for one in steering.pathways)
-        server = self._server
-        if manifest_id.format == "dash" and pathways:  # dash.js resolves a relative URL by that of its page
-            server = server or pathways[0].url
-        server_uri = server + manifest_id.path
-        if manifest_id.format == "hls" and self._zone_url():
-            # The first manifest comes with the playlist. Requesting it would delay the start by a round trip.
-            server_uri = DATA_URI + b64encode(self._manifest(manifest_id, steering)[0]).decode()
-        steered = SteeringInfo(server_uri, pathways + fallbacks, self._clone_bases(pathways))
-        if manifest_id.format == "hls":
-            return add_hls_steering(body, path, steered)
-        target = f"{path}?{f'{query}&{QUERY}={manifest_id.shard.number}'.lstrip('&')}"
+        server_uri = self._server_uri(manifest_id, steering)
+        path, _, query = request.public_target(request.path).partition("?")
+        target = f"{path}?{f'{query}&{QUERY}={shard.number}'.lstrip('&')}"
         # A player that knew this zone by a second name, that of all zones, would wait twice for it when it is lost.
         urls = dict.fromkeys((self._server or self._zone_url(), *(one.url for one in pathways)))
-        reload_uris = tuple(url + target for url in urls)
-        return add_mpd_steering(body, path, steered, reload_uris)
+        return SteeringPlan(
+            SteeringInfo(server_uri, pathways + fallbacks, self._clone_bases(pathways)),
+            path,
+            tuple(url + target for url in urls),
+            _reason_header(manifest_id, steering),
+        )
+
+    def _server_uri(self, manifest_id: ManifestId, steering: SteeringAnswer) -> str:
+        """Where a player gets its first manifest."""
+        if manifest_id.format == "hls" and self._zone_url():
+            # It comes with the playlist. Requesting it would delay the start by a round trip.
+            return DATA_URI + b64encode(self._manifest(manifest_id, steering)[0]).decode()
+        server = self._server
+        if manifest_id.format == "dash" and steering.pathways:
+            server = server or steering.pathways[0].url  # dash.js resolves a relative URL by that of its page
+        return server + manifest_id.path
 
     def _manifest(self, manifest_id: ManifestId, steering: SteeringAnswer) -> tuple[bytes, str]:
         """The body and the value of `STEERING_HEADER`, cached while the order of nodes stays the same."""

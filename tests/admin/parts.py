@@ -180,5 +180,5 @@ def _load_shedder(bench, cache):
     )
     parts = {"audience": Audience(config, quality), "live": cache.live, "traffic": Traffic(), "cdns": None}
     caps = CapEnforcer("pune", parts["audience"])
-    sessions = Sessions(config.admission, random.Random(1), routes=None, caps=caps, **parts)
+    sessions = Sessions(config.admission, random.Random(1), routes=None, steering=None, caps=caps, **parts)
     return LoadShedder("pune", random.Random(1), sessions=sessions, holds=cache.holds, **parts)

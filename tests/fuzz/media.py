@@ -41,7 +41,7 @@ from edge.playlists.representations import read_live_mpd
 from edge.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
 from edge.playlists.steered_mpd import add_mpd_steering
 from edge.playlists.uris import Hosts, map_uris
-from edge.public.ladders import VariantIndex
+from edge.public.ladders import VariantIndex, read_ladder
 from edge.public.links import add_token
 from fuzz.target import SCRATCH, Target, check
 
@@ -107,7 +107,7 @@ def playlist(data):
     windows, variants = LiveStreams(time.monotonic), VariantIndex()
     windows.learn(path, parsed)
     windows.content("/live/266.m4s")
-    variants.learn(path, data)
+    variants.learn(path, read_ladder(path, data))
     variants.has_lower(variants.first_variant(path))
     read_live_mpd(data)
     for linked in linked_paths(path, data if parsed is None else parsed):

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from edge.playlists.multivariant import Variant, allowed_uris, parse_variants, remove_variants
 from edge.playlists.parse import Format, format_of
-from edge.public.ladders import PLAYLISTS_MAX, VariantIndex
+from edge.public.ladders import PLAYLISTS_MAX, VariantIndex, read_ladder
 
 TEXT = """#EXTM3U
 #EXT-X-VERSION:7
@@ -21,6 +21,10 @@ v480/playlist.m3u8?token=x
 v1080/playlist.m3u8
 #EXT-X-I-FRAME-STREAM-INF:BANDWIDTH=2000000,URI="i/playlist.m3u8"
 """
+
+
+def learn(ladders, path, body):
+    ladders.learn(path, read_ladder(path, body))
 
 
 def test_the_peak_bitrate_of_each_variant_is_read():
@@ -66,7 +70,7 @@ def test_only_the_lowest_variant_may_exceed_the_cap(peaks, cap):
 
 @given(st.text())
 def test_junk_raises_nothing(junk):
-    VariantIndex().learn("/live/main.m3u8", f"#EXTM3U\n#EXT-X-STREAM-INF:{junk}".encode(errors="replace"))
+    learn(VariantIndex(), "/live/main.m3u8", f"#EXTM3U\n#EXT-X-STREAM-INF:{junk}".encode(errors="replace"))
     remove_variants(junk, allowed_uris(parse_variants(junk), 100))
 
 
@@ -74,7 +78,7 @@ def test_multivariant_playlists_give_the_bitrates_of_media_playlists():
     ladders = VariantIndex()
     low, middle = "/live/v240/playlist.m3u8", "/live/v480/playlist.m3u8?token=x"
     assert not ladders.has_lower(middle)
-    ladders.learn("/live/main.m3u8", TEXT.encode())
+    learn(ladders, "/live/main.m3u8", TEXT.encode())
     assert (ladders.has_lower(low), ladders.has_lower(middle)) == (False, True)
     own_kbps, *choices_kbps = ladders.choices_kbps(middle)
     assert (own_kbps, sorted(choices_kbps)) == (1500, [300, 1500, 6000])
@@ -82,7 +86,7 @@ def test_multivariant_playlists_give_the_bitrates_of_media_playlists():
         assert not (ladders.knows(other))
         assert not (ladders.has_lower(other))
         assert not (ladders.choices_kbps(other))
-    ladders.learn("/live/main.m3u8", TEXT.replace("v480", "v540").encode())
+    learn(ladders, "/live/main.m3u8", TEXT.replace("v480", "v540").encode())
     assert not ladders.knows(middle)
     assert ladders.has_lower(middle.replace("v480", "v540"))
 
@@ -115,7 +119,7 @@ AVC = 'CODECS="avc1.4d401e,mp4a.40.2"'
 def test_each_kind_of_device_keeps_a_video_rendition(lowest, needed):
     text, ladders = multivariant(lowest=lowest, needed=(900, needed), high=(3000, needed)), VariantIndex()
     assert allowed_uris(parse_variants(text), 800) == {"lowest", "needed"}
-    ladders.learn("/main.m3u8", text.encode())
+    learn(ladders, "/main.m3u8", text.encode())
     assert [ladders.has_lower(f"/{name}") for name in ("lowest", "needed", "high")] == [False, False, True]
 
 
@@ -129,19 +133,19 @@ def test_profiles_and_audio_groups_of_one_codec_are_one_family():
 
 def test_a_variant_stays_while_it_is_the_lowest_of_any_playlist():
     ladders, variants = VariantIndex(), {"middle": (900, AVC), "high": (3000, AVC)}
-    ladders.learn("/main.m3u8", multivariant(low=(300, AVC), **variants).encode())
-    ladders.learn("/tv.m3u8", multivariant(**variants).encode())
+    learn(ladders, "/main.m3u8", multivariant(low=(300, AVC), **variants).encode())
+    learn(ladders, "/tv.m3u8", multivariant(**variants).encode())
     assert not (ladders.has_lower("/middle"))
     assert not (ladders.is_withheld("/middle", {"/middle"}))
     assert ladders.is_withheld("/high", {"/middle"})
-    ladders.learn("/tv.m3u8", multivariant(high=(3000, AVC)).encode())
+    learn(ladders, "/tv.m3u8", multivariant(high=(3000, AVC)).encode())
     assert ladders.is_withheld("/middle", {"/middle"})
 
 
 def test_the_number_of_indexed_playlists_is_limited():
     ladders = VariantIndex()
     for number in range(PLAYLISTS_MAX + 10):
-        ladders.learn(f"/{number}/main.m3u8", TEXT.encode())
+        learn(ladders, f"/{number}/main.m3u8", TEXT.encode())
     assert len(ladders) == PLAYLISTS_MAX
     assert len(ladders._ladders) == 4 * PLAYLISTS_MAX
     assert not ladders.knows("/0/v240/playlist.m3u8")

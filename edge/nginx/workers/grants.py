@@ -3,6 +3,7 @@
 import itertools
 import sys
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping
 
 from edge.cache.base import NodeCache
@@ -10,7 +11,7 @@ from edge.http.body import Body
 from edge.http.request import Client, Request
 from edge.http.response import Response, Reuse, Vary
 from edge.nginx.workers.messages import Account, Sharing, Uses
-from edge.playlists.parse import Format
+from edge.public.session_start import BEGIN_SESSIONS
 from edge.state.bounded import BoundedDict
 
 # The time in which nginx stores a response. A worker forwards at most 20 equal requests a second.
@@ -21,10 +22,15 @@ _FOR_OBJECT = Reuse(vary=Vary.NOTHING)
 
 
 class Grants:
-    """The counters of the decisions that workers may use again. `cache` counts the uses of objects."""
+    """The counters of the decisions that workers may use again.
 
-    def __init__(self, cache: NodeCache) -> None:
-        self._cache = cache
+    Args:
+        cache: counts the uses of objects.
+        edits: counts those of edited playlists, as `Editor.counts` does.
+    """
+
+    def __init__(self, cache: NodeCache, edits: Counter[str]) -> None:
+        self._cache, self.edits = cache, edits
         self._numbers = itertools.count(1)
         self._counters = BoundedDict[int, tuple[Callable[[int], None], ...]](_GRANTS_MAX)
 
@@ -42,6 +48,8 @@ class Grants:
             viewers = uses.waited + uses.later
             for counter in self._counters.get(account.number, ()):
                 counter(viewers)
+            for name in account.edits:
+                self.edits[name] += viewers
             if account.service is not None:
                 for counters in (totals, services.counters.get(account.service, services.others)):
                     counters.requests += viewers
@@ -73,7 +81,7 @@ def _grant(request: Request, response: Response, reuse: Reuse, name: str) -> Sha
     is_fresh = stored is not None and "detail=" not in status and not is_hit
     is_variant = stored and (stored.varies or stored.digest or stored.key != request.key.text)
     return Sharing(
-        account=Account(reuse.number, request.key.service.name if stored else None, is_hit),
+        account=Account(reuse.number, request.key.service.name if stored else None, is_hit, reuse.edits),
         vary=reuse.vary | Vary.FIELDS if is_variant else reuse.vary,
         viewers_max=int(min(reuse.viewers_max, sys.maxsize)),
         for_s=for_s,
@@ -91,5 +99,5 @@ def _reuse_of(request: Request, response: Response) -> Reuse | None:
         return response.reuse or (_FOR_OBJECT if response.is_failure and not request.forwarded else None)
     if stored.personal or request.client is not Client.FRONT:  # other requests still have their conditions
         return None
-    begins_session = stored.status == 200 and stored.format in (Format.MULTIVARIANT, Format.MPD)
+    begins_session = stored.status == 200 and stored.format in BEGIN_SESSIONS
     return response.reuse if begins_session else _FOR_OBJECT

@@ -12,7 +12,7 @@ from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.messages import Guidance, Room
 from edge.public.audience import Audience
 from edge.public.caps import ZoneCaps
-from edge.public.ladders import VariantIndex
+from edge.public.ladders import Ladder, VariantIndex
 from edge.state.view import ClusterView
 
 
@@ -42,7 +42,7 @@ class Guide:
         self._ladders, self._popularity, self._peer_tls = ladders, popularity, peer_tls
         self._view = self._seen = gossip.view()
         self._roles = _roles(self._view)
-        self._sent_ladders: dict[str, bytes] = {}
+        self._sent_ladders: dict[str, Ladder] = {}
 
     @property
     def has_new_ladders(self) -> bool:
@@ -74,9 +74,9 @@ class Guide:
             log_levels={one.name: one.level for one in (logging.root, *loggers) if one.level},
         )
 
-    def _needed_ladders(self) -> dict[str, bytes]:
+    def _needed_ladders(self) -> dict[str, Ladder]:
         has_caps = self._audience.zone_cap_kbps is not None or self._audience.withdrawn
-        return self._ladders.bodies if has_caps else {}
+        return dict(self._ladders.playlists) if has_caps else {}
 
     def _view_for_fills(self) -> ClusterView:
         """A view that leads to the same sources as the current one. Loads change far too often to send each."""

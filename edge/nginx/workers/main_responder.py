@@ -18,9 +18,8 @@ from edge.nginx.workers.grants import Grants, sharing_of
 from edge.nginx.workers.messages import Sharing
 from edge.nginx.workers.pool import WorkerPool
 from edge.nginx.workers.replies import RelayedBody
-from edge.public import objects
-from edge.public.authorization import Authorizer
 from edge.public.front import Send
+from edge.public.session_start import Admission, Admit, SessionStart
 
 _PASSED = "Edge-Passed"  # marks the result of `pass_on` until `deliver`
 _NOT_PASSED_ON = ("content-length", "transfer-encoding", RELAY.lower())
@@ -35,16 +34,13 @@ class MainResponder:
     grants: Grants
     nginx: NginxCacheState
     routes: RouteCache
-    authorizer: Authorizer
-    begin: objects.BeginSession
+    admit: Admit
 
-    async def begin_session(self, request: Request, response: Response) -> tuple[Response, bool]:
+    async def begin_session(self, request: Request, start: SessionStart) -> Admission | Response:
         """The result of the call `BeginSession`."""
-        token = self.authorizer.authorize(request)
-        result = token if isinstance(token, Response) else await self.begin(request, response, token)
+        result = await self.admit(request, start)
         self.grants.register(result.reuse)
-        result.stored = None
-        return result, result is response
+        return result
 
     async def pass_on(self, request: Request) -> Response:
         """See `FrontCache.pass_on`. An nginx that an earlier version has configured gets the object through here."""

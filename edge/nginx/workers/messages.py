@@ -37,6 +37,8 @@ from edge.nginx.cache_files import VolumeUsage
 from edge.nginx.protocol import RELAY
 from edge.nginx.workers.channel import Call
 from edge.public.caps import ZoneCaps
+from edge.public.ladders import Ladder
+from edge.public.session_start import Admission, SessionStart
 from edge.state.quality import Sample
 from edge.state.token_use import Addresses
 from edge.state.traffic import Batch
@@ -51,6 +53,7 @@ class Account(NamedTuple):
     number: int = 0  # see `Reuse.number`
     service: str | None = None  # its name; None: the response is no object
     is_hit: bool = False
+    edits: tuple[str, ...] = ()  # see `Reuse.edits`
 
 
 class Sharing(msgspec.Struct, kw_only=True, omit_defaults=True):
@@ -129,7 +132,7 @@ class Guidance:
     room: Room
     policy: DegradationPolicy
     caps: ZoneCaps
-    ladders: Mapping[str, bytes]  # multivariant playlists by target, while caps apply
+    ladders: Mapping[str, Ladder]  # of multivariant playlists by target, while caps apply
     asks_first: bool  # the main process has to see every request
     log_levels: dict[str, int]
 
@@ -207,11 +210,11 @@ class Finish(Call[None]):
 
 
 @dataclass(frozen=True, slots=True)
-class BeginSession(Call[tuple[Response, bool]]):
-    """To the main process: see `Sessions.begin`. The result lacks `stored`, and says whether it is the playlist."""
+class BeginSession(Call[Admission | Response]):
+    """To the main process: see `Sessions.admit`."""
 
     request: Request
-    response: Response
+    start: SessionStart
 
 
 @dataclass(frozen=True, slots=True)

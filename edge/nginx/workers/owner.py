@@ -3,8 +3,6 @@
 from functools import partial
 from typing import TYPE_CHECKING
 
-import msgspec
-
 from edge.decide.degradation import refusal_reason
 from edge.http.body import Body
 from edge.http.keys import Kind
@@ -28,6 +26,7 @@ from edge.public.editor import Editor
 from edge.public.load_shedding import of_new_viewer
 from edge.public.node_urls import NodeUrls
 from edge.public.objects import ObjectPhases, bytes_at_once, log_response
+from edge.public.session_start import Admission, SessionStart
 from edge.public.sticky import keeps_viewers
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
@@ -57,12 +56,13 @@ class Owner:
     ) -> None:
         self._member, self._part, self._main = setup.member, part, main
         self._playlists, self._responder, self._counter = playlists, responder, counter
+        self.editor = Editor(setup.member, NodeUrls(part.view, *setup.entry_urls))
         self._phases = ObjectPhases(
             cache=part.cache,
             authorizer=authorizer,
             caps=part.caps,
-            editor=Editor(part.caps, None, setup.member, NodeUrls(part.view, *setup.entry_urls)),
-            begin_session=self._begin_session,
+            editor=self.editor,
+            admit=self._admit,
             observer=observer,
             accepted_encodings=accepted_encodings,
         )
@@ -126,19 +126,7 @@ class Owner:
         if request.client is not Client.FRONT:
             self._counter.count_unlogged(request, response, streamed_bytes + bytes_at_once(request, response))
 
-    async def _begin_session(self, request: Request, response: Response, _token: object) -> Response:
+    async def _admit(self, request: Request, start: SessionStart) -> Admission | Response:
         """Only the main process knows where there is room for a viewer."""
-        stored = response.stored
-        assert stored
-        if not isinstance(response.body, bytes):
-            return response
-        response.stored = msgspec.structs.replace(stored, playlist=None)
-        if (result := await self._main.call(BeginSession(request, response))) is None:
-            return failure_response(503, "this node is too busy to begin a session\n")
-        edited, is_admitted = result
-        if is_admitted:
-            edited.stored = stored
-            edited.body = (
-                response.body if edited.body == response.body else edited.body
-            )  # is compressed only once
-        return edited
+        result = await self._main.call(BeginSession(request, start))
+        return result or failure_response(503, "this node is too busy to begin a session\n")

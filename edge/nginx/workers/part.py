@@ -121,8 +121,8 @@ class CachePart:
         cache.retain(guidance.retained)
         cache.store.memory.limit(int(self.share * self._settings.memory_bytes))
         cache.bodies.limit(int(self.share * self._settings.in_flight_bytes))
-        for target, body in changed.get("ladders", {}).items():
-            self.caps.ladders.learn(target, body)
+        for target, ladder in changed.get("ladders", {}).items():
+            self.caps.ladders.learn(target, ladder)
         if "peer_tls" in changed and self._config.public.tls_ca_file:
             self._read_authorities()
         for name in levels | guidance.log_levels if "log_levels" in changed else ():

@@ -118,6 +118,8 @@ class WorkerServer:
         replies, counts, self._counts = self._replies, self._counts, Counter()
         counts.update({("worker_requests", result): count for result, count in replies.counts.items()})
         replies.counts.clear()
+        counts.update({("edits", name): count for name, count in self._owner.editor.counts.items()})
+        self._owner.editor.counts.clear()
         counts["cache_collapsed", ""], replies.collapsed = replies.collapsed, 0
         counts["worker_playlist_errors", ""], self._playlists.errors = self._playlists.errors, 0
         counts["signing_verified", ""] = self._tokens.take_verified() if self._tokens else 0

@@ -113,6 +113,8 @@ class Totals:
             self._traffic.tokens.overflowed += count
         elif metric == "cache_collapsed":
             self._cache.counters.collapsed += count
+        elif metric == "edits":
+            self._grants.edits[reason] += count
         elif metric == "log_lines":
             self._log_lines[reason] += count
         elif self._guard and metric == "refused":
