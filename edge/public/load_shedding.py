@@ -56,11 +56,10 @@ class LoadShedder:
 
     def _refuse_when_degraded(self, request: Request) -> Response | None:
         policy, capacity = self.audience.policy, self.audience.safe_load.capacity
-        now, key = time.monotonic(), request.key
+        now, key, is_watching = time.monotonic(), request.key, self._sessions.is_watching(request)
         info = replace(
-            of_new_viewer(key, self._live, is_cached=self._holds(key.target)),
+            request_info(key, self._live, is_cached=self._holds(key.target), is_watching=is_watching),
             admitted=self._sessions.ladders.knows(without_directives(key.target)),
-            watching=self._sessions.is_watching(request),
             load=self._traffic.viewer_count(now) / capacity if capacity else 0.0,
         )
         if not (reason := refusal_reason(policy, info)):
@@ -78,8 +77,8 @@ class LoadShedder:
         return response
 
 
-def of_new_viewer(key: CacheKey, live: LiveStreams, *, is_cached: bool) -> RequestInfo:
-    """The request of a new viewer at a full node. If a policy allows that, it allows all requests for the object."""
+def request_info(key: CacheKey, live: LiveStreams, *, is_cached: bool, is_watching: bool) -> RequestInfo:
+    """A request as it would be at a full node. If a policy allows that, it allows the request at any load."""
     return RequestInfo(
         playlist=key.kind is Kind.PLAYLIST,
         admitted=False,
@@ -87,6 +86,6 @@ def of_new_viewer(key: CacheKey, live: LiveStreams, *, is_cached: bool) -> Reque
         cached=is_cached,
         # Whole folders count, because a viewer may have a newer playlist from another node.
         running=live.has_live_folder(key.path) or live.is_watched(key.path),
-        watching=False,
+        watching=is_watching,
         load=math.inf,
     )

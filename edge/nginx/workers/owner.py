@@ -23,7 +23,7 @@ from edge.nginx.workers.playlists import PlaylistExchange
 from edge.nginx.workers.replies import Reply
 from edge.public.authorization import Authorizer
 from edge.public.editor import Editor
-from edge.public.load_shedding import of_new_viewer
+from edge.public.load_shedding import request_info
 from edge.public.node_urls import NodeUrls
 from edge.public.objects import ObjectPhases, bytes_at_once, log_response
 from edge.public.session_start import Admission, SessionStart
@@ -84,9 +84,11 @@ class Owner:
         if part.caps.is_withheld(request):
             return True
         policy, cache = part.guidance.policy, part.cache
-        return not policy.admits_all and bool(
-            refusal_reason(policy, of_new_viewer(key, cache.live, is_cached=cache.holds(key.target)))
-        )
+        if policy.admits_all:
+            return False
+        is_watching = request.relay is not None and request.relay.is_watching
+        info = request_info(key, cache.live, is_cached=cache.holds(key.target), is_watching=is_watching)
+        return refusal_reason(policy, info) != ""
 
     async def reply(self, request: Request, token: "AcceptedToken | None") -> Reply:
         """The response to a request that may get its object."""
