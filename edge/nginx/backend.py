@@ -78,8 +78,7 @@ log = logging.getLogger(__name__)
 POLL_INTERVAL_S = 0.5
 _ANSWER_S = 2.0
 _ALIVE_INTERVAL_S = 60.0
-_SCAN_INTERVAL_S = 300.0
-_SCAN_INTERVAL_OVER_LIMIT_S = 10.0
+_SCAN_INTERVAL_S, _SCAN_INTERVAL_OVER_SIZE_S, _SCAN_INTERVAL_OVER_LIMIT_S = 300.0, 30.0, 10.0
 
 
 class NginxBackend:
@@ -451,12 +450,19 @@ class NginxBackend:
         """Scan nginx's cache at start, then regularly. An error does not end this."""
         scanned_at = float("-inf")
         while True:
-            is_over_limit = self._nginx.index.is_over_limit
-            interval_s = _SCAN_INTERVAL_OVER_LIMIT_S if is_over_limit else _SCAN_INTERVAL_S
-            if (now := self._clock()) >= scanned_at + interval_s:
+            if (now := self._clock()) >= scanned_at + self._scan_interval_s():
                 scanned_at = now
                 await self._scan()
             await asyncio.sleep(POLL_INTERVAL_S)
+
+    def _scan_interval_s(self) -> float:
+        """Shorter if nginx must have evicted many files. Their entries take memory, and count in the cache's size."""
+        index = self._nginx.index
+        if index.is_over_limit:
+            return _SCAN_INTERVAL_OVER_LIMIT_S
+        return (
+            _SCAN_INTERVAL_OVER_SIZE_S if index.size_bytes > 2 * self._config.max_bytes else _SCAN_INTERVAL_S
+        )
 
     async def _scan(self) -> None:
         try:

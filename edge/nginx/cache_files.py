@@ -43,10 +43,10 @@ def list_files(folder: SharedFolder) -> CacheFileNames:
     Raises:
         OSError: a folder cannot be read. A folder that does not exist counts as empty.
     """
-    names = CacheFileNames([], [])
-    for first in _list_folder(folder.cache):
-        for second in _list_folder(folder.cache / first):
-            files = _list_folder(folder.cache / first / second)
+    names, root = CacheFileNames([], []), str(folder.cache)  # a `Path` costs more than listing a folder
+    for first in _list_folder(root):
+        for second in _list_folder(f"{root}/{first}"):
+            files = _list_folder(f"{root}/{first}/{second}")
             names.complete.extend(name for name in files if len(name) == _NAME_LENGTH)
             names.partial.extend(name for name in files if _PARTIAL_FILE.fullmatch(name))
     return names
@@ -118,9 +118,8 @@ def _read_header(path: Path) -> CacheFileHeader | None:
         return None
 
 
-def _list_folder(folder: Path) -> list[str]:
+def _list_folder(folder: str) -> list[str]:
     try:
-        with os.scandir(folder) as entries:
-            return [entry.name for entry in entries]
+        return os.listdir(folder)  # noqa: PTH208
     except (FileNotFoundError, NotADirectoryError):
         return []

@@ -264,6 +264,18 @@ async def test_scan_removes_entries_of_evicted_files(site, running):
     assert not node.backend.holds(SEGMENT)
 
 
+async def test_index_does_not_grow_far_beyond_what_nginx_may_store(site, running, origin, monkeypatch):
+    monkeypatch.setattr("edge.nginx.backend._SCAN_INTERVAL_OVER_SIZE_S", 0.0)
+    monkeypatch.setattr("edge.nginx.cache_state.PendingWrite.is_pending", lambda *_: False)
+    site.settings |= {"nginx__max_bytes": "1MiB", "nginx__fill_bytes_s": "1GiB"}
+    node = await site.start_node(running)
+    for number in range(3):
+        origin.serve(path := f"/{number}.m4s", bytes(800_000), MEDIA)
+        await site.get(path)
+        (await only_file(site.folder)).unlink()  # as nginx does, every ten seconds
+    await until(lambda: not node.backend.holds("/0.m4s"))
+
+
 async def test_two_nodes_cannot_share_a_folder(site, running):
     await site.start_node(running)
     with pytest.raises(ConfigError, match=r"nginx.folder: .* is used by another process"):
