@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import os
+import pickle
 import signal
 import subprocess
 import sys
@@ -14,11 +15,13 @@ from cache.fake_origin import SEGMENT
 from cache.tap import Tap
 from conformance.zone import started_zone
 from edge.cache.purge import Purge
+from edge.net.children import send_message
 from edge.nginx.owners import owner_of
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import Site, cached_files, caches_of, flags_seen, only_file, reported, total, workers_of
-from public.test_sessions import HLS
+from nginx.test_steering import MPD
+from public.test_sessions import HLS, MAIN, MULTIVARIANT
 from tracing.conftest import collector  # noqa: F401
 from wait import PATIENCE_S, until
 
@@ -73,6 +76,34 @@ async def test_nginx_sends_each_miss_to_its_owner_and_none_to_the_main_process(s
     held = [len(cache.store.memory) for cache in caches_of(node)]
     assert (sum(held), all(held), node.cache.counters.fills) == (len(paths), True, len(paths))
     assert node.cache.figures().tiers[0].objects == len(paths)
+
+
+async def test_workers_edit_the_playlists_of_new_sessions_without_showing_them_to_the_main_process(
+    site, running, origin, monkeypatch
+):
+    sent = []
+
+    def record(writer, message):
+        sent.append(pickle.dumps(message))
+        send_message(writer, message)
+
+    monkeypatch.setattr("edge.nginx.workers.channel.send_message", record)
+    site.settings |= {"steering__enabled": "true", "steering__shards": "1", "monsoon__ladder_kbps": "800"}
+    origin.serve(MAIN, MULTIVARIANT, HLS)
+    origin.serve("/live/main.mpd", MPD, {"Cache-Control": "max-age=1"})
+    node = await site.start_node(running)
+    node.monsoon.order_override({"level": 1})
+    await until(lambda: node.serving.audience.zone_cap_kbps)
+    for hls in await many_viewers(site, MAIN):
+        assert (b"CONTENT-STEERING" in hls.body, b"v240/" in hls.body, b"v720/" in hls.body) == (
+            True,
+            True,
+            False,
+        )
+    assert all(b"<ContentSteering" in one.body for one in await many_viewers(site, "/live/main.mpd"))
+    assert (await reported(node)).serving.editor.counts == {"capped": 12, "hls": 12, "dash": 12}
+    assert any(b"BeginSession" in one for one in sent)
+    assert not [one for one in sent if b"#EXTM3U" in one or b"<MPD" in one]
 
 
 async def test_a_zone_asks_the_origin_once_for_each_segment(origin, running, http, tmp_path):
@@ -133,6 +164,20 @@ async def test_a_node_with_a_late_worker_refuses_recordings_and_serves_live(site
     assert (origin.counts[recording], node.serving.audience.shed["recorded"]) == (0, 1)
 
 
+async def test_a_node_that_refuses_new_viewers_asks_its_main_process_only_about_them(site, running, origin):
+    """Or each miss would cost most when the node is overloaded."""
+    node, asked = await site.start_node(running), []
+    publish(origin, 7)
+    await site.get(SEGMENT, X_Forwarded_For="10.0.0.1")
+    await until(lambda: node.traffic.requests_total == 1)
+    node.monsoon.order_override({"level": 3})
+    await until(lambda: all(one._part.guidance.policy.level == 3 for one in workers_of(node)))
+    node._server._shed = lambda request: asked.append(request.address)
+    for viewer in ("10.0.0.1", "10.0.0.2"):
+        assert (await site.get(INDEX, X_Forwarded_For=viewer)).status == 200
+    assert asked == ["10.0.0.2"]
+
+
 async def test_workers_ask_a_main_process_that_has_been_silent(site, running, monkeypatch):
     node = await site.start_node(running)
     monkeypatch.setattr("edge.nginx.workers.main_process.SILENCE_MAX_S", 0.0)
@@ -165,6 +210,42 @@ async def test_a_purge_finds_the_file_of_a_worker_that_hangs_before_its_report(s
     await until(lambda: node.backend.workers.restarts == 1)
     assert "worker process 1 has not run" in caplog.text
     assert (await site.get(path)).body == b"new"
+
+
+@pytest.mark.worker_processes
+@pytest.mark.parametrize("workers", [1, WORKERS])
+async def test_requests_that_wait_at_a_dying_worker_are_answered_by_its_successor(
+    origin, running, http, tmp_path, workers
+):
+    site = Site(tmp_path / "shared", origin.url, http, **SETTINGS | {"node__workers": str(workers)})
+    site.settings["cache__fill_timeout_s"] = str(PATIENCE_S)
+    playlist = b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\n7.m4s\n"
+    bodies = dict.fromkeys(SEGMENTS, b"media") | {INDEX: playlist}
+    releases = [origin.hold(path, body, HLS if path == INDEX else MEDIA) for path, body in bodies.items()]
+    await site.start_nginx()
+    try:
+        node = await site.start_node(running)
+        answers = asyncio.gather(*(many_viewers(site, path) for path in bodies))
+        await asyncio.gather(*map(origin.arrivals, bodies))
+        os.kill(node.backend.workers.pids[0], signal.SIGKILL)
+        await until(lambda: node.backend.workers.restarts == 1)
+        for release in releases:
+            release.set()
+        assert [{one.body for one in each} for each in await answers] == [{one} for one in bodies.values()]
+    finally:
+        await site.stop_nginx()
+
+
+async def test_nginx_does_not_repeat_a_request_for_which_it_is_to_serve_stale(site, running, origin):
+    node = await site.start_node(running)
+    origin.serve("/a.html", b"here", {"Cache-Control": "max-age=1"})
+    await site.get("/a.html")
+    await only_file(site.folder)
+    node.cache.purge(Purge("prefix", "/"))  # not nginx's
+    await origin.stop()
+    await asyncio.sleep(2.1)
+    assert (await site.get("/a.html")).cache == "hit; detail=stale"
+    assert sum((await reported(node)).backend.figures().reasons["worker_requests"].values()) == 2
 
 
 @pytest.mark.worker_processes

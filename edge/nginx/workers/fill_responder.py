@@ -77,7 +77,7 @@ class FillResponder:
         return result
 
     async def prepare(self, request: Request, response: Response) -> tuple[Response | None, Write | None]:
-        """What nginx gets; None closes its connection. If there is a `Write`, `on_sent` has to follow."""
+        """What nginx gets; None: no valid response. If there is a `Write`, `on_sent` has to follow."""
         stored, fill = response.stored, Fill.parse(request.headers[CACHE_FILL], request)
         if fill.part == SLICE:
             return await self._prepare_slice(request, response, fill)

@@ -35,7 +35,15 @@ from edge.nginx.workers.messages import Report, Setup, Sharing, State, parse_rel
 from edge.nginx.workers.owner import Owner
 from edge.nginx.workers.part import CachePart
 from edge.nginx.workers.playlists import PlaylistExchange
-from edge.nginx.workers.replies import CHUNKED, HEAD_END, RelayedBody, Reply, head_of, with_field
+from edge.nginx.workers.replies import (
+    CHUNKED,
+    HEAD_END,
+    INVALID_HEAD,
+    RelayedBody,
+    Reply,
+    head_of,
+    with_field,
+)
 from edge.nginx.workers.sharing import Answer, SharedReplies
 from edge.nginx.workers.viewer import Viewer
 from edge.public.authorization import Authorizer
@@ -245,14 +253,14 @@ class WorkerServer:
     async def _send(self, answer: Answer | None, viewer: Viewer | None, writer: asyncio.StreamWriter) -> bool:
         """Send a response; return whether the connection can stay open."""
         if answer is None:
-            return False
+            return _fail(writer) if viewer else False
         head, reply, is_first = answer
         sharing, body, streamed_bytes = reply.sharing, reply.body, 0
         try:
             if (viewer and sharing.is_dropped) or writer.is_closing():
                 if isinstance(body, RelayedBody) and not body.is_kept and not body.is_read:
                     body.cancel()
-                return False
+                return _fail(writer)
             if viewer and sharing.starts_session:
                 self._counter.add_viewer(viewer.request.viewer, viewer.request.address)
             if viewer and (sharing.has_token or sharing.node_url or sharing.retry_after_s):
@@ -290,6 +298,13 @@ class WorkerServer:
 
 def _answer_of(reply: Reply | None) -> Answer | None:
     return Answer(reply.head, reply) if reply else None
+
+
+def _fail(writer: asyncio.StreamWriter) -> bool:
+    """Let nginx serve a stale object or its own error, without trying again. The connection cannot stay open."""
+    if not writer.is_closing():
+        writer.write(INVALID_HEAD)
+    return False
 
 
 async def _write(writer: asyncio.StreamWriter, *pieces: bytes | memoryview) -> bool:
