@@ -117,14 +117,14 @@ async def _watch(node: Node, witness: Node) -> list[tuple[Any, ...]]:
         _, main, *workers = (
             (end - start) / units for start, end in zip(before, _used_us(server), strict=True)
         )
-        stalls, failed = results.stalls, results.failures.total() + results.refused.total()
+        stalls, failures = results.stalls, results.failures.total()
         suspicions = sum([await asyncio.to_thread(metric, one, _SUSPICIONS) for one in (node, witness)])
         gap_s = await _kill_worker(server)
         await asyncio.sleep(5 * SEGMENT_S)
     growth = max(memory[_WARM_MINUTES:]) / memory[_WARM_MINUTES - 1] - 1
     return [
         ("stalls", "segments that came too late", stalls, "segments", 0),
-        ("failed", "requests that failed or were refused", failed, "requests", 0),
+        ("failed", "requests that failed or were refused", failures + results.refused.total(), "requests", 0),
         ("suspicions", "suspicions between the node and another one", suspicions, "suspicions", 0),
         ("memory", "memory of the node's processes at the end", memory[-1] / 1e6, "MB"),
         ("growth", f"growth of that memory after minute {_WARM_MINUTES}", 100 * growth, "%", 5),
@@ -132,6 +132,12 @@ async def _watch(node: Node, witness: Node) -> list[tuple[Any, ...]]:
         ("workers", "time of the workers for each", sum(workers), "µs/s"),
         ("share", "share of the busier one of two workers", 100 * max(workers) / sum(workers), "%", 60),
         ("kill.gap", "time without fills after a worker is killed", gap_s, "s", SEGMENT_S),
+        (
+            "kill.failed",
+            "requests that failed then",
+            results.failures.total() - failures,
+            "requests",
+        ),
         ("kill.stalls", "segments that came too late after that", results.stalls - stalls, "segments", 0),
     ]
 

@@ -1,6 +1,7 @@
 """`python -m loadtest.bench.servers.paced_origin KBPS DELAY_S`: streams that follow the clock, from a distant origin.
 
     /{live|ll|vod}/{channel}/main.m3u8   a video and an audio track; `ll` has parts, `vod` byte ranges of one file
+    /live/{channel}/main.mpd             the same as DASH
 
 Live media are numbered by the time since 1970, so a player knows when each was published. They consist of zeros.
 """
@@ -29,6 +30,13 @@ _LOW_LATENCY = (
     f"#EXT-X-SERVER-CONTROL:CAN-BLOCK-RELOAD=YES,PART-HOLD-BACK={3 * PART_S}\n"
     f"#EXT-X-PART-INF:PART-TARGET={PART_S}\n"
 )
+_MPD = """<MPD xmlns="urn:mpeg:dash:schema:mpd:2011" type="dynamic" availabilityStartTime="1970-01-01T00:00:00Z"
+ minimumUpdatePeriod="PT{segment_s}S"><Period id="1" start="PT0S">{tracks}</Period></MPD>
+"""
+_TRACK = """<AdaptationSet mimeType="{name}/mp4"><Representation id="{name}" bandwidth="1"/>
+<SegmentTemplate initialization="{name}/init.mp4" media="{name}/segment-$Number$.m4s" startNumber="{first}">
+<SegmentTimeline><S t="{start_s}" d="{segment_s}" r="{more}"/></SegmentTimeline></SegmentTemplate></AdaptationSet>
+"""
 _MEDIA = {
     "Content-Type": "video/mp4",
     "Cache-Control": "max-age=600",
@@ -50,6 +58,14 @@ def live_playlist(now: float, *, has_parts: bool) -> str:
         if number < end:
             text += f"#EXTINF:{SEGMENT_S},\nsegment-{number}.m4s\n"
     return text + (f'#EXT-X-PRELOAD-HINT:TYPE=PART,URI="part-{next_part}.m4s"\n' if has_parts else "")
+
+
+def live_mpd(now: float) -> str:
+    """The MPD at a time, with the segments of `live_playlist`."""
+    first = int(now / SEGMENT_S) - _WINDOW
+    timeline = {"first": first, "start_s": first * SEGMENT_S, "segment_s": SEGMENT_S, "more": _WINDOW - 1}
+    tracks = "".join(_TRACK.format(name=name, **timeline) for name in ("video", "audio"))
+    return _MPD.format(segment_s=SEGMENT_S, tracks=tracks)
 
 
 def film_playlist(segment_bytes: int) -> str:
@@ -75,7 +91,9 @@ class PacedOrigin:
         if "_HLS_msn" in request.query:
             awaited_part = int(request.query["_HLS_msn"]) * PARTS + int(request.query["_HLS_part"])
         await asyncio.sleep(min(max(0.0, (awaited_part + 1) * PART_S + 0.002 - time.time()), 3 * SEGMENT_S))
-        if not track:
+        if name == "main.mpd":
+            response = _playlist(live_mpd(time.time()), 1, "application/dash+xml")
+        elif not track:
             response = _playlist(_MULTIVARIANT.format(bandwidth=1000 * self._kbps), 60)
         elif name != "index.m3u8":
             response = self._media(request, name, self._segment_bytes[track])
@@ -97,8 +115,8 @@ class PacedOrigin:
         return web.Response(status=206, body=self._zeros[first:end], headers=headers)
 
 
-def _playlist(text: str, max_age_s: int) -> web.Response:
-    headers = {"Content-Type": "application/vnd.apple.mpegurl", "Cache-Control": f"max-age={max_age_s}"}
+def _playlist(text: str, max_age_s: int, content_type: str = "application/vnd.apple.mpegurl") -> web.Response:
+    headers = {"Content-Type": content_type, "Cache-Control": f"max-age={max_age_s}"}
     return web.Response(body=text.encode(), headers=headers)
 
 

@@ -112,20 +112,20 @@ def sessions() -> Iterator[Row]:
 
 def channels() -> Iterator[Row]:
     """`serve.viewers.channels`: live channels with two viewers each."""
+    yield from _channels("HLS", "serve.viewers.channels", "main.m3u8")
+    yield from _channels("DASH", "serve.viewers.channels.dash", "main.mpd")
+
+
+def _channels(form: str, ident: str, name: str) -> Iterator[Row]:
     numbers = itertools.cycle(range(_CHANNELS))
-    audience = Audience(lambda server: f"{server}/live/{next(numbers)}/main.m3u8", 2 * _CHANNELS)
+    audience = Audience(lambda server: f"{server}/live/{next(numbers)}/{name}", 2 * _CHANNELS)
     with paced_origin(2 * _FULL_KBPS) as origin:
         nginx, cost = _of_nginx(origin, audience), _of_node(origin, audience)
+    ratio = cost.main_us / nginx.all_us
     yield from rows_about(
-        f"{_CHANNELS} live channels at 4 Mb/s",
-        "serve.viewers.channels",
-        (
-            "main",
-            "time of the main process over that of plain nginx",
-            cost.main_us / nginx.all_us,
-            "times",
-            0.58,
-        ),
+        f"{_CHANNELS} live channels at 4 Mb/s in {form}",
+        ident,
+        ("main", "time of the main process over that of plain nginx", ratio, "times", 0.58),
         ("time", "time of the main process for each", 2 * cost.main_us, "µs/s"),
     )
 

@@ -1,4 +1,4 @@
-"""HLS players for the streams of `paced_origin`, each with its own address, connections, session and token."""
+"""Players for the streams of `paced_origin`, each with its own address, connections, session and token."""
 
 import asyncio
 import itertools
@@ -23,6 +23,7 @@ _STEERING, _INIT = re.compile(rb'SERVER-URI="(.+?)"'), re.compile(rb'MAP:URI="(.
 _SEGMENT = re.compile(rb"(?m)^([^#\n]*segment-(\d+).*)")
 _PART = re.compile(rb'X-PART:.*URI="(.*part-(\d+).*)"')
 _RANGE = re.compile(rb"BYTERANGE:(\d+)@(\d+)\n(.+)")
+_TIMELINE = re.compile(rb'(?s)startNumber="(\d+)".*? r="(\d+)"')
 _numbers = itertools.count(1)
 
 
@@ -112,6 +113,9 @@ class _Session:
             return
         self._results.sessions += 1
         self._results.hosts[url.split("/")[2]] += 1
+        if body.startswith(b"<MPD"):
+            await self._play_segments(url, tracks, body)
+            return
         async with asyncio.TaskGroup() as tasks:
             for kind in tracks:
                 pattern = _VIDEO if kind == "v" else _AUDIO
@@ -150,16 +154,17 @@ class _Session:
         await self._load(_resolve(url, _INIT.findall(playlist)[0]), kind)
         await (self._play_parts if b"X-PART" in playlist else self._play_segments)(url, kind, playlist)
 
-    async def _play_segments(self, url: str, kind: str, playlist: bytes) -> None:
-        last, reload_at = int(_SEGMENT.findall(playlist)[-1][1]) - 1, time.monotonic()
+    async def _play_segments(self, url: str, kinds: str, playlist: bytes) -> None:
+        last, reload_at = max(_segments(playlist, kinds)) - 1, time.monotonic()
         late_s = max(0.0, time.time() - (last + 2) * SEGMENT_S)  # a player begins at the edge that it sees
         while True:
-            new = [(uri, int(number)) for uri, number in _SEGMENT.findall(playlist) if int(number) > last]
-            for uri, number in new:
-                await self._load(_resolve(url, uri), kind)
+            new = {number: uris for number, uris in _segments(playlist, kinds).items() if number > last}
+            for number, uris in new.items():
+                for kind, uri in zip(kinds, uris, strict=True):
+                    await self._load(_resolve(url, uri), kind)
                 is_in_time = time.time() < (number + 1) * SEGMENT_S + late_s + _BUFFER_S - SEGMENT_S
                 self._results.stalls += number - last - is_in_time
-                self._results.played_s += is_in_time * SEGMENT_S / 2  # for one of two tracks
+                self._results.played_s += is_in_time * SEGMENT_S * len(kinds) / 2  # of two tracks
                 last = number
             if self._leaves:
                 return
@@ -188,6 +193,16 @@ class _Session:
             )
             self._results.played_s += SEGMENT_S / 2
             await asyncio.sleep(max(0.0, began + (played + 1) * SEGMENT_S - time.monotonic()))
+
+
+def _segments(playlist: bytes, kinds: str) -> dict[int, list[bytes]]:
+    """By number, the URI of a media playlist's segment, or those of an MPD for some tracks."""
+    if not playlist.startswith(b"<MPD"):
+        return {int(number): [uri] for uri, number in _SEGMENT.findall(playlist)}
+    first, more = map(int, _TIMELINE.findall(playlist)[0])
+    folders = [b"video" if kind == "v" else b"audio" for kind in kinds]
+    numbers = range(first, first + more + 1)
+    return {number: [b"%b/segment-%d.m4s" % (one, number) for one in folders] for number in numbers}
 
 
 def _resolve(base: str, uri: bytes) -> str:
