@@ -83,7 +83,7 @@ class FillResponder:
             return await self._prepare_slice(request, response, fill)
         key = with_variant(request.key.target, fill.variant)
         if response.status in REPLACED_BY_STALE and await self._may_be_stale(key, is_deleted=bool(stored)):
-            # Some versions serve stale objects only if there is no response at all. If this node or the origin
+            # Some versions serve stale objects only if there is no valid response. If this node or the origin
             # refuses the viewer, nginx must not do so, and asks again without its cache.
             return None if response.is_failure else Response(200, dict(ASK_NODE)), None
         if stored and stored.format:

@@ -58,7 +58,7 @@ class Grants:
 
 
 def sharing_of(request: Request, response: Response | None, name: str) -> Sharing:
-    """What the viewer's worker may do with a response of the node `name`; None: nginx is to get no response."""
+    """What the viewer's worker may do with a response of the node `name`; None: nginx is to get no valid one."""
     sent = response or Response(502, {}, is_failure=True)
     reuse = _reuse_of(request, sent) if request.relay and request.relay.is_current else None
     sharing = _grant(request, sent, reuse, name) if reuse else Sharing()

@@ -69,7 +69,7 @@ class Sharing(msgspec.Struct, kw_only=True, omit_defaults=True):
     has_token: bool = False
     is_live: bool = False  # then it may use all memory for shared bodies
     is_whole: bool = False  # its body follows at once
-    is_dropped: bool = False  # nginx is to get no response, so that it serves a stale object
+    is_dropped: bool = False  # nginx is to get `INVALID_HEAD`, so that it serves a stale object
     is_left_to_owner: bool = False  # the main process has no objection, so the owner sends the object
     cache_status: tuple[str, str] = ("", "")  # for those who have waited, and for those who come later
 
