@@ -63,7 +63,9 @@ def renditions() -> Iterator[Row]:
     """`serve.misses.renditions`: ten minutes of many live renditions, and then the death of a worker."""
     allow_open_files()
     witness = {"node.name": "witness", "node.zone": "elsewhere", "node.capacity": "0"}
-    with paced_origin(_KBPS) as origin, run_nodes(origin, [NODE | _SETTINGS, witness]) as nodes:
+    # The node waits for cores that origin and players use. If it then refused viewers, fewer renditions would play.
+    measured = NODE | _SETTINGS | {"admission.enabled": "false"}
+    with paced_origin(_KBPS) as origin, run_nodes(origin, [measured, witness]) as nodes:
         wait_until_served(f"{nodes[0].public_url}/live/ready/main.m3u8")
         figures = uvloop.run(_watch(*nodes))
     subject = f"{_RENDITIONS} watched renditions of {_KBPS} kb/s for {_MINUTES} minutes"
