@@ -141,7 +141,7 @@ async def test_errors_of_nginx_are_logged_without_tokens(origin, http, running, 
         (site.folder / "worker-0.sock").unlink()
         assert (await site.get(f"{SEGMENT}?{TOKEN_FIELD}={token}")).status == 503
         await until(lambda: "nginx: connect() to unix:worker-0.sock failed (2: No such file" in caplog.text)
-        assert total(await reported(node), "nginx_errors") == 1
+        await until(lambda: total(node, "nginx_errors") == 2)  # nginx tries twice
     assert token.split(".")[2] not in caplog.text + capfd.readouterr().err
 
 
