@@ -16,7 +16,7 @@ from edge.model import Address
 from edge.nginx.protocol import SHARING
 from edge.nginx.shared_folder import SharedFolder, short_path
 from edge.nginx.workers.messages import Sharing
-from edge.nginx.workers.replies import HEAD_END, WITHOUT_BODY, RelayedBody, Reply
+from edge.nginx.workers.replies import HEAD_END, INVALID_HEAD, WITHOUT_BODY, RelayedBody, Reply
 
 HEAD_MAX_BYTES = 256 * 1024
 KEPT_MAX_BYTES = 32 * 1024 * 1024  # of one body; a longer one has only those readers that began with it
@@ -48,9 +48,9 @@ class ProcessClient:
             async with asyncio.timeout(self._timeout_s):
                 reader, writer = connection = await self._connect()
                 writer.write(head)
-                reply = await self._read(
-                    await reader.readuntil(HEAD_END), head.startswith(b"HEAD "), connection
-                )
+                if (received := await reader.readuntil(HEAD_END)) == INVALID_HEAD:
+                    return None
+                reply = await self._read(received, head.startswith(b"HEAD "), connection)
                 connection = None
                 return reply
         except (OSError, EOFError, asyncio.LimitOverrunError):

@@ -12,7 +12,8 @@ from edge.nginx.workers.messages import Sharing
 
 HEAD_END = b"\r\n\r\n"
 CHUNKED = b"\r\nTransfer-Encoding: chunked\r\n"
-# nginx takes this for a failure. It would take a closed connection for the death of the worker, and try again.
+# Says that there is no response; nginx then serves a stale object or its own error. If a worker only closed the
+# connection, nginx would take it for dead and repeat the request.
 INVALID_HEAD = b"HTTP/1.1 502 Bad Gateway\r\n\0\r\n\r\n"
 WITHOUT_BODY = (204, 304)
 _PHRASES = {status.value: status.phrase for status in HTTPStatus}

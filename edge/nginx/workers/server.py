@@ -141,23 +141,27 @@ class WorkerServer:
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Answer the requests of a connection. nginx has the timeouts, and closes it."""
-        connections, is_open = self._connections, True
+        connections, is_open, is_unanswered = self._connections, True, False
         try:
             while is_open and not self._is_closing:
                 connections[writer] = False
                 head = await reader.readuntil(HEAD_END)
-                connections[writer] = True
+                connections[writer] = is_unanswered = True
                 await self._main.catch_up()
                 if head.startswith(playlists.METHOD):
                     await self._playlists.receive(await reader.readexactly(int(head.split()[1])))
-                    is_open = await _write(writer, head_of(204, ()))
+                    answer, viewer = _answer_of(Reply(head_of(204, ()), b"", Sharing())), None
                 else:
-                    is_open = await self._send(*await self._answer(head), writer)
+                    answer, viewer = await self._answer(head)
+                is_unanswered = False
+                is_open = await self._send(answer, viewer, writer)
         except (OSError, EOFError, asyncio.LimitOverrunError, asyncio.CancelledError) as error:
             error.__traceback__ = None  # the stream keeps its error, which would keep the body
         except Exception:
             log.exception("a request to worker process %d has failed", self._setup.number)
         finally:
+            if is_unanswered:
+                _fail(writer)
             del connections[writer]
             writer.close()
 
@@ -253,7 +257,7 @@ class WorkerServer:
     async def _send(self, answer: Answer | None, viewer: Viewer | None, writer: asyncio.StreamWriter) -> bool:
         """Send a response; return whether the connection can stay open."""
         if answer is None:
-            return _fail(writer) if viewer else False
+            return _fail(writer)
         head, reply, is_first = answer
         sharing, body, streamed_bytes = reply.sharing, reply.body, 0
         try:
@@ -265,7 +269,7 @@ class WorkerServer:
                 self._counter.add_viewer(viewer.request.viewer, viewer.request.address)
             if viewer and (sharing.has_token or sharing.node_url or sharing.retry_after_s):
                 whole = await viewer.own_response(head, reply, self._services, self._setup.secret)
-                return whole is not None and await _write(writer, whole)
+                return _fail(writer) if whole is None else await _write(writer, whole)
             if not isinstance(body, Body):
                 return await _write(writer, head, body)
             is_chunked = CHUNKED in head
@@ -301,7 +305,7 @@ def _answer_of(reply: Reply | None) -> Answer | None:
 
 
 def _fail(writer: asyncio.StreamWriter) -> bool:
-    """Let nginx serve a stale object or its own error, without trying again. The connection cannot stay open."""
+    """Say that there is no response, so that nginx does not try again. False: the connection cannot stay open."""
     if not writer.is_closing():
         writer.write(INVALID_HEAD)
     return False
