@@ -140,8 +140,10 @@ async def test_errors_of_nginx_are_logged_without_tokens(origin, http, running, 
     async with started(site, running) as node:
         (site.folder / "worker-0.sock").unlink()
         assert (await site.get(f"{SEGMENT}?{TOKEN_FIELD}={token}")).status == 503
-        await until(lambda: "nginx: connect() to unix:worker-0.sock failed (2: No such file" in caplog.text)
-        await until(lambda: total(node, "nginx_errors") == 2)  # nginx tries twice
+        for name in ("worker-0.sock", "./worker-0.sock"):  # nginx tries twice
+            line = f"nginx: connect() to unix:{name} failed (2: No such file"
+            await until(lambda line=line: line in caplog.text)
+        assert total(await reported(node), "nginx_errors") == 2
     assert token.split(".")[2] not in caplog.text + capfd.readouterr().err
 
 

@@ -15,12 +15,15 @@ from cache.fake_origin import SEGMENT
 from cache.tap import Tap
 from conformance.zone import started_zone
 from edge.cache.purge import Purge
+from edge.config import TOKEN_FIELD
 from edge.net.children import send_message
 from edge.nginx.owners import owner_of
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import Site, cached_files, caches_of, flags_seen, only_file, reported, total, workers_of
+from nginx.test_faults import signing
 from nginx.test_steering import MPD
+from public.signing.signer import Signer
 from public.test_sessions import HLS, MAIN, MULTIVARIANT
 from tracing.conftest import collector  # noqa: F401
 from wait import PATIENCE_S, until
@@ -213,11 +216,14 @@ async def test_a_purge_finds_the_file_of_a_worker_that_hangs_before_its_report(s
 
 
 @pytest.mark.worker_processes
-@pytest.mark.parametrize("workers", [1, WORKERS])
+@pytest.mark.parametrize(("workers", "is_signed"), [(1, False), (WORKERS, False), (WORKERS, True)])
 async def test_requests_that_wait_at_a_dying_worker_are_answered_by_its_successor(
-    origin, running, http, tmp_path, workers
+    origin, running, http, tmp_path, workers, is_signed
 ):
-    site = Site(tmp_path / "shared", origin.url, http, **SETTINGS | {"node__workers": str(workers)})
+    signer = Signer(tmp_path)
+    settings = SETTINGS | {"node__workers": str(workers)} | (signing(signer) if is_signed else {})
+    site = Site(tmp_path / "shared", origin.url, http, **settings)
+    query = f"?{TOKEN_FIELD}={signer.token()}" if is_signed else ""
     site.settings["cache__fill_timeout_s"] = str(PATIENCE_S)
     playlist = b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\n7.m4s\n"
     bodies = dict.fromkeys(SEGMENTS, b"media") | {INDEX: playlist}
@@ -225,15 +231,28 @@ async def test_requests_that_wait_at_a_dying_worker_are_answered_by_its_successo
     await site.start_nginx()
     try:
         node = await site.start_node(running)
-        answers = asyncio.gather(*(many_viewers(site, path) for path in bodies))
+        answers = asyncio.gather(*(many_viewers(site, path + query) for path in bodies))
         await asyncio.gather(*map(origin.arrivals, bodies))
         os.kill(node.backend.workers.pids[0], signal.SIGKILL)
         await until(lambda: node.backend.workers.restarts == 1)
         for release in releases:
             release.set()
-        assert [{one.body for one in each} for each in await answers] == [{one} for one in bodies.values()]
+        got = [{one.body.replace(query.encode(), b"") for one in each} for each in await answers]
+        assert got == [{one} for one in bodies.values()]
     finally:
         await site.stop_nginx()
+
+
+async def test_nginx_does_not_repeat_a_request_that_fails_in_a_worker(site, running, origin, monkeypatch):
+    await site.start_node(running)
+    attempts = []
+
+    async def fail(_owner, request, _token):
+        attempts.append(request)
+        raise ValueError("a bug")
+
+    monkeypatch.setattr("edge.nginx.workers.owner.Owner.reply", fail)
+    assert ((await site.get(f"{folder_of(0)}/8.m4s")).status, len(attempts)) == (503, 1)
 
 
 async def test_nginx_does_not_repeat_a_request_for_which_it_is_to_serve_stale(site, running, origin):

@@ -54,6 +54,7 @@ class ProcessClient:
                 connection = None
                 return reply
         except (OSError, EOFError, asyncio.LimitOverrunError):
+            self.close()  # if the process has died, the next request must reach its successor
             return None
         finally:
             if connection:
