@@ -38,8 +38,6 @@ class ZoneCaps:
         """The same for all viewers."""
         return self.zone_cap_kbps
 
-    listed_kbps = cap_kbps
-
 
 class CapEnforcer:
     """Applies the bitrate caps of an `audience` to viewers' requests.
@@ -75,9 +73,11 @@ class CapEnforcer:
         count(response, self._count_refused)
         return response
 
-    def listed_kbps(self, request: Request) -> int | None:
-        """The highest bitrate in the multivariant playlist of a new session; None if it lists all."""
-        return self._below_withdrawn(request, self.audience.listed_kbps(request))
+    def below_withdrawn(self, request: Request, cap_kbps: int | None) -> int | None:
+        """A cap, lowered to below the withdrawn renditions of the stream whose playlist is requested."""
+        withdrawn, target = self.audience.withdrawn, without_directives(request.key.target)
+        limit_kbps = self.ladders.limit_kbps(target, withdrawn) if withdrawn else None
+        return min((kbps for kbps in (cap_kbps, limit_kbps) if kbps is not None), default=None)
 
     def apply(self, request: Request, response: Response) -> None:
         """Tell the player its cap, or that it has ended, and pace a segment. This runs for every hit."""
@@ -90,7 +90,7 @@ class CapEnforcer:
         if audience.has_place_caps and not is_shared:
             cap_kbps = audience.cap_kbps(request)
         if stored.format in PLAYLISTS:
-            cap_kbps = self._below_withdrawn(request, cap_kbps)
+            cap_kbps = self.below_withdrawn(request, cap_kbps)
             target = without_directives(request.key.target)
             is_reloaded = cap_kbps is not None and self._pacer.learn(target, stored)
             # A cache in front has the field on playlists only, so a player would not learn that the cap has ended.
@@ -109,12 +109,6 @@ class CapEnforcer:
             self._release_until = request.received_at + RELEASE_S
         elif request.received_at < self._release_until:
             response.headers.setdefault(CMSD, f'"{self._name}";mb={UNLIMITED_KBPS}')
-
-    def _below_withdrawn(self, request: Request, cap_kbps: int | None) -> int | None:
-        """A cap, lowered to below the withdrawn renditions of the stream whose playlist is requested."""
-        withdrawn, target = self.audience.withdrawn, without_directives(request.key.target)
-        limit_kbps = self.ladders.limit_kbps(target, withdrawn) if withdrawn else None
-        return min((kbps for kbps in (cap_kbps, limit_kbps) if kbps is not None), default=None)
 
     def _count_refused(self, number: int) -> None:
         self.refused += number

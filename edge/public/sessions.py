@@ -97,7 +97,7 @@ class Sessions:
         found = self._admit(request, target, start.is_markable) if request.method == "GET" else Admission()
         if isinstance(found, Admission):
             if start.ladder:
-                found.listed_kbps = self.caps.listed_kbps(request)
+                found.listed_kbps = self.caps.below_withdrawn(request, self.audience.listed_kbps(request))
             if start.is_steerable and not found.node:
                 found.steering = self._steering.plan(request, start.format)
         return found
