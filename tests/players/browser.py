@@ -1,9 +1,11 @@
 """Players in headless Chromium."""
 
+import asyncio
+
 from live_demo.browser import wait_for
 from players.packages import HLS_JS, dash_js, shaka_player
 
-LIBRARIES = {"hls.js": lambda: HLS_JS, "Shaka Player": shaka_player, "dash.js": dash_js}
+_LIBRARIES = {"hls.js": lambda: HLS_JS, "Shaka Player": shaka_player, "dash.js": dash_js}
 SCRIPT = """
 const video = document.querySelector("video"), errors = [];
 const start = {
@@ -33,9 +35,14 @@ const start = {
 """
 
 
+async def library_of(player):
+    """The path of a player's script. The first call downloads it; origins and nodes in this process must go on."""
+    return await asyncio.to_thread(_LIBRARIES[player])
+
+
 async def start_player(page, origin, player, url, options=None):
     """Play a stream on a page of the origin. `video` and `errors` are variables of the page. Shaka takes no options."""
-    origin.serve("/player.js", LIBRARIES[player]().read_bytes(), {"Content-Type": "text/javascript"})
+    origin.serve("/player.js", (await library_of(player)).read_bytes(), {"Content-Type": "text/javascript"})
     html = f"<!doctype html><video muted autoplay></video><script src=player.js></script><script>{SCRIPT}</script>"
     origin.serve("/player.html", html.encode(), {"Content-Type": "text/html"})
     await page.goto(f"{origin.url}/player.html")

@@ -11,7 +11,7 @@ from pathlib import Path
 from playwright.async_api import async_playwright
 
 from needs import CHROMIUM
-from players.browser import LIBRARIES
+from players.browser import library_of
 from players.failover.machines import VIEWERS
 from players.packages import ROOT
 from wait import PATIENCE_S
@@ -132,7 +132,7 @@ async def open_browser(program, rules, page_url, scheme):
             page = await browser.new_page(viewport={"width": 160, "height": 90})
             page.set_default_timeout(1000 * PATIENCE_S)
             await page.goto(page_url)
-            for script in (LIBRARIES[player](), PAGE):
+            for script in (await library_of(player), PAGE):
                 await page.add_script_tag(path=script)
             viewer = Viewer(player, stream, page, scheme)
             await viewer.record_requests()
