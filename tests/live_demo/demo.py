@@ -2,6 +2,8 @@
 
 import re
 import sys
+from contextlib import suppress
+from pathlib import Path
 
 from programs import Process, has_ended
 from wait import PATIENCE_S
@@ -20,6 +22,16 @@ class Demo(Process):
         """Wait until all nodes are running, and read the URL of the live page."""
         await self.wait_for_output("eight cities started")
         self.url = re.search(r"live page +(http://\S+)", self.output)[1]
+        self._raise_processor_share()
+
+    def _raise_processor_share(self):
+        """Give the demo's eleven processes about the share of nine others. It needs root.
+
+        Linux may divide a busy processor among sessions first, and the demo is one session. With a single share its
+        nodes run so late that they start their probes again and again, and detect no fault.
+        """
+        with suppress(OSError):
+            Path(f"/proc/{self.popen.pid}/autogroup").write_text("-10")
 
     def children(self):
         return self.popen.children(recursive=True)

@@ -135,6 +135,9 @@ async def disconnect_mumbai_and_compare_reports(demo, page, http, speed_limit):
         disconnected_at = time.time()
         await press_fault(page, "city mumbai")
         await until(all_complete, every_s=0.1)
+    except TimeoutError:
+        latest = {name: list_[-1:] for name, list_ in reports.items()}
+        raise AssertionError(f"not all sources report the whole partition: {latest}") from None
     finally:
         for task in tasks:
             task.cancel()
