@@ -2,6 +2,7 @@ import json
 from contextlib import aclosing
 from pathlib import Path
 
+import pytest
 from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
@@ -86,9 +87,14 @@ def test_node_applies_the_loads_that_it_receives():
     assert 950 <= feed.applied == feed.sent
 
 
-async def test_scrape_of_a_busy_node_in_a_large_cluster_is_cheap_and_small(speed_limit):
+@pytest.mark.speed  # processor time is real, also where the clock is virtual
+async def test_scrape_of_a_busy_node_in_a_large_cluster_is_cheap():
     scrapes = await scrape_busy_node(NODES, 8)
-    speed_limit(1000 * min(scrapes.cpu_s), COST_MAX_MS)
+    assert 1000 * min(scrapes.cpu_s) <= COST_MAX_MS
+
+
+async def test_scrape_of_a_busy_node_in_a_large_cluster_is_small():
+    scrapes = await scrape_busy_node(NODES, 1)
     assert 20 < len(scrapes.text.encode()) / 1000 < SIZE_MAX_KB
     families = {one.name: one.samples for one in text_string_to_metric_families(scrapes.text)}
     assert sum(one.value for one in families["edge_members"]) == NODES
