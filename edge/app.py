@@ -22,6 +22,7 @@ from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
 from edge.admin.services import service_totals, services_json
 from edge.admin.view_json import served_json, view_json
+from edge.admin.viewers_json import viewers_json
 from edge.config import Config
 from edge.decide.scheduled import ScheduledEvent, parse_event
 from edge.decide.sizing import capacity_warning
@@ -362,6 +363,7 @@ class Node:
             "cdns": self.cdns.run,
             "cdn-purges": self.cdn_purges.run,
             "quality": self.serving.audience.quality.run,
+            "health": partial(self.serving.health.run, lambda: self._server.draining),
             "load-visits": LoadVisitor(self.gossip, self.serving.routes.last_paths, self._peer_tls).run,
             "places-file": self.serving.routes.locator.places.files.run,
             **(front.jobs if front else {}),
@@ -495,6 +497,8 @@ class Node:
         served = served_json(self.cache.counters, self.backend.figures())
         services = service_totals(self.cache.services)
         origins, streams = self._origins.status(), self.streams.status()
+        health = self.serving.health
+        view["viewers"] = viewers_json(health.cluster(), view["totals"]["streams"], health.streams)
         return view | {"origins": origins, "streams": streams, "served": served, "services": services}
 
     def _not_ready(self) -> str:

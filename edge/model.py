@@ -1,4 +1,4 @@
-"""The data types that all packages share: addresses, members, load, popularity, playback quality, events, purges.
+"""The data types that all packages share: addresses, members, load, popularity, viewers, events, purges.
 
 Imports nothing else of `edge`. Does no IO and has no clock or randomness.
 """
@@ -303,6 +303,37 @@ class PlaceQuality(Struct, frozen=True, array_like=True, gc=False):
 
 PLACES_TOLD = 8
 Quality = Annotated[tuple[PlaceQuality, ...], Meta(max_length=PLACES_TOLD)]
+
+
+class PlaceHealth(Struct, frozen=True, array_like=True, gc=False):
+    """One node's viewers in a zone, or of a provider there, and how many of them are in trouble."""
+
+    zone: Label
+    isp: Label  # "": other and unknown providers
+    viewers: Count  # including those who have vanished
+    late: Count = 0  # their segments arrive more slowly than they play
+    stuck: Count = 0  # their stream does not advance
+    failed: Count = 0  # their requests fail
+    vanished: Count = 0  # see `edge.decide.vanished`
+
+    @property
+    def troubled(self) -> dict[str, int]:
+        """Those in trouble, by reason."""
+        return {"late": self.late, "stuck": self.stuck, "failed": self.failed, "vanished": self.vanished}
+
+
+STUCK_STREAMS_TOLD = 4
+
+
+class ViewerHealth(Struct, frozen=True, array_like=True):
+    """How the viewers of one node are. It needs no data from players."""
+
+    places: Annotated[tuple[PlaceHealth, ...], Meta(max_length=PLACES_TOLD)] = ()
+    refused: Annotated[dict[Label, Count], Meta(max_length=32)] = {}  # viewers, by reason
+    stuck_streams: Annotated[tuple[Path, ...], Meta(max_length=STUCK_STREAMS_TOLD)] = ()
+
+
+NO_HEALTH = ViewerHealth()  # of a node without viewers, or of an earlier version
 
 
 class EventKind(IntEnum):

@@ -71,6 +71,7 @@ View = TypedDict(
         "version": Count,
         "uptime_s": float,
         "totals": dict[str, float],
+        "viewers": NotRequired[Object],
         "partition": Partition | None,
         "members": list[Member],
         "hot": list[PopularPath],

@@ -71,6 +71,10 @@ class NodeCache(ABC):
         """See `Streams.stuck`."""
         return self.streams.stuck()
 
+    def live_streams(self) -> list[str]:
+        """See `Streams.live`."""
+        return self.streams.live()
+
     def update_services(self, table: ServiceTable) -> None:
         """Use these services from now on, and revalidate what is stored for paths that have changed hands.
 

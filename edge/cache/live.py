@@ -12,6 +12,7 @@ from collections.abc import Callable, Container
 from enum import Enum
 from typing import NamedTuple
 
+from edge.cache.durations import Durations
 from edge.cache.upstream.fetch import Expected, Listing
 from edge.http.keys import CacheKey, Kind, kind_of, linked_target, path_of, without_directives
 from edge.playlists.dash import Mpd
@@ -55,6 +56,7 @@ class LiveReport(NamedTuple):
 
     live_from: dict[str, float]
     folders: list[str]
+    durations: dict[str, float]
 
 
 class LiveStreams:
@@ -74,6 +76,7 @@ class LiveStreams:
         self._listed_by = BoundedDict[str, str](2 * _LISTED_MAX * PATTERNS_MAX)  # playlist by expected key
         self._growing = BoundedDict[str, None](PATTERNS_MAX)  # files whose byte ranges playlists list
         self._filled_up_to = BoundedDict[str, int](PATTERNS_MAX)  # highest number by pattern, below MPDs
+        self.durations = Durations(PATTERNS_MAX)
         # By folder
         self._target_s = BoundedDict[str, float](PATTERNS_MAX)  # of the HLS playlist whose media it has
         self._mpd_segment_s = BoundedDict[str, float](PATTERNS_MAX)  # of the live MPD in it
@@ -85,10 +88,13 @@ class LiveStreams:
         path = without_directives(target)
         if not isinstance(playlist, MediaPlaylist | Mpd):
             return []
-        for key in self._edges.pop(path, _Edge((), ())).expected:
+        before = self._edges.pop(path, _Edge((), ())).expected
+        for key in before:
             self._expected.pop(key, None)
             self._listed_by.pop(key, None)
         if isinstance(playlist, Mpd):
+            if not playlist.live and folder_of(path) in self._mpd_segment_s:
+                self.durations.end([key for key in self.durations if key.startswith(f"{folder_of(path)}/")])
             return self._learn_mpd(path, playlist) if playlist.live and not playlist.is_patch else []
         if path in self._live_from:
             self._live_from.put(path, 0)
@@ -96,6 +102,7 @@ class LiveStreams:
         for pattern, number in (ended or _live_part(path, playlist)).items():
             self._live_from.put(pattern, number)
         if ended:
+            self.durations.end((*ended, *map(folder_of, before)))
             return []
         for uri in _latest_uris(playlist):
             self._live_folders.put(folder_of(linked_target(path, uri)), None)
@@ -112,6 +119,8 @@ class LiveStreams:
         for key, listing in listings.items():
             self._expected.put(key, Expected(listing, segment_s))
         self._edges.put(path, _Edge((), tuple(listings)))
+        self.durations.learn({split_number(key)[0] for key in upcoming}, mpd.longest_s)
+        self.durations.learn([f"{folder_of(path)}/"], 0.0 if mpd.longest_s else mpd.declared_s)
         return listed
 
     def _learn_edge(self, path: str, playlist: MediaPlaylist) -> list[str]:
@@ -139,11 +148,17 @@ class LiveStreams:
             self._target_s.put(folder_of(key), segment_s)
         if last.byte_range:
             self._growing.put(listed[-1], None)
+        elif len(recent := playlist.segments[-_LISTED_MAX:]) > 1:
+            patterns = {split_number(key)[0] for key in listed[-2:]}
+            others = [folder_of(listed[0])] if parts or len(patterns) > 1 else []
+            mean_s = sum(one.duration_s for one in recent) / len(recent)
+            self.durations.learn([*(patterns if len(patterns) == 1 else ()), *others], mean_s)
         return listed
 
     def take_report(self) -> LiveReport:
         """What playlists have said since the last call."""
-        return LiveReport(self._live_from.take_changes(), list(self._live_folders.take_changes()))
+        folders = list(self._live_folders.take_changes())
+        return LiveReport(self._live_from.take_changes(), folders, self.durations.take_changes())
 
     def add_report(self, report: LiveReport) -> None:
         """Take over what playlists have told another process."""
@@ -151,6 +166,8 @@ class LiveStreams:
             self._live_from.put(pattern, number)
         for folder in report.folders:
             self._live_folders.put(folder, None)
+        for key, duration_s in report.durations.items():
+            self.durations.put(key, duration_s)
 
     def on_filled(self, key: CacheKey) -> None:
         """An object exists. MPDs have templates in place of lists, so this tells which segments come next."""

@@ -7,6 +7,7 @@ variant, all nodes come to use the first of their paths in sort order.
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from itertools import takewhile
 from typing import NamedTuple
 
 from edge.cache.live import PATTERNS_MAX, folder_above, folder_of, split_number
@@ -23,6 +24,7 @@ from edge.playlists.timeline import timeline_of
 from edge.state.bounded import BoundedDict, TrackedDict
 
 _RENDITIONS_MAX = 256  # of a stream
+_LISTED_MAX = 256  # streams
 _IDLE_S = 30.0  # after the last fill of a playlist, nothing is known of it
 _OFF_AIR_S = 300.0  # a stream that is gone for longer is off the air, and no longer reported
 
@@ -203,6 +205,13 @@ class Streams:
                 since = self.wall() - now + stuck.since
                 found.setdefault(self.name_of(path), (path, stuck._replace(since=since)))
         return found
+
+    def live(self) -> list[str]:
+        """The streams whose live playlists were filled lately; at most `_LISTED_MAX`."""
+        since = self._clock() - _IDLE_S
+        recent = takewhile(lambda watch: watch.used_at >= since, reversed(self._watches.values()))
+        paths = (one.path for one in recent if one.served.timeline and one.served.timeline.is_live)
+        return sorted(set(map(self.name_of, paths)))[:_LISTED_MAX]
 
     def _on_not_served(self, key: CacheKey, problem: Reason, at: float) -> None:
         if without_directives(key.target) in self._watches:

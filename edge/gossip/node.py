@@ -63,6 +63,7 @@ from edge.model import (
     Quality,
     Status,
     TopSegments,
+    ViewerHealth,
 )
 from edge.state.events import EventLog
 from edge.state.purges import Entry, SavedPurges
@@ -253,7 +254,16 @@ class GossipNode:
 
     def set_quality(self, told: Quality, now: float) -> None:
         """Set the playback quality of this node's viewers."""
-        if self._publisher.publish_quality(told, now):
+        self._publisher.quality = told
+        self._publish_quality(now)
+
+    def set_health(self, health: ViewerHealth, now: float) -> None:
+        """Set the health of this node's viewers."""
+        self._publisher.health = health
+        self._publish_quality(now)
+
+    def _publish_quality(self, now: float) -> None:
+        if self._publisher.publish_quality(now):
             self._reports_version += 1
             self._ticker.speed_up(now)
 

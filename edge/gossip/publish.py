@@ -1,5 +1,7 @@
 """Publishes this node's load, popularity and playback quality, and forwards newer reports of other nodes."""
 
+from msgspec.structs import replace
+
 from edge.gossip.broadcast import Queue
 from edge.gossip.core import Core
 from edge.gossip.events import Events
@@ -9,7 +11,7 @@ from edge.gossip.purge_sync import PurgeSync
 from edge.gossip.purges import Purges
 from edge.gossip.regions import is_next_detail
 from edge.gossip.version_clock import VersionClock
-from edge.model import Load, Quality, TopSegments
+from edge.model import NO_HEALTH, Load, Quality, TopSegments, ViewerHealth
 from edge.state.reports import Report
 from edge.wire.messages import (
     LOADS_FRAME,
@@ -23,11 +25,12 @@ from edge.wire.messages import (
     encode_row,
 )
 
-QUALITY_EVERY_S = 2.0  # if the share of stalls has changed; changes of a bitrate cap are published at once
+QUALITY_EVERY_S = 2.0  # if stalls or trouble have changed; changes of a bitrate cap are published at once
 QUALITY_REPEAT_S = 10.0  # otherwise, for nodes that have joined meanwhile
 _STALLS_STEP = 10  # per mille; smaller changes do not count
 _OFTEN_PER_S = 5.0  # changes of a load; the next one comes before all nodes could know the present one
 _SENDS_IF_OFTEN = 3
+_VERSION_MAX = 2**48
 _ROW_MAX_BYTES = MESSAGE_MAX_BYTES - len(b"".join(LOADS_FRAME))
 assert len(LOADS_FRAME[0]) == len(TOPS_FRAME[0])
 
@@ -55,6 +58,8 @@ class Publisher:
         self._quality_version = 0
         self._published_keys = core.keys.ids_for_row(core.name)
         self._top_not_before = 0.0
+        self.quality: Quality = ()
+        self.health = NO_HEALTH
 
     def publish_load(self, load: Load, now: float) -> bool:
         """Publish this node's load, unless it is unchanged and was published recently. Return whether it was."""
@@ -92,24 +97,21 @@ class Publisher:
         core.broadcasts.bulk.put(core.name, row, core.retransmit_limit())
         return True
 
-    def publish_quality(self, quality: Quality, now: float) -> bool:
-        """Publish the playback quality of this node's viewers if it changed or was published long ago."""
-        core = self._core
+    def publish_quality(self, now: float) -> bool:
+        """Publish `quality` and `health` if they changed or were published long ago."""
+        core, new = self._core, _fitting(QualityRow(self._core.name, _VERSION_MAX, self.quality, self.health))
         last = core.qualities.get(core.name)
-        before = last.value if last else ()
-        if not (before or quality):
+        before, health = (last.value, last.health) if last else ((), NO_HEALTH)
+        if not (before or new.quality) and health == new.health == NO_HEALTH:
             return False
-        pause_s = QUALITY_EVERY_S if _stalls(before) != _stalls(quality) else QUALITY_REPEAT_S
-        if _caps(before) != _caps(quality):
+        has_changed = _stalls(before) != _stalls(new.quality) or _trouble(health) != _trouble(new.health)
+        if _caps(before) != _caps(new.quality):
             core.interval.on_own_change(now)
-        elif last and now - last.at < pause_s:
+        elif last and now - last.at < (QUALITY_EVERY_S if has_changed else QUALITY_REPEAT_S):
             return False
         self._quality_version = self._versions.next(self._quality_version, now)
-        row = encode(QualityRow(core.name, self._quality_version, quality))
-        while len(row) > _ROW_MAX_BYTES:  # because of very long names
-            quality = quality[:-1]
-            row = encode(QualityRow(core.name, self._quality_version, quality))
-        core.qualities.put(core.name, Report(self._quality_version, quality, now))
+        core.qualities.put(core.name, Report(self._quality_version, new.quality, now, health=new.health))
+        row = encode(replace(new, version=self._quality_version))
         core.broadcasts.quality.put(core.name, row, core.retransmit_limit())
         return True
 
@@ -173,7 +175,7 @@ class Publisher:
             if row.node == core.name:
                 self._quality_version = max(self._quality_version, row.version)
             elif not core.regions.is_other(row.node) and core.qualities.put(
-                row.node, Report(row.version, row.quality, now)
+                row.node, Report(row.version, row.quality, now, health=row.health)
             ):
                 self._forward(row, core.broadcasts.quality)
                 count += 1
@@ -231,6 +233,24 @@ class Publisher:
 def _has_stopped(load: Load, before: Report[Load] | None) -> bool:
     """Whether a node has just stopped to accept viewers."""
     return load.health == 0 and before is not None and before.value.health > 0
+
+
+def _fitting(row: QualityRow) -> QualityRow:
+    """A row without what does not fit into a datagram, because of very long names. Bitrate caps need the quality."""
+    while len(encode(row)) > _ROW_MAX_BYTES:
+        health = row.health
+        if health.stuck_streams:
+            row = replace(row, health=replace(health, stuck_streams=health.stuck_streams[:-1]))
+        elif len(health.places) > 1:
+            row = replace(row, health=replace(health, places=health.places[:-1]))
+        else:
+            row = replace(row, quality=row.quality[:-1]) if row.quality else replace(row, health=NO_HEALTH)
+    return row
+
+
+def _trouble(health: ViewerHealth) -> object:
+    troubled = [place for place in health.places if any(place.troubled.values())]
+    return troubled, health.refused, health.stuck_streams
 
 
 def _caps(quality: Quality) -> list[tuple[str, str, int]]:

@@ -151,7 +151,8 @@ class Sync:
                 )
                 encoded.append(encode(Loads([row])))
             if quality := core.qualities.get(name):
-                encoded.append(encode(Loads([], [QualityRow(name, quality.version, quality.value)])))
+                told = QualityRow(name, quality.version, quality.value, quality.health)
+                encoded.append(encode(Loads([], [told])))
             if top := core.popularity.get(name):
                 encoded.append(encode(Tops([TopRow(name, top.version, top.value)])))
         return encoded

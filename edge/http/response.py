@@ -87,6 +87,9 @@ class StoredResponse(Struct, frozen=True, eq=False, gc=False):
             force_setattr(self, "stale_from", now)
 
 
+FULL, DEGRADED = "full", "degraded"
+
+
 class Vary(IntFlag):
     """What two viewers of one object need to have in common to get the same response."""
 
@@ -132,7 +135,7 @@ class Response(Struct, eq=False, gc=False):
     reuse: Reuse | None = None
     pace: Pace | None = None  # while a bitrate cap applies
     holder: Holder | None = None  # of the viewer's token, valid or not; for the access log
-    refusal: str = ""  # why the phase `authorize` has refused the viewer, as in metrics
+    refusal: str = ""  # why the viewer is refused: a reason of the phase `authorize`, `FULL` or `DEGRADED`
 
 
 def count(response: Response, counter: Callable[[int], None]) -> None:

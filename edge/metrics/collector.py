@@ -16,6 +16,7 @@ from edge.metrics import cache, cluster, operations, viewers
 from edge.metrics.cdns import cdn_metrics
 from edge.metrics.dns import dns_metrics
 from edge.metrics.families import counter, gauge
+from edge.metrics.health import health_metrics
 from edge.metrics.streams import stream_metrics
 from edge.net.backup import BackupSocket
 from edge.net.discovery import Discovery
@@ -116,6 +117,7 @@ class NodeCollector(Collector):
         yield from cache.prewarm_metrics(sources.prewarm)
         yield from cdn_metrics(serving.cdns, sources.cdn_purges)
         yield from viewers.routing_metrics(serving.traffic, serving.routes, serving.shared_viewers.share)
+        yield from health_metrics(serving.health, node.view(), serving.cache.services)
         yield from viewers.admission_metrics(serving.sessions, serving.editor)
         yield from viewers.quality_metrics(serving.audience)
         yield from viewers.connection_metrics(sources.viewer_connections)

@@ -66,6 +66,7 @@ from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
 from edge.public.front import Forwarding, Send
 from edge.public.geo import Locator
+from edge.public.health import Survey
 from edge.public.node_urls import NodeUrls
 from edge.public.session_start import Admit
 from edge.state.revocations import Revocations
@@ -269,6 +270,10 @@ class NginxBackend:
         """Ask all workers for a `Viewers.sample`, and return those of the last call."""
         self.workers.tell(sampling)
         return [report.viewer_sample for report in self.workers.reports.values()]
+
+    def surveys(self) -> list[Survey]:
+        """The latest survey of each worker."""
+        return [report.survey for report in self.workers.reports.values()]
 
     def holds(self, target: str) -> bool:
         """Whether nginx stores an object for a raw path and query."""

@@ -34,6 +34,7 @@ from edge.nginx.workers.guide import Guide
 from edge.nginx.workers.messages import Setup
 from edge.nginx.workers.pool import WorkerPool
 from edge.node.cdns import Cdns
+from edge.node.health import HealthMonitor
 from edge.node.member_queries import MemberQueries
 from edge.node.memory import in_flight_bytes
 from edge.node.operator_changes import stored_changes
@@ -48,6 +49,7 @@ from edge.public.echo import EchoApi
 from edge.public.editor import Editor
 from edge.public.front import FrontCache
 from edge.public.geo import Locator
+from edge.public.health import HealthMeter
 from edge.public.load_shedding import LoadShedder
 from edge.public.node_urls import NodeUrls, with_host
 from edge.public.parser import RequestParser
@@ -147,6 +149,8 @@ class Serving:
         self.editor = Editor(gossip.member, node_urls)
         self.backend, self.front = self._create_backend()
         self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, audience, self.front)
+        self._meter = HealthMeter(self.traffic.viewers, locator, lambda: live.durations)
+        self.health = HealthMonitor(gossip, self._meter, self.cache, self.front, config.quality.sessions_min)
         self.load_shedder = LoadShedder(
             config.node.name,
             rng,
@@ -194,6 +198,7 @@ class Serving:
             ),
             not_ready=not_ready,
             on_media=self.audience.quality.on_request,
+            health=self._meter,
             purge=purge,
             answer_node=self.queries.answer,
             request_log=self.request_log,

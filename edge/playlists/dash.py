@@ -22,6 +22,7 @@ class Mpd(Struct, frozen=True, gc=False):
 
     live: bool  # type="dynamic"
     segment_s: float | None = None  # longest segment, else the update period, seconds; None: neither is given
+    declared_s: float = 0.0  # longest segment by its attribute, else by the templates; 0: not given
     available_from: str = ""  # when the encoder has started, ISO 8601
     published: float = 0.0  # Unix time; 0: not given
     is_patch: bool = False
@@ -69,6 +70,7 @@ def mpd_of_root(attributes: Mapping[str, str], patch_uri: str = "") -> Mpd:
     return Mpd(
         live=attributes.get("type") == "dynamic",
         segment_s=update_s if segment_s is None else segment_s,
+        declared_s=segment_s or 0.0,
         available_from=attributes.get("availabilityStartTime", ""),
         published=unix_time(attributes.get("publishTime", "")),
         patch_uri=patch_uri,

@@ -19,6 +19,7 @@ _LISTED_MAX = 3  # last segments of a representation
 _TAG_END = b"SegmentTimeline>"
 _ATTRIBUTE = re.compile(rb"""\s([tdr])\s{0,8}=\s{0,8}["'](-?\d{1,20})""")
 _REPEATS = re.compile(rb"""r\s{0,8}=\s{0,8}["'](\d{1,20})""")
+_POSITIVE = re.compile(r"[1-9][0-9]{0,17}")
 _IDENTIFIER = re.compile(r"\$(Number|Time)(?:%0(\d{1,2})d)?\$")
 
 
@@ -31,14 +32,16 @@ class _Tail(NamedTuple):
 
 
 def with_timeline(mpd: Mpd, body: bytes) -> Mpd:
-    """`mpd` with what its body says of the newest segments; unchanged if it lists none, or is malformed."""
+    """`mpd` with what its body says of the newest segments; unchanged if it is malformed."""
     try:
         root, timelines = _parse(body)
         periods = root.findall("{*}Period")[::-1]
         found = ((one, list(islice(_tracks(root, one, timelines), REPRESENTATIONS_MAX))) for one in periods)
-        period, tracks = next(pair for pair in found if pair[1])  # the last ones may be announced ahead
-    except (ET.ParseError, ValueError, LookupError, StopIteration):
+        period, tracks = next((pair for pair in found if pair[1]), (root, []))  # some are announced ahead
+    except (ET.ParseError, ValueError, LookupError):
         return mpd
+    if not tracks:
+        return replace(mpd, declared_s=mpd.declared_s or _longest_template_s(root))
     start_s = duration_s(period.get("start", "PT0S" if body.count(b"Period ") <= 1 else ""))
     if start_s is None:
         return mpd
@@ -59,6 +62,15 @@ def with_timeline(mpd: Mpd, body: bytes) -> Mpd:
         upcoming=tuple(upcoming),
         inits=tuple(template.init for template, _ in tracks if template.init),
     )
+
+
+def _longest_template_s(root: ET.Element) -> float:
+    """Of the templates that give both duration and timescale; 0 if none does."""
+    found = (
+        (one.get("duration", ""), one.get("timescale", "")) for one in root.iterfind(".//{*}SegmentTemplate")
+    )
+    valid = (pair for pair in found if all(map(_POSITIVE.fullmatch, pair)))
+    return max((int(duration) / int(scale) for duration, scale in valid), default=0.0)
 
 
 def _parse(body: bytes) -> tuple[ET.Element, list[bytes]]:

@@ -8,6 +8,7 @@ from edge.config.protection import Protection
 from edge.decide.safe_load import Strain
 from edge.http.request import Relay, Request
 from edge.http.response import Response
+from edge.public.health import Survey
 from edge.state.token_use import Addresses
 from edge.state.viewers import Sampling, ViewerSample
 
@@ -71,6 +72,9 @@ class FrontCache(Backend, Protocol):
 
     def sample_viewers(self, sampling: Sampling) -> list[ViewerSample]:
         """Ask each process that counts its viewers for a `Viewers.sample`, and return those of the last call."""
+
+    def surveys(self) -> list[Survey]:
+        """The latest survey of each process that counts its viewers."""
 
     def update_services(self, protection: Protection) -> None:
         """Select these services, and require these tokens, for viewers' requests from now on."""

@@ -28,7 +28,7 @@ from edge.http.keys import Kind, kind_of
 from edge.http.marks import ROUTE_PATH
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.request import Request
-from edge.http.response import Response, Reuse, Vary, text_response
+from edge.http.response import FULL, Response, Reuse, Vary, text_response
 from edge.http.services import ServiceIndex
 from edge.model import Member
 from edge.net.text import printable
@@ -323,7 +323,9 @@ class Routes:
     def _refusal(self) -> Response:
         self.unroutable += 1
         headers = {"Retry-After": str(self._rng.randint(*RETRY_AFTER_S)), **_NO_STORE}
-        return text_response(503, f"{NO_NODE_AVAILABLE}\n", headers)
+        response = text_response(503, f"{NO_NODE_AVAILABLE}\n", headers)
+        response.refusal = FULL
+        return response
 
 
 def redirect_target(request: Request, services: ServiceIndex) -> str:

@@ -21,6 +21,7 @@ from edge.cache.base import NodeCache
 from edge.cache.cache import EdgeCache
 from edge.http import cors
 from edge.http.body import Body
+from edge.http.cmcd import of_request
 from edge.http.keys import BadTargetError, Kind
 from edge.http.marks import ROUTE_PATH, TokenParameterError
 from edge.http.observer import NO_OBSERVER, Observer
@@ -33,6 +34,7 @@ from edge.public.echo import ECHO_PATH, EchoApi
 from edge.public.editor import Editor
 from edge.public.finished import Finished
 from edge.public.front import FOR_NODE, FrontCache
+from edge.public.health import HealthMeter
 from edge.public.load_shedding import LoadShedder
 from edge.public.objects import ObjectPhases, bytes_at_once, log_response
 from edge.public.parser import RequestParser
@@ -64,6 +66,7 @@ class PublicFeatures:
     echo: EchoApi | None = None
     not_ready: Callable[[], str] = str  # why this node should get no viewers; empty if it is ready
     on_media: Callable[[Request], None] | None = None  # evaluates the CMCD data of a request for a segment
+    health: HealthMeter | None = None
     purge: Purge | None = None  # answers PURGE requests
     answer_node: AnswerNode | None = None
     request_log: RequestLog | None = None
@@ -112,6 +115,8 @@ class PublicServer:
             response = await self.answer(request)
             on_response(response)
             log_response(request, response)
+        if response.refusal and features.health and not request.relay:  # else the viewer's worker counts it
+            features.health.on_refused(request.viewer, request.address, response.refusal, time.monotonic())
         if request.client is Client.PEER:
             response.headers[FOR_NODE] = "1"
         elif features.request_log:
@@ -203,14 +208,15 @@ class PublicServer:
             self._traffic.add_bytes(size_bytes, time.monotonic())
             return
         done, now = Finished.of(request, response, size_bytes), time.monotonic()
-        if not done.is_served:
-            return
-        segment = done.segment
-        self._traffic.record(
-            done.viewer, segment, size_bytes, now, done.address, client=done.client, is_guest=done.is_guest
-        )
-        if done.token_id:
-            self._traffic.tokens.record(done.token_id, done.address, now)
+        viewer, segment, health = done.viewer, done.segment, self.features.health
+        if done.is_served:
+            self._traffic.record(
+                viewer, segment, size_bytes, now, done.address, client=done.client, is_guest=done.is_guest
+            )
+            if done.token_id:
+                self._traffic.tokens.record(done.token_id, done.address, now)
+        if health and health.on_request(viewer, done, now):
+            health.on_segment(viewer, done.target, of_request(request.cmcd, request.headers), now)
         if segment and self.features.on_media:  # reports without media cost nothing to invent
             self.features.on_media(request)
 

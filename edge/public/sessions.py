@@ -32,7 +32,7 @@ from edge.decide.zone_address import sharing_address
 from edge.http.cors import CORS, EXPOSE_HEADERS
 from edge.http.keys import without_directives
 from edge.http.request import Request
-from edge.http.response import Response, Reuse, add_to, count, text_response
+from edge.http.response import FULL, Response, Reuse, add_to, count, text_response
 from edge.net.text import printable
 from edge.public.audience import Audience
 from edge.public.caps import CapEnforcer
@@ -83,7 +83,7 @@ class Sessions:
         # Routers among the nodes below a load limit; the key says whether this node is one of them, and the limit.
         self._routers: dict[tuple[bool, float], Router] = {}
         self.ladders = caps.ladders
-        self.refused = {"full": 0}
+        self.refused = {FULL: 0}
         self.redirected = 0  # new sessions that this full node sent to another one
 
     async def admit(self, request: Request, start: SessionStart) -> Admission | Response:
@@ -159,9 +159,10 @@ class Sessions:
             "Retry-After": str(retry_after_s(self._config.retry_after_s, self._rng)),
         }
         response = text_response(503, _REFUSAL, headers)
+        response.refusal = FULL
         if not selector.states:  # whether another CDN takes a viewer depends on the viewer's token
             response.reuse = Reuse(retry_after_s=self._config.retry_after_s)
-        count(response, partial(add_to, self.refused, "full"))
+        count(response, partial(add_to, self.refused, FULL))
         return response
 
     def _admit(self, request: Request, target: str, is_markable: bool) -> Admission | Response:

@@ -5,6 +5,8 @@ from typing import Generic, Protocol, TypeVar
 
 from msgspec import Struct
 
+from edge.model import NO_HEALTH, ViewerHealth
+
 Value = TypeVar("Value")
 
 
@@ -31,6 +33,7 @@ class Report(Struct, Generic[Value], frozen=True, gc=False):
     at: float  # arrival time at this node, seconds
     applied: int = 0  # for loads: digest of the durable events that the node has applied
     purges: int = 0  # and of the purges
+    health: ViewerHealth = NO_HEALTH  # for playback quality
 
 
 class ReportTable(Generic[Value]):

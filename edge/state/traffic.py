@@ -110,7 +110,7 @@ class Traffic:
     """Counts the requests of the public port, and creates load reports and the list of top segments."""
 
     def __init__(self) -> None:
-        self._viewers = Viewers()
+        self.viewers = Viewers()
         self._guests = Viewers()  # get only their playlists here, and count where they get their media
         self._counted_by: dict[int, int] = {}  # viewers that other processes count, by their numbers
         self._requests = DecayingSum()
@@ -142,7 +142,7 @@ class Traffic:
             client: its address and User-Agent; needed if the segment has a query.
             is_guest: whether the viewer gets its media from another node.
         """
-        (self._guests if is_guest else self._viewers).record(viewer, now, address, size_bytes)
+        (self._guests if is_guest else self.viewers).record(viewer, now, address, size_bytes)
         self._requests.add(1, now)
         self._bits.add(8 * size_bytes, now)
         self.requests_total += 1
@@ -164,7 +164,7 @@ class Traffic:
         """Set how many viewers another process counts. Those who have `arrived` there count here no longer."""
         self._counted_by[process] = count
         for viewer in arrived:
-            self._viewers.remove(viewer)
+            self.viewers.remove(viewer)
 
     def add_bytes(self, size_bytes: int, now: float, address: str = "") -> None:
         """Count bytes that `record` does not: sent to another node, or a part of a body that is still streaming.
@@ -175,7 +175,7 @@ class Traffic:
             address: of the viewer who received them; empty for a node.
         """
         if address:
-            self._viewers.add_bytes(address, size_bytes, now)
+            self.viewers.add_bytes(address, size_bytes, now)
         self._bits.add(8 * size_bytes, now)
         self.bytes_total += size_bytes
 
@@ -193,20 +193,20 @@ class Traffic:
 
     def is_watching(self, viewer: str, now: float) -> bool:
         """Whether a viewer is active, as far as this process counts it."""
-        return self._viewers.is_active(viewer, now) or self._guests.is_active(viewer, now)
+        return self.viewers.is_active(viewer, now) or self._guests.is_active(viewer, now)
 
     def add_viewer(self, viewer: str, address: str, now: float) -> None:
         """Count an admitted viewer at once, because its first request may be recorded later."""
-        self._viewers.record(viewer, now, address)
+        self.viewers.record(viewer, now, address)
 
     def viewer_count(self, now: float) -> int:
         """Return the number of active viewers."""
         self._guests.count(now)  # forgets those who have left
-        return self._viewers.count(now) + sum(self._counted_by.values())
+        return self.viewers.count(now) + sum(self._counted_by.values())
 
     def sample_viewers(self, sampling: Sampling, now: float) -> ViewerSample:
         """`Viewers.sample` of the viewers that this process counts."""
-        return self._viewers.sample(sampling, now)
+        return self.viewers.sample(sampling, now)
 
     def was_requested(self, path: str) -> bool:
         """Whether viewers requested a segment lately."""

@@ -108,15 +108,15 @@ class Viewers:
         def hashed(viewer: str) -> int:
             return crc32(viewer.encode(errors="surrogateescape")) * factor % HASHES
 
-        def weight(address: str) -> float:
-            return (
-                min(1.0, self._credible(address, now) / self._sizes[address])
-                if address in self._crowds
-                else 1.0
-            )
-
         lowest = heapq.nsmallest(SAMPLE_SIZE, self._last, key=hashed)
-        return {hashed(viewer): weight(self._addresses.get(viewer, "")) for viewer in lowest}
+        return {hashed(viewer): self.weight(viewer, now) for viewer in lowest}
+
+    def weight(self, viewer: str, now: float) -> float:
+        """The share that counts of the viewers at a viewer's address."""
+        address = self._addresses.get(viewer, "")
+        return (
+            min(1.0, self._credible(address, now) / self._sizes[address]) if address in self._crowds else 1.0
+        )
 
     def _credible(self, address: str, now: float) -> int:
         """How many viewers of a crowd count. They receive only a share of their data here."""

@@ -12,6 +12,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from edge.model import (
+    NO_HEALTH,
     SIGNATURE_BYTES,
     Count,
     Durable,
@@ -28,6 +29,7 @@ from edge.model import (
     Status,
     TopSegments,
     Version,
+    ViewerHealth,
 )
 from edge.wire.errors import DecodeError, Drop
 
@@ -112,11 +114,12 @@ class LoadRow(Struct, frozen=True, array_like=True, gc=False):
 
 
 class QualityRow(Struct, frozen=True, array_like=True, gc=False):
-    """Playback quality of one node's viewers, by zone and provider; versioned like `LoadRow`."""
+    """Playback quality and health of one node's viewers, by zone and provider; versioned like `LoadRow`."""
 
     node: Name
     version: Count
     quality: Quality
+    health: ViewerHealth = NO_HEALTH
 
 
 class PeerScore(Struct, frozen=True, array_like=True, gc=False):

@@ -61,9 +61,14 @@ class Ticket:
     def create_client(self, urls: tuple[str, ...]) -> aiohttp.ClientSession:
         """A client with connections and cookies of its own; the given cookies are for the hosts of `urls`."""
         access = self.access
+        headers = [(name, self._fill(value)) for name, value in access.headers]
+        if access.cmcd == "off" and not any(name.lower() == "user-agent" for name, _ in headers):
+            headers.append(
+                ("User-Agent", f"edge-loadtest ({self.place})")
+            )  # else all would count as one viewer
         session = create_viewer_client(
             connector=aiohttp.TCPConnector(ssl=tls_context(access.ca_file) if access.ca_file else True),
-            headers=[(name, self._fill(value)) for name, value in access.headers],
+            headers=headers,
             requote_redirect_url=False,
         )
         for url in urls if access.cookies else ():

@@ -105,6 +105,10 @@ class WorkerCaches(NodeCache):
         found = [item for report in self.workers.reports.values() for item in report.stuck.items()]
         return dict(sorted(found, key=lambda item: -item[1][1].since))
 
+    def live_streams(self) -> list[str]:
+        """See `Streams.live`."""
+        return [name for report in self.workers.reports.values() for name in report.live_streams]
+
     def shares(self) -> list[float]:
         """Each owner's share of the memory, and of what nginx may write."""
         now, owners = self._clock(), self.workers.owners

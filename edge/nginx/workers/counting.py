@@ -1,20 +1,23 @@
 """Counts the requests in a worker's access log, and its viewers; and passes them on to the operators' log."""
 
+import math
 import time
 from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from functools import lru_cache
 
-from edge.http.cmcd import parse, session_id
+from edge.http.cmcd import NOTHING, Cmcd, parse, session_id
 from edge.http.keys import Kind, kind_of, path_of
 from edge.http.request import Client, Request
-from edge.http.response import Response
+from edge.http.response import DEGRADED, Response
 from edge.nginx.access_log import HITS, LogLine
 from edge.nginx.keys import encode_path
+from edge.nginx.protocol import SHED
 from edge.nginx.services import NO_SERVICE
 from edge.nginx.workers.messages import Report
 from edge.public.finished import Finished
 from edge.public.geo import Locator
+from edge.public.health import SURVEY_EVERY_S, HealthMeter, Survey
 from edge.public.quality import Sampler, sample_of
 from edge.public.request_log import RequestLog
 from edge.state.token_use import Addresses, TokenUse
@@ -35,6 +38,7 @@ class LogCounter:
         locator: finds the places of viewers.
         sampler: selects the CMCD data that are evaluated; None: none are.
         request_log: gets all requests of viewers; None: there is none.
+        durations: see `HealthMeter`.
     """
 
     def __init__(
@@ -44,6 +48,8 @@ class LogCounter:
         locator: Locator,
         sampler: Sampler | None,
         request_log: RequestLog | None = None,
+        *,
+        durations: Callable[[], Mapping[str, float]] = dict,
     ) -> None:
         self._own_user_agent, self._viewer_address = own_user_agent, viewer_address
         self._locator, self.sampler = locator, sampler
@@ -51,6 +57,8 @@ class LogCounter:
         self.viewers = Viewers()
         self._guests = Viewers()  # get only their playlists here, and count where they get their media
         self._viewer_sample = ViewerSample()
+        self._health = HealthMeter(self.viewers, locator, durations)
+        self._survey, self._surveyed_at = Survey(), -math.inf
         self._tokens = TokenUse()
         self._report = Report()
         self._segments = Counter[str]()  # requests by target
@@ -66,6 +74,10 @@ class LogCounter:
         if self.viewers.record(viewer, time.monotonic(), address) and len(self._report.arrived) < ARRIVED_MAX:
             self._report.arrived.append(viewer)
 
+    def on_refused(self, viewer: str, address: str, refusal: str) -> None:
+        """See `HealthMeter.on_refused`. A line does not say why a viewer was refused."""
+        self._health.on_refused(viewer, address, refusal, time.monotonic())
+
     def count(self, lines: list[LogLine]) -> None:
         """Count some requests."""
         report, now = self._report, time.monotonic()
@@ -78,15 +90,17 @@ class LogCounter:
             request = self._finished(line)
             if self._request_log and line.ended_s:
                 self._request_log.add(request, line.ended_s, line.duration_s)
-            if line.is_counted and request.is_served:
-                self._count_served(request, line, now)
+            if line.cache_status == SHED:
+                self._health.on_refused(request.viewer, request.address, DEGRADED, now)
+            if line.is_counted:
+                self._count_request(request, line, now)
 
     def count_unlogged(self, request: Request, response: Response, size_bytes: int) -> None:
         """Count a request that nginx has passed on without its cache. Its line, if it has one, does not count."""
         if request.client is Client.PEER:
             self._report.batch.size_bytes += size_bytes
-        elif (finished := Finished.of(request, response, size_bytes)).is_served:
-            self._count_served(finished, None, time.monotonic())
+        else:
+            self._count_request(Finished.of(request, response, size_bytes), None, time.monotonic())
 
     def token_addresses(self, token_ids: Collection[str]) -> Addresses:
         """See `TokenUse.addresses`."""
@@ -96,9 +110,12 @@ class LogCounter:
         """Put a new `Viewers.sample` into the next reports."""
         self._viewer_sample = self.viewers.sample(sampling, time.monotonic())
 
-    def take_report(self) -> Report:
-        """What was counted since the last call."""
+    def take_report(self, is_stuck: Callable[[str], bool] = lambda _: False) -> Report:
+        """What was counted since the last call. For `is_stuck`, see `HealthMeter.survey`."""
         report, now = self._report, time.monotonic()
+        if now >= self._surveyed_at + SURVEY_EVERY_S:
+            self._survey, self._surveyed_at = self._health.survey(is_stuck, now), now
+        report.survey = self._survey
         self._guests.count(now)  # forgets those who have left
         report.viewers, report.viewer_sample = self.viewers.count(now), self._viewer_sample
         if self._tokens.overflowed:
@@ -122,13 +139,15 @@ class LogCounter:
             line.status, line.sent_cache_status, line.size_bytes,
         )  # fmt: skip
 
-    def _count_served(self, request: Finished, line: LogLine | None, now: float) -> None:
-        report, viewer, address, size_bytes = (
-            self._report,
-            request.viewer,
-            request.address,
-            request.size_bytes,
-        )
+    def _count_request(self, request: Finished, line: LogLine | None, now: float) -> None:
+        viewer = request.viewer
+        if request.is_served:
+            self._count_served(viewer, request, line, now)
+        if self._health.on_request(viewer, request, now):
+            self._health.on_segment(viewer, request.target, _cmcd_of(line), now)
+
+    def _count_served(self, viewer: str, request: Finished, line: LogLine | None, now: float) -> None:
+        report, address, size_bytes = self._report, request.address, request.size_bytes
         report.batch.requests += 1
         report.batch.size_bytes += size_bytes
         if request.token_id:
@@ -145,10 +164,15 @@ class LogCounter:
             if request.client and len(clients := self._clients.setdefault(segment, set())) < CLIENTS_MIN:
                 clients.add(request.client)
             has_cmcd = line and (line.cmcd or line.cmcd_request or line.cmcd_session)
-            if line and has_cmcd and self.sampler and self.sampler.selects_next(now):
-                fields = (line.cmcd_object, line.cmcd_request, line.cmcd_session, line.cmcd_status)
-                if sample := sample_of(parse(line.cmcd, fields), address):
-                    report.samples.append((self._locator.place_of_address(address), sample))
+            is_sampled = has_cmcd and self.sampler and self.sampler.selects_next(now)
+            if is_sampled and (sample := sample_of(_cmcd_of(line), address)):
+                report.samples.append((self._locator.place_of_address(address), sample))
+
+
+def _cmcd_of(line: LogLine | None) -> Cmcd:
+    if not (line and (line.cmcd or line.cmcd_request or line.cmcd_session)):
+        return NOTHING
+    return parse(line.cmcd, (line.cmcd_object, line.cmcd_request, line.cmcd_session, line.cmcd_status))
 
 
 @lru_cache(maxsize=4096)

@@ -63,7 +63,7 @@ def sharing_of(request: Request, response: Response | None, name: str) -> Sharin
     reuse = _reuse_of(request, sent) if request.relay and request.relay.is_current else None
     sharing = _grant(request, sent, reuse, name) if reuse else Sharing()
     sharing.has_token, sharing.is_dropped = sent.has_token, response is None
-    sharing.is_whole = not isinstance(sent.body, Body)
+    sharing.is_whole, sharing.refusal = not isinstance(sent.body, Body), sent.refusal
     return sharing
 
 

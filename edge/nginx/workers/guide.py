@@ -65,6 +65,8 @@ class Guide:
             },
             verdicts=verdicts_of(caches),
             retained=caches.retained,
+            durations=dict(caches.live.durations),
+            stuck_streams=frozenset(caches.stuck_streams()),
             shares=caches.shares(),
             room=room,
             policy=audience.policy,

@@ -37,6 +37,7 @@ from edge.nginx.cache_files import VolumeUsage
 from edge.nginx.protocol import RELAY
 from edge.nginx.workers.channel import Call
 from edge.public.caps import ZoneCaps
+from edge.public.health import Survey
 from edge.public.ladders import Ladder
 from edge.public.session_start import Admission, SessionStart
 from edge.state.quality import Sample
@@ -66,6 +67,7 @@ class Sharing(msgspec.Struct, kw_only=True, omit_defaults=True):
     starts_session: bool = False
     node_url: str = ""
     retry_after_s: int = 0
+    refusal: str = ""  # see `Response`
     has_token: bool = False
     is_live: bool = False  # then it may use all memory for shared bodies
     is_whole: bool = False  # its body follows at once
@@ -128,6 +130,8 @@ class Guidance:
     hot_rates: Mapping[str, float]  # of the streams that need several owners in the zone
     verdicts: Verdicts
     retained: frozenset[str]  # see `NodeCache.retain`
+    durations: Mapping[str, float]  # see `edge.cache.durations`
+    stuck_streams: frozenset[str]
     shares: Sequence[float]  # one for each owner
     room: Room
     policy: DegradationPolicy
@@ -259,6 +263,7 @@ class Report:
     is_log_full: bool = False  # nginx cannot write to its access log
     arrived: list[str] = field(default_factory=list)  # some of the new viewers
     viewer_sample: ViewerSample = field(default_factory=dict)  # as of the last `Sampling`
+    survey: Survey = field(default_factory=Survey)  # the latest one
     batch: Batch = field(default_factory=Batch)
     watched: dict[str, int] = field(default_factory=dict)  # requests for segments, by folder/
     samples: list[tuple[Place, Sample]] = field(default_factory=list)
@@ -269,6 +274,7 @@ class Report:
     cache: CacheReport | None = None
     figures: Figures = field(default_factory=lambda: Figures([]))
     stuck: dict[str, tuple[str, Stuck]] = field(default_factory=dict)  # see `Streams.stuck`
+    live_streams: list[str] = field(default_factory=list)  # see `Streams.live`
     moves: list[StreamMoved] = field(default_factory=list)  # that it has decided
     sent: list[int] = field(default_factory=list)  # see `WriteLog.sent`
     is_volume_full: bool = False  # it lets nginx store nothing

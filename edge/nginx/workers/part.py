@@ -35,6 +35,7 @@ from edge.nginx.workers.messages import (
     Watched,
 )
 from edge.public.caps import CapEnforcer
+from edge.public.health import SURVEY_EVERY_S
 from edge.public.peers import FillSources, PeerAuth
 from edge.state.view import ClusterView
 from edge.wire.keys import KeyRing
@@ -77,6 +78,7 @@ class CachePart:
         self._moves: list[StreamMoved] = []
         self._recorded = 0
         self._stuck: tuple[float, dict[str, tuple[str, Stuck]]] = (-math.inf, {})  # with the time
+        self._live: tuple[float, list[str]] = (-math.inf, [])
 
     @property
     def ring(self) -> KeyRing:
@@ -104,6 +106,10 @@ class CachePart:
     def owns(self, target: str) -> bool:
         """Whether that is this one."""
         return self.owner_of(target) == self.number
+
+    def is_stuck(self, playlist: str) -> bool:
+        """Whether the stream of a playlist is stuck, at whichever worker."""
+        return self.cache.streams.name_of(playlist) in self.guidance.stuck_streams
 
     def update(self, update: Update) -> None:
         """Follow the state and the guidance in a message."""
@@ -154,9 +160,11 @@ class CachePart:
         """Enter what has happened since the last report."""
         if (now := time.monotonic()) >= self._stuck[0] + _STUCK_EVERY_S or self._moves:
             self._stuck = (now, self.cache.stuck_streams())
+        if now >= self._live[0] + SURVEY_EVERY_S:
+            self._live = (now, self.cache.live_streams())
         self.cache.counters.purges = 0  # the main process counts each once
         report.cache, report.figures = take_report(self.cache), self.cache.figures()
-        report.stuck, report.recorded = self._stuck[1], self._recorded
+        report.stuck, report.live_streams, report.recorded = self._stuck[1], self._live[1], self._recorded
         report.moves, self._moves = self._moves, []
 
     def _purge(self, order: PurgeOrder) -> None:

@@ -18,13 +18,14 @@ import msgspec
 from multidict import CIMultiDict
 
 from edge.http.body import Body
+from edge.http.cmcd import cmcd_argument, session_id
 from edge.http.keys import MEDIA, BadTargetError
 from edge.http.observer import Observer
 from edge.http.request import Client, Relay, Request
 from edge.http.response import Response
 from edge.nginx.addresses import AllowedAddresses
 from edge.nginx.headers import identify
-from edge.nginx.protocol import ADDRESS_FILE, ASK_NODE, AUTHORIZE_PATH, RELAY, SHARING
+from edge.nginx.protocol import ADDRESS_FILE, ASK_NODE, AUTHORIZE_PATH, RELAY, SHARING, URI
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers import playlists
 from edge.nginx.workers.client import Clients
@@ -265,6 +266,8 @@ class WorkerServer:
                 if isinstance(body, RelayedBody) and not body.is_kept and not body.is_read:
                     body.cancel()
                 return _fail(writer)
+            if viewer and sharing.refusal:
+                self._counter.on_refused(viewer.request.viewer, viewer.request.address, sharing.refusal)
             if viewer and sharing.starts_session:
                 self._counter.add_viewer(viewer.request.viewer, viewer.request.address)
             if viewer and (sharing.has_token or sharing.node_url or sharing.retry_after_s):
@@ -295,6 +298,8 @@ class WorkerServer:
         self._replies.counts["authorized"] += 1
         if response.refusal:
             self._counts["refused", response.refusal] += 1
+            session = session_id(cmcd_argument(question.headers.get(URI, "").partition("?")[2]), "")
+            self._counter.on_refused(session or question.viewer, question.address, response.refusal)
         return Reply(
             head_of(response.status, (response.headers | {"Content-Length": "0"}).items()), b"", Sharing()
         )

@@ -107,6 +107,7 @@ class Worker:
             self._locator,
             sampler,
             self._request_log,
+            durations=lambda: self._part.guidance.durations,
         )
         self._has_revocations = asyncio.Event()
         self._server = WorkerServer(
@@ -208,7 +209,7 @@ class Worker:
             await asyncio.sleep(0 if self._log.has_backlog else REPORT_EVERY_S)
 
     def _report(self) -> Report:
-        report = self._counter.take_report()
+        report = self._counter.take_report(self._part.is_stuck)
         report.version, report.lag_s, report.is_log_full = (
             self._part.state.version,
             self._lag.lag_s,
@@ -228,6 +229,6 @@ class Worker:
 
 def _has_news(report: Report, last: Report) -> bool:
     """Whether a report has anything but gauges, or one has changed that the main process waits for."""
-    gauges = attrgetter("viewers", "version", "recorded")
+    gauges = attrgetter("viewers", "survey", "version", "recorded")
     counted = report.counts or report.sent or report.batch.requests or report.batch.size_bytes
     return bool(counted or (report.cache and report.cache.has_news)) or gauges(report) != gauges(last)

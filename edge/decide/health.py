@@ -1,0 +1,131 @@
+"""The health of viewers: what one node reports, and the sums of the cluster.
+
+The alert and the dashboards have the same thresholds.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+from edge.decide.quality import FRESH_S, Place
+from edge.model import NO_HEALTH, PLACES_TOLD, PlaceHealth
+from edge.state.session_health import State
+from edge.state.view import ClusterView
+
+WARNING_SHARE, CRITICAL_SHARE = 0.01, 0.05
+OK, WARNING, CRITICAL = LEVELS = ("ok", "warning", "critical")
+PLACE_TROUBLED_MIN = 5  # viewers; fewer may have trouble of their own
+UNREACHABLE = "unreachable"  # a reason of trouble, besides those of `PlaceHealth.troubled`
+
+
+@dataclass(slots=True)
+class Tally:
+    """Viewers, including those who have vanished, and how many of them are in trouble, by reason."""
+
+    viewers: int = 0
+    reasons: Counter[str] = field(default_factory=Counter)
+
+    @property
+    def troubled(self) -> int:
+        """The sum of all reasons."""
+        return self.reasons.total()
+
+    @property
+    def share(self) -> float:
+        """Of the viewers in trouble, 0 to 1."""
+        return self.troubled / max(1, self.viewers, self.troubled)
+
+
+@dataclass(slots=True)
+class ClusterHealth:
+    """The sums of all nodes; in a large cluster, those of one region."""
+
+    total: Tally = field(default_factory=Tally)
+    places: dict[Place, Tally] = field(default_factory=dict)
+    watching: int = 0
+    refused: Counter[str] = field(default_factory=Counter)  # by reason
+    stuck_streams: dict[str, set[str]] = field(default_factory=dict)  # with the zones
+
+    @property
+    def refused_share(self) -> float:
+        """Of all who watch or want to, 0 to 1."""
+        return self.refused.total() / max(1, self.watching + self.refused.total())
+
+    def troubled_places(self) -> list[tuple[Place, Tally]]:
+        """Where the trouble is; the place with most viewers in trouble comes first."""
+        fewest = 1 if self.total.share >= CRITICAL_SHARE else PLACE_TROUBLED_MIN
+        found = [
+            item
+            for item in self.places.items()
+            if item[1].troubled >= fewest and item[1].share >= WARNING_SHARE
+        ]
+        return sorted(found, key=lambda item: (-item[1].troubled, item[0]))
+
+    def add(self, place: Place, viewers: int, reasons: Mapping[str, int]) -> None:
+        """Count viewers at a place."""
+        tally = self.places.setdefault(place, Tally())
+        tally.viewers += viewers
+        for one in (tally, self.total):
+            one.reasons += Counter(reasons)
+
+
+def level_of(share: float) -> str:
+    """One of `LEVELS`, for a share of viewers that are in trouble or refused."""
+    return CRITICAL if share >= CRITICAL_SHARE else WARNING if share >= WARNING_SHARE else OK
+
+
+def by_place(
+    viewers: Mapping[tuple[str, str, State], float], own: Place, vanished: int, viewers_min: int
+) -> tuple[PlaceHealth, ...]:
+    """The places of one node's viewers. The first is the node's zone, which also has those that do not fit.
+
+    Args:
+        viewers: by zone, provider and state.
+        own: the place of the node, for viewers whose place is unknown.
+        vanished: viewers of the node.
+        viewers_min: smaller places are not named, because that could reveal a single viewer's data.
+    """
+    places: dict[Place, dict[State, float]] = {}
+    for (zone, isp, state), count in viewers.items():
+        _add(places.setdefault((zone or own[0], isp or own[1]), {}), [(state, count)])
+    rest = places.pop((own[0], ""), {})
+    ranked = sorted(
+        places, key=lambda place: (-_troubled(places[place]), -sum(places[place].values()), place)
+    )
+    named = sorted([one for one in ranked if sum(places[one].values()) >= viewers_min][: PLACES_TOLD - 1])
+    for place in places.keys() - named:
+        _add(rest, places[place].items())
+    return _health((own[0], ""), rest, vanished), *(_health(one, places[one], 0) for one in named)
+
+
+def cluster_health(view: ClusterView, unreachable: Mapping[str, int], now: float) -> ClusterHealth:
+    """Add up the reports of all live nodes, and the vanished viewers of the others, which are given by node."""
+    me, sums = view.node(view.self_name), ClusterHealth()
+    for node in view.nodes:
+        if lost := unreachable.get(node.name):
+            sums.add((node.member.zone, ""), lost, {UNREACHABLE: lost})
+        if not node.alive or (view.regions and me and node.member.region != me.member.region):
+            continue
+        sums.watching += node.load.value.streams if node.load else 0
+        health = node.quality.health if node.quality and now - node.quality.at < FRESH_S else NO_HEALTH
+        for place in health.places:
+            sums.add((place.zone, place.isp), place.viewers, place.troubled)
+        sums.refused += Counter(health.refused)
+        for stream in health.stuck_streams:
+            sums.stuck_streams.setdefault(stream, set()).add(node.member.zone)
+    sums.total.viewers = sums.watching + sums.total.reasons["vanished"] + sums.total.reasons[UNREACHABLE]
+    return sums
+
+
+def _add(states: dict[State, float], counts: Iterable[tuple[State, float]]) -> None:
+    for state, count in counts:
+        states[state] = states.get(state, 0.0) + count
+
+
+def _troubled(states: Mapping[State, float]) -> float:
+    return sum(count for state, count in states.items() if state.is_trouble)
+
+
+def _health(place: Place, states: Mapping[State, float], vanished: int) -> PlaceHealth:
+    late, stuck, failed = (round(states.get(one, 0)) for one in (State.LATE, State.STUCK, State.FAILED))
+    return PlaceHealth(*place, round(sum(states.values())) + vanished, late, stuck, failed, vanished)

@@ -1,0 +1,62 @@
+"""Metrics of the viewers' health. Each node has its own viewers, so that sums are right also in a partition."""
+
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import suppress
+
+from prometheus_client.core import Metric
+
+from edge.http.keys import BadTargetError
+from edge.http.response import FULL
+from edge.http.services import ServiceIndex
+from edge.metrics.families import counter, gauge
+from edge.node.health import HealthMonitor
+from edge.state.view import ClusterView
+
+
+def health_metrics(health: HealthMonitor, view: ClusterView, services: ServiceIndex) -> Iterator[Metric]:
+    """What the first row of the dashboard Match overview shows."""
+    places, streams = health.own.places, Counter[tuple[str, str]]()
+    for name, advances in health.streams.items():
+        with suppress(BadTargetError):
+            service = services.key_of(name).service.name or "-"
+            streams.update({(service, "advancing"): advances, (service, "stuck"): not advances})
+    yield gauge(
+        "edge_viewers",
+        "Viewers of this node by their place, including those who have vanished.",
+        {(one.zone, one.isp): one.viewers for one in places},
+        *("zone", "isp"),
+    )
+    yield gauge(
+        "edge_viewers_troubled",
+        "Those of them who are in trouble: late, stuck, failed or vanished.",
+        {(one.zone, one.isp, reason): count for one in places for reason, count in one.troubled.items()},
+        *("zone", "isp", "reason"),
+    )
+    yield gauge(
+        "edge_viewers_unreachable",
+        "Viewers of a member that does not answer, who have not appeared at other nodes.",
+        {
+            (one.name, one.member.zone): lost
+            for one in view.nodes
+            if (lost := health.unreachable.get(one.name))
+        },
+        *("member", "zone"),
+    )
+    yield gauge(
+        "edge_viewers_refused",
+        "Viewers that this node has refused in the last 30 s, and not served since.",
+        {FULL: 0} | health.own.refused,
+        "reason",
+    )
+    yield counter(
+        "edge_viewers_refused_overflowed",
+        "Refusals that edge_viewers_refused leaves out, because there were too many in all or at one address.",
+        health.refusals_overflowed,
+    )
+    yield gauge(
+        "edge_live_streams",
+        "Live streams that this node serves, by whether they are advancing or stuck.",
+        {key: int(count) for key, count in streams.items()} or {("-", "advancing"): 0, ("-", "stuck"): 0},
+        *("service_name", "state"),
+    )

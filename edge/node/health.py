@@ -1,0 +1,82 @@
+"""Adds up the health of this node's viewers, and sends it to the cluster. Its work does not grow with their number."""
+
+import asyncio
+import math
+import time
+from collections.abc import Callable
+
+from edge.cache.base import NodeCache
+from edge.decide.health import ClusterHealth, by_place, cluster_health
+from edge.decide.vanished import TROUBLED_SHARE, VanishedViewers
+from edge.gossip import GossipNode
+from edge.model import NO_HEALTH, PATH_MAX_BYTES, STUCK_STREAMS_TOLD, ViewerHealth
+from edge.public.front import FrontCache
+from edge.public.health import SURVEY_EVERY_S, HealthMeter, add_surveys
+from edge.state.session_health import State
+
+_ENDED_SHARE = 0.25  # of the viewers; if their stream has ended, nobody counts as vanished
+_ENDED_FOR_S = 30.0
+
+
+class HealthMonitor:
+    """The health of viewers, as one node knows it.
+
+    Args:
+        gossip: has the reports of all nodes.
+        meter: of this process.
+        cache: knows the live streams.
+        front: has the meters of other processes, if there is one.
+        viewers_min: see `by_place`.
+    """
+
+    def __init__(
+        self,
+        gossip: GossipNode,
+        meter: HealthMeter,
+        cache: NodeCache,
+        front: FrontCache | None,
+        viewers_min: int,
+    ) -> None:
+        self._gossip, self._meter, self._cache, self._front = gossip, meter, cache, front
+        self._viewers_min = viewers_min
+        self._vanished, self._ended_at = VanishedViewers(), -math.inf
+        self._place = gossip.member.zone, gossip.member.isp
+        self.own = ViewerHealth(by_place({}, self._place, 0, viewers_min))
+        self.unreachable: dict[str, int] = {}  # viewers who have vanished with other nodes, by node
+        self.streams: dict[str, bool] = {}  # the live ones, and whether they advance
+        self.refusals_overflowed = 0
+
+    async def run(self, is_leaving: Callable[[], bool]) -> None:
+        """Update every `SURVEY_EVERY_S` until cancelled."""
+        while True:
+            self.update(time.monotonic(), is_leaving=is_leaving())
+            await asyncio.sleep(SURVEY_EVERY_S)
+
+    def update(self, now: float, *, is_leaving: bool) -> None:
+        """Survey the viewers, and publish the result."""
+        stuck, name_of = self._cache.stuck_streams(), self._cache.streams.name_of
+        self.streams = {name: name not in stuck for name in sorted({*self._cache.live_streams(), *stuck})}
+        own = self._meter.survey(lambda playlist: name_of(playlist) in stuck, now)
+        survey = add_surveys([own, *(self._front.surveys() if self._front else ())])
+        self.refusals_overflowed = survey.overflowed
+        if survey.share(lambda state: state is State.ENDED) >= _ENDED_SHARE:
+            self._ended_at = now
+        self.unreachable = self._vanished.update(
+            self._gossip.view(),
+            now,
+            is_troubled=survey.share(lambda state: state.is_trouble) >= TROUBLED_SHARE,
+            may_lose=is_leaving or now < self._ended_at + _ENDED_FOR_S,
+        )
+        vanished = self.unreachable.pop(self._gossip.member.name, 0)
+        told = [name for name in sorted(stuck) if len(name.encode()) <= PATH_MAX_BYTES]
+        self.own = ViewerHealth(
+            by_place(survey.viewers, self._place, vanished, self._viewers_min),
+            dict(survey.refused),
+            tuple(told[:STUCK_STREAMS_TOLD]),
+        )
+        has_content = survey.viewers or survey.refused or vanished or told
+        self._gossip.set_health(self.own if has_content else NO_HEALTH, now)
+
+    def cluster(self) -> ClusterHealth:
+        """The sums of all nodes."""
+        return cluster_health(self._gossip.view(), self.unreachable, time.monotonic())

@@ -1,0 +1,147 @@
+"""Measures the health of the viewers that one process counts: the main process, or with nginx each worker.
+
+It follows at most `SESSIONS_MAX` sessions, chosen by a hash of their names. All others cost only that hash.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Mapping
+from functools import lru_cache
+from typing import NamedTuple
+
+from edge.cache.durations import ENDED, duration_of
+from edge.cache.live import folder_of, split_number
+from edge.decide.restrictions import REASONS as PLACE_REASONS
+from edge.decide.restrictions import UNKNOWN
+from edge.http.cmcd import Cmcd
+from edge.http.keys import Kind
+from edge.http.response import DEGRADED, FULL
+from edge.public.finished import Finished
+from edge.public.geo import Locator
+from edge.state.bounded import BoundedDict
+from edge.state.refused_viewers import RefusedViewers
+from edge.state.session_health import Segment, SessionHealth, State
+from edge.state.viewers import Viewers
+
+SURVEY_EVERY_S = 1.0
+SESSIONS_MAX = 512
+_TRACKS_MAX = 4096
+_FAILED_FROM, _SERVER_ERROR, _WRONG_RANGE = 400, 500, 416
+
+
+class Survey(NamedTuple):
+    """The viewers of one process at one moment."""
+
+    viewers: Mapping[tuple[str, str, State], float] = {}  # by zone, provider and state; empty if unknown
+    refused: Mapping[str, int] = {}  # by reason
+    overflowed: int = 0  # see `RefusedViewers`
+
+    def share(self, counts: Callable[[State], bool]) -> float:
+        """Of the viewers whose state counts, 0 to 1."""
+        counted = sum(count for (_, _, state), count in self.viewers.items() if counts(state))
+        return counted and counted / sum(self.viewers.values())
+
+
+class HealthMeter:
+    """Follows sessions and refusals.
+
+    Args:
+        viewers: counts the viewers of this process. A session is followed for as long as it counts there.
+        locator: finds their places.
+        durations: returns `LiveStreams.durations` of the whole node.
+    """
+
+    def __init__(
+        self, viewers: Viewers, locator: Locator, durations: Callable[[], Mapping[str, float]]
+    ) -> None:
+        self._viewers, self._locator, self._durations = viewers, locator, durations
+        self._refused = RefusedViewers()
+        self._sessions: dict[str, SessionHealth] = {}  # by viewer
+        self._mask = 0  # a session is followed if its hash has none of these bits
+        self._steps = BoundedDict[str, tuple[int, int]](_TRACKS_MAX)  # last number and step, by track
+
+    def on_request(self, viewer: str, request: Finished, now: float) -> bool:
+        """Note a viewer's request for an object. If this returns True, `on_segment` has to follow."""
+        status = request.status
+        if status < _FAILED_FROM:
+            self._refused.remove(viewer)
+        if hash(viewer) & self._mask:
+            return False
+        session = self._sessions.get(viewer) or self._begin(viewer, request, now)
+        if session is None or request.kind is Kind.OTHER:
+            return False
+        if request.kind is Kind.PLAYLIST:
+            session.playlist = request.path
+        if status >= _SERVER_ERROR or (status >= _FAILED_FROM and status != _WRONG_RANGE and session.track):
+            segment = self._segment(request.target)
+            session.on_failure(segment.track if segment else "", now)
+        return request.segment is not None
+
+    def on_segment(self, viewer: str, target: str, cmcd: Cmcd, now: float) -> None:
+        """A session that is followed has got a segment."""
+        self._sessions[viewer].on_segment(
+            self._segment(target), now, buffer_s=(cmcd.bl or 0) / 1000, has_stalled=cmcd.bs
+        )
+
+    def on_refused(self, viewer: str, address: str, refusal: str, now: float) -> None:
+        """A viewer has got a response with a `Response.refusal`."""
+        is_token = refusal not in (FULL, DEGRADED, *PLACE_REASONS)
+        reason = f"token_{refusal}" if is_token else "unknown_country" if refusal == UNKNOWN else refusal
+        self._refused.add(viewer, address, reason, now)
+
+    def survey(self, is_stuck: Callable[[str], bool], now: float) -> Survey:
+        """How the viewers are. `is_stuck` says whether the stream of a playlist is."""
+        viewers, weights = self._viewers, dict[tuple[str, str, State], float]()
+        self._sessions = {name: one for name, one in self._sessions.items() if viewers.is_active(name, now)}
+        for name, one in self._sessions.items():
+            has_ended = one.track != "" and duration_of(one.track, self._durations()) == ENDED
+            key = (
+                *one.place,
+                one.state(now, is_stream_stuck=is_stuck(one.playlist), has_stream_ended=has_ended),
+            )
+            weights[key] = weights.get(key, 0.0) + viewers.weight(name, now)
+        if len(self._sessions) < SESSIONS_MAX // 4:
+            self._mask >>= 1
+        scale = viewers.count(now) / sum(weights.values()) if weights else 0.0
+        counts = {key: scale * one for key, one in weights.items()}
+        return Survey(counts, self._refused.by_reason(now), self._refused.overflowed)
+
+    def _begin(self, viewer: str, request: Finished, now: float) -> SessionHealth | None:
+        if not self._viewers.is_active(viewer, now):
+            return None
+        place = self._locator.place_of_address(request.address)
+        self._sessions[viewer] = SessionHealth((place.zone, place.isp))
+        if len(self._sessions) > SESSIONS_MAX:
+            mask = self._mask = 2 * self._mask + 1
+            self._sessions = {name: one for name, one in self._sessions.items() if not hash(name) & mask}
+        return self._sessions.get(viewer)
+
+    def _segment(self, target: str) -> Segment | None:
+        """What live playlists say of a segment; None if nothing."""
+        (pattern, number, folder), durations = _names_of(target), self._durations()
+        if 0 < (duration_s := duration_of(pattern, durations)) < ENDED:
+            return Segment(pattern, duration_s, number, self._step(pattern, number))
+        return Segment(folder, duration_s) if 0 < (duration_s := durations.get(folder, 0)) < ENDED else None
+
+    def _step(self, track: str, number: int) -> int:
+        """The smallest difference that was seen between two numbers of a track."""
+        last, step = self._steps.get(track, (number, 0))
+        if number != last or track not in self._steps:
+            step = min(step or abs(number - last), abs(number - last))
+            self._steps.put(track, (number, step))
+        return step or 1
+
+
+def add_surveys(surveys: list[Survey]) -> Survey:
+    """The sums of several processes."""
+    viewers, refused = dict[tuple[str, str, State], float](), Counter[str]()
+    for survey in surveys:
+        refused.update(survey.refused)
+        for key, count in survey.viewers.items():
+            viewers[key] = viewers.get(key, 0.0) + count
+    return Survey(viewers, refused, sum(one.overflowed for one in surveys))
+
+
+@lru_cache(maxsize=4096)
+def _names_of(target: str) -> tuple[str, int, str]:
+    """Pattern, number and folder of a segment."""
+    return *split_number(target), folder_of(target)

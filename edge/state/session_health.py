@@ -1,0 +1,136 @@
+"""Whether one session plays, judged from its requests: a model of the player's buffer.
+
+Each segment adds its duration to the buffer of its track, and time drains it. A segment that finds it empty has caused
+a stall. Times are monotonic seconds.
+"""
+
+import math
+from dataclasses import dataclass
+from enum import Enum
+from typing import NamedTuple
+
+_BUFFER_SEGMENTS = 3  # players begin so far behind the live edge (RFC 8216 §6.3.3)
+# Durations are means, so their errors would add up. A buffer below its usual size therefore gets a little more than a
+# segment, and a larger one less.
+_CREDIT_BELOW, _CREDIT_ABOVE = 1.05, 0.8
+_BUFFER_MAX_S = 60.0
+_SKIPPED_MAX = 32  # segments that a session may have got from other nodes; after more, its track begins anew
+_PAUSE_S = 30.0  # a segment that is later than this ends a pause, not a stall
+_REMEMBERED_S = 10.0  # a stall or a failure counts for at most this long
+_TRACKS_MAX = 4
+
+
+class State(Enum):
+    """How a session is."""
+
+    WELL = "well"
+    ENDED = "ended"  # its stream has ended, so it will leave
+    LATE = "late"
+    STUCK = "stuck"
+    FAILED = "failed"
+
+    @property
+    def is_trouble(self) -> bool:
+        """Whether the viewer is likely to see no picture."""
+        return self not in (State.WELL, State.ENDED)
+
+
+class Segment(NamedTuple):
+    """A segment of a live stream."""
+
+    track: str  # the same for all segments of a rendition
+    duration_s: float
+    number: int | None = None  # None: it may be only a part of a segment
+    step: int = 1  # from its number to the next one, which is large if numbers are times
+
+
+@dataclass(slots=True)
+class _Track:
+    name: str
+    number: int | None
+    empty_at: float
+
+
+class SessionHealth:
+    """One session, at a place: a zone and a provider."""
+
+    __slots__ = (
+        "_failed_at",
+        "_failed_track",
+        "_late_until",
+        "_latest",
+        "_tracks",
+        "place",
+        "playlist",
+    )
+
+    def __init__(self, place: tuple[str, str]) -> None:
+        self.place = place
+        self.playlist = ""  # the path of the last one that it has requested
+        self._tracks: dict[str, _Track] = {}
+        self._latest: _Track | None = None  # that has got the last segment
+        self._failed_track: _Track | None = None
+        self._failed_at = self._late_until = -math.inf
+
+    @property
+    def track(self) -> str:
+        """The name of the track that has got the last live segment; empty if there was none."""
+        return self._latest.name if self._latest else ""
+
+    def on_segment(
+        self, segment: Segment | None, now: float, *, buffer_s: float = 0.0, has_stalled: bool = False
+    ) -> None:
+        """A segment was sent; None if it is not live. The other arguments are what the player says with CMCD."""
+        if self._failed_track is None:
+            self._failed_at = -math.inf
+        late_s = self._add(segment, now, buffer_s) if segment else 0.0
+        if has_stalled:
+            late_s = max(late_s, segment.duration_s / 2 if segment else 1.0)
+        # For as long as the stall has lasted, so that the share of late sessions is that of stalled time.
+        if late_s > 0:
+            self._late_until = max(self._late_until, now + min(late_s, _REMEMBERED_S))
+
+    def on_failure(self, track: str, now: float) -> None:
+        """A request has failed: for a segment of a track, or for a playlist."""
+        self._failed_at, self._failed_track = now, self._tracks.get(track, self._latest)
+
+    def state(self, now: float, *, is_stream_stuck: bool, has_stream_ended: bool) -> State:
+        """How it is. A session that only requests no segments is well: its viewer may have paused."""
+        if has_stream_ended:
+            return State.ENDED
+        if is_stream_stuck and _is_empty(self._latest, now):
+            return State.STUCK
+        if now < self._failed_at + _REMEMBERED_S and _is_empty(self._failed_track, now):
+            return State.FAILED
+        return State.LATE if now < self._late_until else State.WELL
+
+    def _add(self, segment: Segment, now: float, buffer_s: float) -> float:
+        """Add a segment to its track. Return by how many seconds it was late; at most 0 if it was not."""
+        track, duration_s = self._tracks.get(segment.track), segment.duration_s
+        usual_s, advance = _BUFFER_SEGMENTS * duration_s, 1
+        if track and track.number is not None and segment.number is not None:
+            advance = round((segment.number - track.number) / segment.step)
+        if track and not advance:
+            return 0.0
+        late_s = now - track.empty_at - (advance - 1) * duration_s if track else 0.0
+        if track is None or not 0 < advance <= _SKIPPED_MAX or late_s > _PAUSE_S:
+            self._begin(_Track(segment.track, segment.number, now + usual_s))
+            return 0.0
+        if buffer_s >= (_BUFFER_SEGMENTS - 1) * duration_s:
+            late_s = min(late_s, -buffer_s + duration_s)  # the download has taken some of it
+        left_s = max(0.0, -late_s)
+        left_s += duration_s * (_CREDIT_BELOW if left_s + duration_s < usual_s else _CREDIT_ABOVE)
+        track.empty_at = now + min(left_s, usual_s if segment.number is None else _BUFFER_MAX_S)
+        track.number, self._latest = segment.number, track
+        return late_s
+
+    def _begin(self, track: _Track) -> None:
+        self._tracks.pop(track.name, None)
+        if len(self._tracks) == _TRACKS_MAX:
+            del self._tracks[min(self._tracks.values(), key=lambda one: one.empty_at).name]
+        self._tracks[track.name] = self._latest = track
+        self._failed_at = -math.inf  # the player has changed to another bitrate
+
+
+def _is_empty(track: _Track | None, now: float) -> bool:
+    return track is None or now > track.empty_at
