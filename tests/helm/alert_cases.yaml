@@ -6,20 +6,87 @@
 #           each instance that fires, and its summary.
 # silent    minutes at which no alert of the chart fires
 
+- name: viewers in trouble or refused; 4 of 10 are too few, and 4% too small a share
+  series:
+    edge_node_info{pod="edge-0",name="edge-0",zone="pune"}: 1x40
+    edge_node_info{pod="edge-1",name="edge-1",zone="goa"}: 1x40
+    edge_viewers{zone="pune",isp="jio"}: 50x40
+    edge_viewers_troubled{zone="pune",isp="jio",reason="late"}: 0x7 2x12 0x19
+    edge_viewers_troubled{zone="pune",isp="jio",reason="failed"}: 0x7 1x12 0x19
+    edge_viewers{zone="leh"}: 5x40
+    edge_viewers_troubled{zone="leh",reason="late"}: 2x40
+    edge_viewers{zone="delhi"}: 500x40
+    edge_viewers_troubled{zone="delhi",reason="late"}: 20x40
+    edge_viewers{pod="edge-1",zone="goa"}: 30x40
+    edge_viewers_refused{pod="edge-1",reason="token_key"}: 0x7 90x12 0x19
+  alerts:
+    EdgeViewersInTrouble 2 3 6:
+      critical zone=pune: 6% of the viewers in zone pune are in trouble or refused.
+      critical zone=goa: 75% of the viewers in zone goa are in trouble or refused.
+- name: a lost machine; both other nodes report its viewers, who count once
+  series:
+    edge_node_info{pod="edge-0",name="edge-0",zone="pune"}: 1x40
+    edge_node_info{pod="edge-1",name="edge-1",zone="pune"}: 1x40
+    edge_node_info{pod="edge-2",name="edge-2",zone="pune"}: 1x7 stale
+    edge_viewers{zone="pune"}: 150x40
+    edge_viewers{pod="edge-2",zone="pune"}: 100x7 stale
+    edge_viewers_unreachable{member="edge-2",zone="pune"}: _x8 100x7 stale
+  alerts:
+    EdgeViewersInTrouble 2 3 5:
+      critical zone=pune: 25% of the viewers in zone pune are in trouble or refused.
+- name: a partition in which both sides serve their viewers
+  series:
+    edge_node_info{pod="edge-0",name="edge-0",zone="pune"}: 1x40
+    edge_node_info{pod="edge-1",name="edge-1",zone="goa"}: 1x40
+    edge_viewers{pod="edge-0",zone="pune"}: 100x40
+    edge_viewers{pod="edge-1",zone="goa"}: 100x40
+    edge_viewers_unreachable{pod="edge-0",member="edge-1",zone="goa"}: _x8 100x7 stale
+    edge_viewers_unreachable{pod="edge-1",member="edge-0",zone="pune"}: _x8 100x7 stale
+  alerts:
+    EdgeViewersInTrouble 3: {}
+- name: a rolling update, in which some viewers are late while they change nodes
+  series:
+    up{pod="edge-0"}: 1x7 0x7 1x24
+    up{pod="edge-1"}: 1x19 0x7 1x12
+    edge_viewers{pod="edge-0",zone="pune"}: 100x7 stale _x7 0x3 200x20
+    edge_viewers{pod="edge-1",zone="pune"}: 100x7 200x11 stale _x7 0x12
+    edge_viewers_troubled{pod="edge-0",zone="pune",reason="late"}: _x20 20 0x19
+    edge_viewers_troubled{pod="edge-1",zone="pune",reason="late"}: 0x7 20 0x10 stale
+  alerts:
+    EdgeViewersInTrouble 2: {}
+    EdgeViewersInTrouble 3: {}
+    EdgeViewersInTrouble 6: {}
+    EdgeClusterDown 3: {}
+    EdgeClusterDown 6: {}
+- name: no pod answers, and then none is a target
+  series:
+    up: 1x7 0x3 stale _x11 1x16
+  alerts:
+    EdgeClusterDown 2 4 7: &down
+      critical: No node can be scraped, or viewers can reach none; their trouble cannot be measured.
+    EdgeClusterDown 2 3 7: *down
+- name: nginx fails on all nodes, and later all name servers
+  series:
+    up: 1x40
+    edge_nginx_up: 1x7 0x7 1x24
+    edge_dns_answering: 1x23 0x7 1x8
+  alerts:
+    EdgeClusterDown 2 3 5: *down
+    EdgeClusterDown 6 7 9: *down
 - name: a pod that cannot be scraped
   series:
     up{pod="edge-0"}: 1x4 0x20 1x400
     up{job="other",pod="x-0"}: 0x30 0x400
   alerts:
     EdgeNodeDown 1 3 40:
-      critical pod=edge-0: Prometheus cannot scrape edge-0.
+      warning pod=edge-0: Prometheus cannot scrape edge-0.
 - name: a name server that fails, and one that starts
   series:
     edge_dns_answering{pod="edge-0"}: 1x4 0x20 1x400
     edge_dns_answering{pod="edge-1"}: 1x10 0x2 1x400
   alerts:
     EdgeDnsFails 1 3 40:
-      critical pod=edge-0: The name server of edge-0 gives no addresses.
+      warning pod=edge-0: The name server of edge-0 gives no addresses.
 - name: members
   series:
     edge_members{pod="edge-0",status="unreachable"}: 0x8 1x20 0x400
@@ -29,7 +96,7 @@
     EdgeMemberUnreachable 2 5 40:
       warning: Up to 1 members do not answer and did not leave the cluster.
     EdgeViewsDiffer 2 5 40:
-      critical: Nodes disagree on which members are alive; the cluster may be split.
+      warning: Nodes disagree on which members are alive; the cluster may be split.
 - name: a network partition, and a node that degrades its service
   series:
     edge_partition_lost{pod="edge-0"}: 0x8 1x20 0x400
@@ -38,7 +105,7 @@
     edge_monsoon_level{pod="edge-1"}: 0x8 2x40 0x400
   alerts:
     EdgePartition 2 4 40:
-      critical: A network partition splits the cluster; the smaller side has lost up to 2 members.
+      warning: A network partition splits the cluster; the smaller side has lost up to 2 members.
     EdgeMonsoon 2.5 5 40:
       warning pod=edge-1: edge-1 has a lasting shortage (monsoon mode, level 2).
 - name: the event loop
@@ -54,7 +121,7 @@
     edge_cache_fill_errors_total{pod="edge-0",reason="timeout"}: 0x8 3+3x40 123x400
   alerts:
     EdgeUnroutable 2 8 40:
-      critical: Viewers ask for a node, and no node can take them.
+      warning: Viewers ask for a node, and no node can take them.
     EdgeOriginFillsFail 2 8 40:
       warning: 10% of the cache fills from the origin fail.
 - name: a seed that does not resolve, and datagrams with another key
@@ -76,7 +143,7 @@
     EdgeOriginDown 2 5 40:
       warning origin=http://a: 2 nodes have stopped using the origin http://a because it fails.
     EdgeNoOrigin 6 10 40:
-      critical: No node has a working origin; only cached content is served.
+      warning: No node has a working origin; only cached content is served.
 - name: a stream that is stuck, one that is moved, and one that has ended
   series:
     edge_stream_stuck_seconds{service_name="tv",origin="http://a",reason="frozen"}: _x8 15+15x19 stale
@@ -84,7 +151,7 @@
     edge_stream_moved{service_name="-",origin="http://b"}: _x8 2x19 stale
   alerts:
     EdgeStreamStuck 2 4 8:
-      critical service_name=tv origin=http://a: A live stream from http://a has been stuck for 2m 15s, and no origin has anything newer.
+      warning service_name=tv origin=http://a: A live stream from http://a has been stuck for 2m 15s, and no origin has anything newer.
     EdgeStreamMoved 3 5 8:
       warning service_name=- origin=http://b: 2 live streams have been moved to http://b because they stopped at their origin.
 - name: certificates
@@ -123,7 +190,7 @@
     edge_nginx_purge_errors_total{pod="edge-1"}: 2x50 2x400
   alerts:
     EdgeNginxDown 10 13 100:
-      critical pod=edge-0: nginx in edge-0 does not answer; no viewers are sent to this node.
+      warning pod=edge-0: nginx in edge-0 does not answer; no viewers are sent to this node.
     EdgeNginxLogLost 10 30 100:
       warning pod=edge-0: edge-0 misses lines of the nginx access log and reports too little load and popularity.
     EdgeNginxDiskFull 12 20 100:
@@ -225,7 +292,7 @@
     edge_requests_total{namespace="small",pod="edge-0"}: 0+150x300
   alerts:
     EdgeOriginNotSpared 10 24 45:
-      critical: 60% of the requests reach the origin; the cache hit rate is too low.
+      warning: 60% of the requests reach the origin; the cache hit rate is too low.
 - name: a small cluster in which each request reaches the origin
   series:
     edge_requests_total{pod="edge-0"}: 0+3000x300
@@ -243,14 +310,14 @@
     EdgeNearCapacity 9 15 35:
       warning: The nodes use 90% of their current capacity.
     EdgeViewersRefused 5 15 35:
-      critical: New viewers are rejected because no node has capacity left.
+      warning: New viewers are rejected because no node has capacity left.
 - name: a scheduled event that is larger than the cluster, until nodes are added
   series:
     edge_schedule_needed_streams: 0x20 1500x160
     edge_schedule_capacity_streams: 1000x80 2000x100
   alerts:
     EdgeScheduleLacksRoom 9 15 30:
-      critical: Scheduled events need capacity for 1.5k viewers, and the live nodes have less.
+      warning: Scheduled events need capacity for 1.5k viewers, and the live nodes have less.
 - name: players with an empty buffer; three of them in a small town do not count
   series:
     edge_quality_stall_ratio{pod="edge-0",zone="pune",isp=""}: 0.01x20 0.12x60 0.01x100
@@ -260,7 +327,7 @@
     edge_quality_sessions{pod="edge-0",zone="leh",isp=""}: 3x180
   alerts:
     EdgePlaybackStalls 7 15 35:
-      critical zone=pune: 12% of the requests in zone pune come from players with an empty buffer.
+      warning zone=pune: 12% of the requests in zone pune come from players with an empty buffer.
 - name: a full disk, and one that fails
   series:
     edge_cache_disk_full{pod="edge-0"}: 0x20 1x60 0x140
@@ -319,6 +386,11 @@
 - name: a normal match
   series:
     up: 1x360
+    edge_node_info{zone="pune"}: 1x360
+    edge_viewers{zone="pune"}: 200x40 200+75x80 6275x240
+    edge_viewers_troubled{zone="pune",reason="late"}: 0x40 2x40 40x279
+    edge_viewers_refused{reason="token_expired"}: 0x40 3x40 60x279
+    edge_viewers_unreachable{member="edge-2",zone="pune"}: _x112 6000 stale
     edge_members{status="alive"}: 2x360
     edge_members{status="unreachable"}: '0x360'
     edge_partition_lost: '0x360'

@@ -10,6 +10,7 @@ from helm.render import render
 RULES = {"monitoring": {"prometheusRule": {"enabled": True, "runbookUrl": "https://docs.example/{alert}"}}}
 CASES = yaml.safe_load(Path(__file__).with_name("alert_cases.yaml").read_text("utf-8"))
 _RELEASE = {"namespace": "video", "job": "edge"}
+_JOINED = ("edge_node_info", "edge_viewers")  # by `instance`, which no alert has as a label
 
 
 def alerts(values=RULES):
@@ -47,7 +48,8 @@ def promtool_test(case):
 def _series(key, values):
     labels = _RELEASE | dict(re.findall(r'(\w+)="([^"]*)"', key))
     for pod in [labels["pod"]] if "pod" in labels else ["edge-0", "edge-1"]:
-        selector = ",".join(f'{name}="{value}"' for name, value in (labels | {"pod": pod}).items())
+        target = {"pod": pod} | ({"instance": pod} if key.startswith(_JOINED) else {})
+        selector = ",".join(f'{name}="{value}"' for name, value in (labels | target).items())
         yield {"series": f"{key.partition('{')[0]}{{{selector}}}", "values": values}
 
 

@@ -1,12 +1,39 @@
 # The alerts, as a Prometheus rule file. Each has a page in docs/runbooks/. The chart and `edge monitoring` replace the selector
 # of the job, which every series needs, and the URL of the runbook.
+# Critical alerts page: for viewers, or because data or access control is at risk. Alerts about causes are warnings.
 groups:
   - name: edge
     rules:
+      # A member that is still scraped reports its own viewers, although other nodes cannot reach it.
+      - alert: EdgeViewersInTrouble
+        expr: >-
+          (sum by (namespace, job, zone) (edge_viewers_troubled{job="edge"}
+            or edge_viewers_refused{job="edge"} * on (namespace, job, instance) group_left (zone) edge_node_info{job="edge"}
+            or max by (namespace, job, member, zone) (edge_viewers_unreachable{job="edge"})
+            unless on (namespace, job, member) label_join(edge_node_info{job="edge"}, "member", "", "name")) >= 5)
+          / sum by (namespace, job, zone) (edge_viewers{job="edge"}
+            or edge_viewers_refused{job="edge"} * on (namespace, job, instance) group_left (zone) edge_node_info{job="edge"}
+            or max by (namespace, job, member, zone) (edge_viewers_unreachable{job="edge"})
+            unless on (namespace, job, member) label_join(edge_node_info{job="edge"}, "member", "", "name")) >= 0.05
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the viewers in zone {{ $labels.zone }} are in trouble or refused."
+          runbook_url: docs/runbooks/EdgeViewersInTrouble.md
+      - alert: EdgeClusterDown
+        expr: >-
+          max by (namespace, job) (up{job="edge"}) == 0 or absent(up{job="edge"})
+          or max by (namespace, job) (edge_nginx_up{job="edge"}) == 0
+          or max by (namespace, job) (edge_dns_answering{job="edge"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node can be scraped, or viewers can reach none; their trouble cannot be measured.
+          runbook_url: docs/runbooks/EdgeClusterDown.md
       - alert: EdgeNodeDown
         expr: up{job="edge"} == 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: Prometheus cannot scrape {{ $labels.pod }}.
           runbook_url: docs/runbooks/EdgeNodeDown.md
@@ -22,14 +49,14 @@ groups:
           max by (namespace, job) (edge_members{job="edge",status="alive"})
           - min by (namespace, job) (edge_members{job="edge",status="alive"}) > 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: Nodes disagree on which members are alive; the cluster may be split.
           runbook_url: docs/runbooks/EdgeViewsDiffer.md
       - alert: EdgePartition
         expr: max by (namespace, job) (edge_partition_lost{job="edge"}) > 0
         for: 15s
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: A network partition splits the cluster; the smaller side has lost up to {{ $value }} members.
           runbook_url: docs/runbooks/EdgePartition.md
@@ -50,14 +77,14 @@ groups:
       - alert: EdgeDnsFails
         expr: edge_dns_answering{job="edge"} == 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: The name server of {{ $labels.pod }} gives no addresses.
           runbook_url: docs/runbooks/EdgeDnsFails.md
       - alert: EdgeUnroutable
         expr: sum by (namespace, job) (rate(edge_unroutable_total{job="edge"}[2m])) > 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: Viewers ask for a node, and no node can take them.
           runbook_url: docs/runbooks/EdgeUnroutable.md
@@ -80,14 +107,14 @@ groups:
       - alert: EdgeNoOrigin
         expr: max by (namespace, job) (edge_origin_up{job="edge"}) == 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: No node has a working origin; only cached content is served.
           runbook_url: docs/runbooks/EdgeNoOrigin.md
       - alert: EdgeStreamStuck
         expr: max by (namespace, job, service_name, origin) (edge_stream_stuck_seconds{job="edge",reason!="ended"}) > 0
         for: 30s
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: A live stream from {{ $labels.origin }} has been stuck for {{ $value | humanizeDuration }}, and no origin has anything newer.
           runbook_url: docs/runbooks/EdgeStreamStuck.md
@@ -117,7 +144,7 @@ groups:
       - alert: EdgeNginxDown
         expr: edge_nginx_up{job="edge"} == 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: nginx in {{ $labels.pod }} does not answer; no viewers are sent to this node.
           runbook_url: docs/runbooks/EdgeNginxDown.md
@@ -241,7 +268,7 @@ groups:
           sum by (namespace, job) (rate(edge_origin_requests_total{job="edge"}[5m]))
           / (sum by (namespace, job) (rate(edge_requests_total{job="edge"}[5m])) > 500) > 0.3
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests reach the origin; the cache hit rate is too low."
           runbook_url: docs/runbooks/EdgeOriginNotSpared.md
@@ -257,7 +284,7 @@ groups:
       - alert: EdgeViewersRefused
         expr: sum by (namespace, job) (rate(edge_admission_refused_total{job="edge",reason="full"}[2m])) > 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: New viewers are rejected because no node has capacity left.
           runbook_url: docs/runbooks/EdgeViewersRefused.md
@@ -266,7 +293,7 @@ groups:
           max by (namespace, job) (edge_schedule_needed_streams{job="edge"})
           > max by (namespace, job) (edge_schedule_capacity_streams{job="edge"})
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: Scheduled events need capacity for {{ $value | humanize }} viewers, and the live nodes have less.
           runbook_url: docs/runbooks/EdgeScheduleLacksRoom.md
@@ -275,7 +302,7 @@ groups:
           max by (namespace, job, zone) (edge_quality_stall_ratio{job="edge",isp=""}) > 0.05
           and max by (namespace, job, zone) (edge_quality_sessions{job="edge",isp=""}) >= 20
         for: 3m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests in zone {{ $labels.zone }} come from players with an empty buffer."
           runbook_url: docs/runbooks/EdgePlaybackStalls.md
