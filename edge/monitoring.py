@@ -26,10 +26,17 @@ def alert_rules(job: str = JOB, runbook_url: str = RUNBOOK_URL) -> str:
     )
 
 
-def dashboards() -> dict[str, str]:
-    """The JSON of each dashboard, by file name."""
+def dashboards(runbook_url: str = RUNBOOK_URL) -> dict[str, str]:
+    """The JSON of each dashboard, by file name. If the runbooks have a web address, panels link to them."""
     paths = sorted(chart_files.DASHBOARDS.glob("*.json"))
-    return {path.name: _by_instance(path.read_text("utf-8")) for path in paths}
+    texts = {path.name: _by_instance(path.read_text("utf-8")) for path in paths}
+    if not runbook_url.startswith(("http://", "https://")):
+        return texts
+    link = json.dumps(f"[{{alert}}]({runbook_url})")[1:-1]
+    return {
+        name: re.sub(r"\bEdge[A-Z]\w+", lambda match: link.replace("{alert}", match[0]), text)
+        for name, text in texts.items()
+    }
 
 
 def prometheus_config(admin_urls: Mapping[str, str], job: str = JOB, interval_s: int = 15) -> str:

@@ -30,7 +30,7 @@ _LOOPBACK = re.compile(r"127\.[0-9.]+|::1|localhost")
     default=files.RUNBOOK_URL,
     show_default=True,
     metavar="URL",
-    help="URL of the runbook pages; {alert} stands for the name of the alert.",
+    help="URL of the runbook pages, for alerts and panels; {alert} stands for the name of the alert.",
 )
 @click.option(
     "--scrape",
@@ -49,7 +49,8 @@ def monitoring(
         raise ConfigError("--job", f"{job!r} is not the name of a job", "use letters, digits and ._/-")
     folder = Path(directory).absolute()
     texts = {files.ALERTS_FILE: files.alert_rules(job, runbook_url)}
-    texts |= {f"{files.DASHBOARDS_FOLDER}/{name}": text for name, text in files.dashboards().items()}
+    boards = files.dashboards(runbook_url)
+    texts |= {f"{files.DASHBOARDS_FOLDER}/{name}": text for name, text in boards.items()}
     step = f"Let Prometheus scrape the admin ports as job {job}, and add to its rule_files: "
     step += str(folder / files.ALERTS_FILE)
     if scrape:

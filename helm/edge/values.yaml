@@ -607,7 +607,7 @@ monitoring:
     labels: {}
     # -- Labels for all alerts.
     alertLabels: {}
-    # -- URL of the runbook pages. `{alert}` is replaced by the name of the alert. Default: the path in this repository.
+    # -- URL of the runbook pages, for alerts and panels. `{alert}` is replaced by the name of the alert. Default: the path in this repository.
     runbookUrl: docs/runbooks/{alert}.md
     # -- Additional rules.
     extraRules: []

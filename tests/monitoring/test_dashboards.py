@@ -9,14 +9,20 @@ from pathlib import Path
 import pytest
 import yaml
 
+from edge import monitoring
 from helm.alerts import alerts
 from helm.render import Where, render
-from monitoring.boards import BOARDS, filled
+from monitoring.boards import BOARDS, PLACE, Board, filled
 from needs import needs
 from wait import PATIENCE_S
 
 METRICS = (Path(__file__).resolve().parents[2] / "docs/METRICS.md").read_text("utf-8")
 VARIABLES = {"cluster": "x", "zone": "x", "node": "x", "__rate_interval": "1m"}
+FIRST_ROW = {
+    panel["title"]: panel
+    for panel in Board(PLACE / "match-overview.json").json()["panels"]
+    if panel["gridPos"]["y"] == 0
+}
 UNITS = {"bps", "Bps", "bytes", "none", "ops", "percentunit", "pps", "reqps", "s", "short"}  # Grafana's ids
 
 each_board = pytest.mark.parametrize("board", BOARDS, ids=lambda board: board.path.stem)
@@ -42,6 +48,86 @@ def test_queries_are_valid_promql(tmp_path):
     path.write_text(yaml.safe_dump({"groups": [{"name": "dashboards", "rules": rules}]}))
     done = subprocess.run(
         ["promtool", "check", "rules", path], capture_output=True, text=True, timeout=PATIENCE_S, check=False
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+# Two nodes without viewers. Each case adds series or replaces them, and has the labels and values of some panels.
+IDLE = {
+    'edge_node_info{instance="a",name="a",zone="pune",cluster="x"}': 1,
+    'edge_node_info{instance="b",name="b",zone="goa",cluster="x"}': 1,
+    'edge_streams{instance="a"}': 0,
+    'edge_viewers{instance="a",zone="pune"}': 0,
+    'edge_viewers_troubled{instance="a",zone="pune",reason="late"}': 0,
+    'edge_viewers_refused{instance="a",reason="full"}': 0,
+    'edge_live_streams{instance="a",service_name="-",state="advancing"}': 0,
+    'edge_live_streams{instance="a",service_name="-",state="stuck"}': 0,
+}
+NOWHERE = {'zone="any zone",reason="no trouble"': 0}
+FIRST_ROW_CASES = {
+    "idle": (
+        {},
+        {
+            "Viewers": {"": 0},
+            "In trouble": {"": 0},
+            "Refused": {'reason="nobody"': 0},
+            "Live streams": {'state="advancing",streams="0"': 0},
+            "Where": NOWHERE,
+        },
+    ),
+    "a partition, and one viewer of a small provider is late": (
+        {
+            'edge_viewers{instance="a",zone="pune"}': 98,
+            'edge_viewers{instance="b",zone="goa",isp="tiny"}': 2,
+            'edge_viewers_troubled{instance="b",zone="goa",isp="tiny",reason="late"}': 1,
+            'edge_viewers_unreachable{instance="b",member="a",zone="pune"}': 98,
+        },
+        {"Viewers": {"": 100}, "In trouble": {"": 0.01}, "Where": NOWHERE},
+    ),
+    "a lost machine, two reasons at one provider, refusals and a stuck stream": (
+        {
+            'edge_streams{instance="a"}': 60,
+            'edge_viewers{instance="a",zone="pune",isp="jio"}': 60,
+            'edge_viewers_troubled{instance="a",zone="pune",isp="jio",reason="stuck"}': 4,
+            'edge_viewers_troubled{instance="a",zone="pune",isp="jio",reason="late"}': 2,
+            'edge_viewers_unreachable{instance="a",member="c",zone="leh"}': 40,
+            'edge_viewers_unreachable{instance="b",member="c",zone="leh"}': 40,
+            'edge_viewers_refused{instance="a",reason="country"}': 20,
+            'edge_live_streams{instance="a",service_name="tv",state="stuck"}': 2,
+            'edge_live_streams{instance="b",service_name="tv",state="stuck"}': 1,
+        },
+        {
+            "Viewers": {"": 100},
+            "In trouble": {"": 0.46},
+            "Refused": {'reason="country"': 0.25},
+            "Live streams": {'service_name="tv",state="stuck",streams="2"': 1},
+            "Where": {'zone="leh",reason="vanished"': 1, 'zone="pune",isp="jio",reason="stuck"': 0.1},
+        },
+    ),
+}
+
+
+@pytest.mark.integration
+@needs("promtool")
+def test_values_of_the_first_row(tmp_path):
+    def query(title, samples):
+        (target,) = FIRST_ROW[title]["targets"]
+        expected = [{"labels": f"{{{labels}}}", "value": value} for labels, value in samples.items()]
+        return {"expr": filled(target["expr"], cluster="x", zone=".*"), "exp_samples": expected}
+
+    tests = [
+        {
+            "name": name,
+            "interval": "1m",
+            "input_series": [{"series": key, "values": str(one)} for key, one in (IDLE | series).items()],
+            "promql_expr_test": [query(title, samples) for title, samples in panels.items()],
+        }
+        for name, (series, panels) in FIRST_ROW_CASES.items()
+    ]
+    path = tmp_path / "tests.yaml"
+    path.write_text(yaml.safe_dump({"tests": tests}))
+    done = subprocess.run(
+        ["promtool", "test", "rules", path], capture_output=True, text=True, timeout=PATIENCE_S, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
 
@@ -88,7 +174,25 @@ def test_panels_have_a_description_a_unit_and_legends(board):
             assert query["legendFormat"]
             assert query["instant"] is (panel["type"] == "stat") is not query["range"]
             for label in re.findall(r"{{(\w+)}}", query["legendFormat"]):
-                assert re.search(rf"by \([^)]*\b{label}\b", query["expr"]), panel["title"]
+                assert re.search(rf'by \([^)]*\b{label}\b|\("{label}",', query["expr"]), panel["title"]
+
+
+def test_each_panel_of_the_first_row_links_to_dashboards_that_exist():
+    paths = {f"/d/{board.json()['uid']}" for board in BOARDS}
+    assert list(FIRST_ROW) == ["Viewers", "In trouble", "Refused", "Live streams", "Where"]
+    for panel in FIRST_ROW.values():
+        assert panel["links"] == panel["fieldConfig"]["defaults"]["links"] != []
+        assert {link["url"].partition("?")[0] for link in panel["links"]} <= paths
+
+
+def test_panels_link_to_published_runbooks():
+    url = 'https://wiki.example/$1/{alert}?a="b"&c'
+    values = {"monitoring": {"dashboards": {"enabled": True}, "prometheusRule": {"runbookUrl": url}}}
+    made = render(values).all("ConfigMap", "monitoring")
+    shipped = {name: text for one in made for name, text in one["data"].items()}
+    link = f"Runbook: [EdgeViewersInTrouble]({url.replace('{alert}', 'EdgeViewersInTrouble')})."
+    for texts in (shipped, monitoring.dashboards(url)):
+        assert json.loads(texts["match-overview.json"])["panels"][1]["description"].endswith(link)
 
 
 def test_the_chart_ships_each_dashboard_as_a_config_map():

@@ -35,7 +35,7 @@ data:
   {{- /* Without indentation, because `kubectl apply` takes at most 256 KiB. */}}
   {{- range $path, $_ := .Files.Glob "dashboards/*.json" }}
   {{ base $path }}: |-
-    {{ $.Files.Get $path | mustFromJson | toRawJson }}
+    {{ include "edge.dashboard" (dict "root" $ "path" $path) | mustFromJson | toRawJson }}
   {{- end }}
 ---
 apiVersion: apps/v1

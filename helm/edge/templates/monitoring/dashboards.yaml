@@ -9,6 +9,6 @@ metadata:
   {{- include "edge.metadata" (dict "root" $ "name" (printf "%s-%s" (include "edge.fullname" $) $title) "namespace" $given.namespace "component" "monitoring" "extra" $given.labels "own" (dict $given.folderAnnotation $given.folder)) | nindent 2 }}
 data:
   {{ base $path }}: |-
-    {{- $.Files.Get $path | trim | nindent 4 }}
+    {{- include "edge.dashboard" (dict "root" $ "path" $path) | nindent 4 }}
 {{- end }}
 {{- end }}
