@@ -10,7 +10,7 @@ TESTS = Path(__file__).parent
 # All tests in these folders get the marker. Elsewhere, a test has it itself.
 FOLDERS = {
     "integration": ("helm", "live_demo", "manifests", "netns", "players", "processes"),
-    "sim": ("clusters", "encoders", "leaks", "loadtest/report", "loadtest/sim", "swarm"),
+    "sim": ("clusters", "encoders", "incidents", "leaks", "loadtest/report", "loadtest/sim", "swarm"),
 }
 _MARKERS = {TESTS / folder: marker for marker, folders in FOLDERS.items() for folder in folders}
 # These begin first: their tests take long and mostly wait, so they would leave the processor idle at the end.

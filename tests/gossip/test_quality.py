@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from edge.gossip.publish import QUALITY_EVERY_S, QUALITY_REPEAT_S
-from edge.model import PLACES_TOLD, PlaceQuality, first_version
+from edge.model import PLACES_TOLD, PlaceHealth, PlaceQuality, ViewerHealth, first_version
 from edge.wire.messages import Announce, LoadRow, Loads, QualityRow, encode
 from gossip.test_node import Bench
 from virtual_network import GENERATION, Network, load, member
@@ -87,3 +87,30 @@ def test_report_with_long_names_is_shortened(bench):
     assert published
     assert published == quality[: len(published)]
     assert bench.node.counters.oversize == 0
+
+
+def test_the_health_of_viewers_reaches_all_nodes_and_older_ones_skip_it():
+    class OldRow(msgspec.Struct, array_like=True):
+        node: str
+        version: int
+        quality: tuple[PlaceQuality, ...]
+
+    network = Network()
+    network.start_cluster(4)
+    health = ViewerHealth((PlaceHealth("pune", "jio", 100, late=40),), {"full": 3}, ("/live/main.m3u8",))
+    network.nodes["3"].set_health(health, network.now)
+    reports = lambda: [node.view().node("3").quality for node in network.nodes.values()]  # noqa: E731
+    assert network.run_until(lambda: all(one and one.health == health for one in reports())) < 2
+    old = msgspec.json.decode(encode(QualityRow("3", 9, (place(),), health)), type=OldRow)
+    assert msgspec.json.decode(encode(old), type=QualityRow) == QualityRow("3", 9, (place(),))
+
+
+def test_long_paths_of_streams_displace_neither_trouble_nor_quality(bench):
+    places = (PlaceHealth("pune", "", 100, stuck=100),)
+    bench.node.set_quality((place(),), 1.0)
+    bench.node.set_health(
+        ViewerHealth(places, {}, tuple(letter * 500 for letter in "abcd")), 1 + QUALITY_EVERY_S
+    )
+    report = bench.node.view().node("1").quality
+    assert (report.value, report.health.places) == ((place(),), places)
+    assert 0 < len(report.health.stuck_streams) < 4

@@ -37,6 +37,7 @@ class Settings:
     folder: Path  # for its configuration, data and log
     port: int = PORT
     every_s: int = 5  # scrape interval, seconds
+    flags: tuple[str, ...] = ()
 
 
 class Prometheus:
@@ -46,9 +47,10 @@ class Prometheus:
         self._http = http
         self.url = url
 
-    async def ask(self, expression: str) -> list[dict[str, Any]]:
-        """The current result of a query; an invalid one raises an AssertionError with the reason."""
-        answer = await self._get(URL(f"{self.url}/api/v1/query").with_query(query=expression))
+    async def ask(self, expression: str, at_s: float | None = None) -> list[dict[str, Any]]:
+        """The result of a query, now or at a Unix time; an invalid one raises an AssertionError with the reason."""
+        fields = {"query": expression} | ({"time": f"{at_s:.3f}"} if at_s else {})
+        answer = await self._get(URL(f"{self.url}/api/v1/query").with_query(fields))
         assert answer["status"] == "success", f"{expression}: {answer.get('error')}"
         return list(answer["data"]["result"])
 
@@ -124,6 +126,7 @@ async def started(
             f"--storage.tsdb.path={folder / 'data'}",
             "--storage.tsdb.retention.size=512MB",
             f"--web.listen-address=127.0.0.1:{settings.port}",
+            *settings.flags,
             stdout=log,
             stderr=log,
             start_new_session=True,  # Ctrl-C must reach only the parent, which then stops Prometheus

@@ -1,0 +1,196 @@
+"""During incidents, the first row of Match overview and the summary of the live page say how viewers are."""
+
+import asyncio
+import json
+import logging
+from contextlib import AsyncExitStack
+from statistics import mean
+
+import pytest
+
+from edge.public.signing.keys import new_key
+from incidents.match import SCRAPE_S, STREAM, ZONES, Match
+from incidents.replay import replayed
+from needs import needs
+from task_cluster import TaskCluster
+
+pytestmark = needs("prometheus", "promtool")
+with_and_without_cmcd = pytest.mark.parametrize("cmcd", ["headers", "off"])
+log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
+
+VIEWERS = 30
+RED_WITHIN_S, INCIDENT_S = 30, 55
+PAGE = {"EdgeViewersInTrouble"}
+
+
+@pytest.fixture
+async def match(http):
+    async with AsyncExitStack() as stack:
+        yield Match(TaskCluster(stack, http), stack)
+
+
+@pytest.fixture
+def check(match, http, tmp_path):
+    async def check(event, expected, *, viewers_stall=True):
+        """After a calm time, an event makes some panels red, which name some words. Returns the summary then."""
+        await asyncio.sleep(12)
+        calm, incident = await match.record(10), await match.record(INCIDENT_S, event)
+        due = incident[RED_WITHIN_S // SCRAPE_S]
+        await match.end()
+        async with replayed(http, match.scrapes, tmp_path) as replay:
+            assert [await replay.red(one) for one in calm] == [{}, {}]
+            red = [await replay.red(one) for one in incident]
+            shares = [(await replay.panel("In trouble", one))[0][0] for one in incident]
+            pages = await replay.pages()
+        stalled = mean(one.stalled for one in incident)
+        first_s = next((SCRAPE_S * number for number, one in enumerate(red) if one), None)
+        log.info("red after %s s; in trouble %.2f, stalled %.2f", first_s, mean(shares), stalled)
+        log.info("%s", [(round(a, 2), round(b.stalled, 2)) for a, b in zip(shares, incident, strict=True)])
+        for title, words in expected.items():
+            assert words <= red[incident.index(due)][title], red
+        assert pages == PAGE
+        assert [one.summary["level"] for one in (*calm, due)] == ["ok", "ok", "critical"]
+        if viewers_stall:
+            assert stalled / 2 <= mean(shares) <= 2 * stalled
+            assert stalled / 2 <= mean(one.summary["trouble"]["share"] for one in incident) <= 2 * stalled
+        return due.summary
+
+    return check
+
+
+@pytest.fixture
+def check_calm(match, http, tmp_path):
+    async def check_calm(for_s, event):
+        """Nothing is red during an event, and no alert pages."""
+        scrapes = await match.record(for_s, event)
+        await match.end()
+        assert max(one.stalled for one in scrapes) == 0
+        assert {one.summary["level"] for one in scrapes} == {"ok"}, [one.summary for one in scrapes]
+        async with replayed(http, scrapes, tmp_path) as replay:
+            assert [red for one in scrapes if (red := await replay.red(one))] == []
+            assert await replay.pages() == set()
+            return [(await replay.panel("Viewers", one))[0][0] for one in scrapes]
+
+    return check_calm
+
+
+async def write(file, text):
+    file.with_suffix(".new").write_text(text)
+    file.with_suffix(".new").replace(file)
+
+
+def reasons(part):
+    return [one["reason"] for one in part["reasons"]]
+
+
+@with_and_without_cmcd
+async def test_a_lost_machine_whose_viewers_stall(match, check, cmcd):
+    await match.start()
+    await match.arrive(VIEWERS, cmcd=cmcd)
+    summary = await check(match.cluster.nodes["pune"].crash(), {"In trouble": set(), "Where": {"pune"}})
+    assert [(one["zone"], one["troubled"], one["reason"]) for one in summary["places"]] == [
+        ("pune", VIEWERS // 3, "unreachable")
+    ]
+
+
+@with_and_without_cmcd
+async def test_a_frozen_origin_without_a_backup(match, check, cmcd):
+    await match.start()
+    await match.arrive(VIEWERS, cmcd=cmcd)
+    summary = await check(
+        match.freeze_encoder(), {"In trouble": set(), "Live streams": {"stuck"}, "Where": {"stuck"}}
+    )
+    assert summary["streams"]["stuck"] == [{"stream": STREAM, "zones": list(ZONES)}]
+
+
+@with_and_without_cmcd
+async def test_a_thin_uplink(match, check, cmcd):
+    async def thin():
+        match.uplink_kbps = 400  # for three nodes, each of which needs about 230
+
+    await match.start()
+    await match.arrive(VIEWERS, cmcd=cmcd)
+    await check(thin(), {"In trouble": set(), "Where": set()})
+
+
+async def test_wrong_signing_keys(match, check, tmp_path):
+    signer, keys = tmp_path / "signer.json", tmp_path / "keys.json"
+    right, wrong = (json.dumps({"keys": [new_key("HS256")]}) for _ in range(2))
+    await asyncio.gather(write(signer, right), write(keys, right))
+    await match.start(signing_keys_file=keys, signing_required_prefixes="/live/")
+    await match.arrive(VIEWERS, key_file=str(signer))
+    summary = await check(write(keys, wrong), {"Refused": {"token_key"}, "In trouble": set()})
+    assert reasons(summary["refused"]) == ["token_key"]
+    assert summary["refused"]["viewers"] == VIEWERS  # although each has tried several times
+
+
+async def test_a_wrong_country_rule(match, check, tmp_path):
+    services, places = tmp_path / "services.toml", tmp_path / "places.csv"
+    rule = '[[services]]\nname = "match"\npaths = ["/live/"]\nallow = ["{}"]\n'
+    await asyncio.gather(
+        write(services, rule.format("IN")), write(places, "network,country\n127.0.0.0/8,IN\n")
+    )
+    await match.start(cache_services_file=services, routing_places_file=places)
+    await match.arrive(VIEWERS, cmcd="off")
+    summary = await check(write(services, rule.format("ID")), {"Refused": {"country"}, "In trouble": set()})
+    assert reasons(summary["refused"]) == ["country"]
+
+
+async def test_a_full_cluster(match, check):
+    await match.start(node_capacity=VIEWERS // 2)
+    await match.arrive(VIEWERS)
+    summary = await check(match.arrive(3 * VIEWERS, over_s=45), {"Refused": {"full"}}, viewers_stall=False)
+    assert summary["trouble"]["viewers"] == 0
+
+
+async def test_viewers_who_no_longer_reach_their_node(match, check):
+    await match.start()
+    await match.arrive(VIEWERS)
+    summary = await check(match.lose_load_balancer("mumbai"), {"Where": {"mumbai", "vanished"}})
+    assert reasons(summary["trouble"]) == ["vanished"]
+
+
+async def test_a_flash_crowd_is_calm(match, check_calm):
+    await match.start()
+    await match.arrive(6, cmcd="off")
+    viewers = await check_calm(40, match.arrive(90, over_s=10, cmcd="off"))
+    assert viewers[-1] == 96
+
+
+async def test_a_rolling_update_is_calm(match, check_calm):
+    async def update():
+        for zone in ZONES:
+            await match.cluster.nodes[zone].stop()
+            await match.start_node(zone)
+            await asyncio.sleep(10)
+
+    await match.start()
+    await match.arrive(VIEWERS, has_fallback=True)
+    await asyncio.sleep(20)
+    assert (await check_calm(80, update()))[-1] == VIEWERS
+
+
+async def test_a_lost_machine_whose_viewers_move_is_calm(match, check_calm):
+    await match.start()
+    await match.arrive(VIEWERS, has_fallback=True)
+    await asyncio.sleep(12)
+    assert (await check_calm(40, match.cluster.nodes["pune"].crash()))[-1] == VIEWERS
+
+
+async def test_the_exodus_after_the_last_ball_is_calm(match, check_calm):
+    await match.start()
+    await match.arrive(90, cmcd="off")
+    await asyncio.sleep(20)
+    assert (await check_calm(55, match.leave(90, over_s=30)))[-1] == 0
+
+
+async def test_the_end_of_a_stream_is_calm(match, check_calm):
+    async def end():
+        match.is_over = True
+        await asyncio.sleep(4)
+        await match.leave(VIEWERS, over_s=1)
+
+    await match.start()
+    await match.arrive(VIEWERS)
+    await asyncio.sleep(20)
+    assert (await check_calm(35, end()))[-1] == 0
