@@ -75,6 +75,7 @@ class Snapshot:
     hot: tuple[dict[str, Any], ...]  # most requested segments of the cluster
     events: tuple[dict[str, Any], ...]  # newest last
     services: tuple[ServiceRow, ...] = ()  # most requests first
+    viewers: dict[str, Any] | None = None  # as in /v1/view; None from earlier versions
 
 
 def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: float | None) -> Snapshot:
@@ -103,7 +104,13 @@ def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: flo
         shortages=tuple(monsoon.get("shortages", ())),  # missing in earlier versions
         cut=cut,
     )
-    return Snapshot(head=head, rows=rows, hot=tuple(view["hot"]), events=tuple(view["events"][-EVENTS_MAX:]))
+    return Snapshot(
+        head=head,
+        rows=rows,
+        hot=tuple(view["hot"]),
+        events=tuple(view["events"][-EVENTS_MAX:]),
+        viewers=view.get("viewers"),
+    )
 
 
 def _row(member: dict[str, Any], *, asked: bool, cut: bool) -> NodeRow:

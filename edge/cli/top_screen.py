@@ -11,6 +11,7 @@ from edge.cli.numbers import format_count
 from edge.cli.output import STYLES, plain_table
 from edge.cli.shortages import shortage_line
 from edge.cli.top_data import EVENTS_MAX, ClusterSummary, NodeRow, ServiceRow, Snapshot, sort_rows
+from edge.cli.top_summary import NAME_WIDTH, summary_lines
 from edge.net.text import printable
 
 _KINDS = STYLES | {
@@ -43,6 +44,7 @@ _BAR = 8
 _NARROW, _WIDE = 54, 67  # width of all other columns, without and with the segment column
 _EVENTS_LEAST = 3
 _ROWS_LEAST = 3
+_BODY_LEAST = _ROWS_LEAST + _EVENTS_LEAST + 3  # lines, with two empty ones and the column names
 
 
 class TerminalSize(NamedTuple):
@@ -62,8 +64,10 @@ class Outage:
 
 
 def render(snapshot: Snapshot, sort: str, size: TerminalSize, outage: Outage | None = None) -> RenderableType:
-    """Header, nodes sorted by `sort` and recent events; fits the terminal if it has at least ten lines."""
-    head = _header(snapshot, outage, sort, size.width)
+    """Header, nodes sorted by `sort` and recent events; fits the terminal if it has at least 24 lines."""
+    head = _header(snapshot, outage, sort, size.width, text_lines=2)
+    if size.height is not None and len(head) + _BODY_LEAST > size.height:
+        head = _header(snapshot, outage, sort, size.width, text_lines=1)
     rows = sort_rows(snapshot.rows, sort)
     row_count, event_count = _line_counts(size.height, len(head), len(rows), len(snapshot.events))
     shown = rows[:row_count]
@@ -87,9 +91,10 @@ def _line_counts(height: int | None, head: int, rows: int, events: int) -> tuple
     return rows, free - rows - 1
 
 
-def _header(snapshot: Snapshot, outage: Outage | None, sort: str, width: int) -> list[Text]:
+def _header(snapshot: Snapshot, outage: Outage | None, sort: str, width: int, text_lines: int) -> list[Text]:
     head = snapshot.head
-    lines = [_title_line(head, sort, width), _members_line(snapshot), _traffic_line(head)]
+    summary = map(_line, summary_lines(snapshot.viewers, width, text_lines))
+    lines = [_title_line(head, sort, width), _traffic_line(head), *summary, _members_line(snapshot)]
     if snapshot.services:
         lines.append(_services_line(snapshot.services))
     if head.cut:
@@ -125,12 +130,13 @@ def _members_line(snapshot: Snapshot) -> Text:
 
 
 def _traffic_line(head: ClusterSummary) -> Text:
-    line = Text.assemble((format_count(head.streams), "bold"), f" of {format_count(head.capacity)} viewers (")
+    line = Text("Viewers".ljust(NAME_WIDTH))
+    line.append(format_count(head.streams), "bold").append(f" of {format_count(head.capacity)} (")
     line.append(f"{head.ratio:.0%}", _load_colour(head.ratio)).append(
-        f")   {head.mbps:.1f} Mb/s   {head.rps} requests/s"
+        f")  {head.mbps:.1f} Mb/s  {format_count(head.rps)} requests/s"
     )
     if head.hit_ratio is not None:
-        line.append(f"   hits {head.hit_ratio:.0%} here")
+        line.append(f"  hits {head.hit_ratio:.0%} here")
     return _line(line)
 
 

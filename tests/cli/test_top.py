@@ -19,6 +19,7 @@ from rich.console import Console
 from edge.cli.top_data import SORTS, HitRatio, ServiceRates, build_snapshot, sort_rows
 from edge.cli.top_screen import Outage, TerminalSize, render
 from programs import run_edge
+from viewer_summaries import WELL, unwell
 from wait import PATIENCE_S, until
 
 CLEAR = {"mode": "clear", "level": 0, "reason": ""}
@@ -36,7 +37,7 @@ def member(name, ratio, status="alive", **fields):
     } | fields
 
 
-def view(*members, partition=None):
+def view(*members, partition=None, viewers=WELL):
     loads = [member["load"] for member in members if member["status"] == "alive" and member["load"]]
     return {
         "self": members[0]["name"],
@@ -44,6 +45,7 @@ def view(*members, partition=None):
         "uptime_s": 185.0,
         "totals": {"streams": sum(load["streams"] for load in loads), "mbps": 122.1, "rps": 480},
         "partition": partition,
+        "viewers": viewers,
         "members": list(members),
         "hot": [{"path": "/live/v540/1.m4s", "rate": 12.5, "nodes": 2}],
         "events": [{"id": n, "time": 0.0, "kind": "joined", "text": f"node {n} joined"} for n in range(40)],
@@ -73,13 +75,48 @@ def draw(data, width, height, *, monsoon=CLEAR, outage=None):
     return capture.get().splitlines()
 
 
+def test_screen_begins_with_the_answers_about_viewers():
+    assert draw(PARTITIONED, 80, 24)[1:6] == [
+        "Viewers       145 of 200 (72%)  122.1 Mb/s  480 requests/s  hits 97% here",
+        "In trouble    ok: none",
+        "Refused       ok: none",
+        "Live streams  ok: 1 advancing; /live/a.m3u8",
+        "Where         ok: nowhere",
+    ]
+
+
+def test_problems_have_their_reason_and_next_step():
+    assert draw(PARTITIONED | {"viewers": unwell("pune")}, 80, None)[2:12] == [
+        "In trouble    critical: 25%, 300 viewers; segments arrive too late (290); their",
+        "              stream stands still (10)",
+        "              → edge monsoon status, runbook EdgeViewersInTrouble",
+        "Refused       warning: 3.2%, 40 viewers; their token is invalid",
+        "              → edge keys, runbook EdgeTokensRefused",
+        "Live streams  critical: 1 stuck, 1 advancing; /live/pune.m3u8 in pune",
+        "              → edge origins, runbook EdgeStreamStuck",
+        "Where         critical: segments arrive too late in pune/jio 75%; their stream",
+        "              stands still in no zone 1.2%",
+        "3 nodes: 2 alive, 1 unreachable   mode clear 0   hottest /live/v540/1.m4s",
+    ]
+
+
+def test_trouble_without_a_place_is_scattered():
+    lines = draw(PARTITIONED | {"viewers": unwell("pune") | {"places": []}}, 80, 24)
+    assert "Where         ok: scattered; no zone stands out" in lines
+
+
+def test_node_of_an_earlier_version_is_not_shown_as_well():
+    lines = draw({key: value for key, value in PARTITIONED.items() if key != "viewers"}, 80, 24)
+    assert lines[1].startswith("Viewers       145 of 200")
+    assert lines[2].startswith("In trouble    unknown")
+
+
 def test_partition_is_described_and_lost_nodes_are_marked():
     lines = draw(PARTITIONED, 80, 24)
     assert "up 3 min 5 s" in lines[0]
-    assert lines[1].startswith("3 nodes: 2 alive, 1 unreachable")
-    assert lines[2] == "145 of 200 viewers (72%)   122.1 Mb/s   480 requests/s   hits 97% here"
-    assert "Partition for 12 s: this side, 2 of 3 nodes, is the majority; lost: north 1" in lines[3]
-    assert [line.split() for line in lines[5:9]] == [
+    assert lines[6].startswith("3 nodes: 2 alive, 1 unreachable")
+    assert "Partition for 12 s: this side, 2 of 3 nodes, is the majority; lost: north 1" in lines[7]
+    assert [line.split() for line in lines[9:13]] == [
         ["NAME", "ZONE", "STATUS", "LOAD", "VIEWERS", "LVL", "AGE", "RTT"],
         ["mumbai", "west", "alive", "███████▋", "95%", "95", "0", "0.2s", "this"],
         ["pune", "west", "alive", "████····", "50%", "50", "0", "0.2s", "12%", "lost"],
@@ -89,7 +126,11 @@ def test_partition_is_described_and_lost_nodes_are_marked():
 
 
 @pytest.mark.parametrize(("width", "height"), [(80, 24), (140, 50), (60, 12)])
-@pytest.mark.parametrize("data", [PARTITIONED, LARGE], ids=["partitioned", "large"])
+@pytest.mark.parametrize(
+    "data",
+    [PARTITIONED, LARGE, LARGE | {"partition": PARTITIONED["partition"], "viewers": unwell("長い " * 99)}],
+    ids=["partitioned", "large", "unwell"],
+)
 def test_screen_fits_the_terminal(data, width, height):
     degraded = {"mode": "monsoon", "level": 2, "reason": "a long reason " * 20}
     outage = Outage("http://127.0.0.1:1", time.time() - 75, "Connection refused")
@@ -136,10 +177,11 @@ def test_sort_orders():
 def test_control_characters_and_markup_are_not_interpreted():
     text = "\x1b[2J[red]"
     data = view(member(text, 0.5, zone=text, top=[{"path": text, "rate": 1.0}]))
+    data["viewers"] = unwell(text)
     data["events"][-1]["text"] = data["cluster"] = text
-    screen = "\n".join(draw(data, 140, 24, monsoon=CLEAR | {"mode": "watch", "reason": text}))
+    screen = "\n".join(draw(data, 140, 40, monsoon=CLEAR | {"mode": "watch", "reason": text}))
     assert "\x1b" not in screen
-    assert screen.count("�[2J[red]") == 7
+    assert screen.count("�[2J[red]") == 10
 
 
 def test_the_first_shortage_takes_the_line_of_the_reason():
@@ -147,8 +189,8 @@ def test_the_first_shortage_takes_the_line_of_the_reason():
     status = {"mode": "monsoon", "level": 2, "reason": "fills fail"}
     before = draw(PARTITIONED, 100, 24, monsoon=status)
     lines = draw(PARTITIONED, 100, 24, monsoon=status | {"shortages": [failing, failing]})
-    assert lines[4] == "1 of 2 shortages: the origin fails; for viewers of /\ufffd[red]: copies are served"
-    assert (before[4], len(before)) == ("monsoon, level 2: fills fail", len(lines))
+    assert lines[8] == "1 of 2 shortages: the origin fails; for viewers of /\ufffd[red]: copies are served"
+    assert (before[8], len(before)) == ("monsoon, level 2: fills fail", len(lines))
 
 
 def test_hit_ratio_covers_the_last_samples():
@@ -177,17 +219,20 @@ def test_services_are_shown_with_their_recent_requests():
     console = Console(width=60, file=io.StringIO())
     console.print(render(snapshot, "load", TerminalSize(60, 24)))
     lines = console.file.getvalue().splitlines()
-    assert lines[3] == "services here: images 10/s hits 0%, live 2/s hits 100%, vod…"
+    assert lines[7] == "services here: images 10/s hits 0%, live 2/s hits 100%, vod…"
     assert rates.update(1.0, [totals("live", 3, 3)])[0].rps == 3  # the node has restarted
 
 
 async def test_once_prints_one_screen_or_json(running):
     node = await running.start("pune")
     command = ("top", "--once", f"--admin={node.member.admin}")
-    assert "1 node: 1 alive" in (await run_edge(*command)).output
+    output = (await run_edge(*command)).output
+    assert "1 node: 1 alive" in output
+    assert "In trouble    ok: none" in output
     data = orjson.loads((await run_edge(*command, "--output=json")).output)
     assert (data["head"]["node"], data["silence"]) == ("pune", None)
     assert [row["name"] for row in data["rows"]] == ["pune"]
+    assert data["viewers"].keys() == WELL.keys()
 
 
 class Terminal:
