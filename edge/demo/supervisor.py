@@ -137,6 +137,9 @@ class Demo:
         keys = self._process_settings.directory / f"{city.name}.keys"
         _write_secret(keys, key + "\n")
         others = [other for other in self.nodes if other is not node]
+        tags = f"lat={city.lat},lon={city.lon},faults={self._control_server.url}"
+        if city in ORIGIN_SITES:  # the map marks the origin with this priority here
+            tags += f",origin={ORIGIN_SITES.index(city) + 1}"
         settings = {
             "node-name": city.name,
             "node-cluster": "demo",
@@ -144,7 +147,7 @@ class Demo:
             "node-zone": city.name,
             "node-isp": city.isp,
             "node-capacity": str(city.capacity(self._settings.viewers)),
-            "node-tags": f"lat={city.lat},lon={city.lon},faults={self._control_server.url}",
+            "node-tags": tags,
             "node-state-path": str(self._process_settings.directory / f"{city.name}.state"),
             "gossip-bind": f"{HOST}:{ports.node_gossip}",
             "gossip-advertise": f"{HOST}:{ports.gossip}",

@@ -26,6 +26,8 @@ async def test_match_buttons_bring_and_take_viewers(demo, page):
     await block_stream(page)
     await page.goto(demo.url)
     await wait_for(page, "Number(document.querySelector('#total-streams').textContent) >= 40")
+    await wait_for(page, "parseInt(document.querySelector('#total-hits').textContent) > 0")
+    assert await page.locator("#demo [role=group]").count() == 6
     await page.click('#match button[data-moment="star-walks-in"]')
     await page.wait_for_selector('#match button[data-moment="star-walks-in"][aria-current=true]')
     await wait_for(page, "Number(document.querySelector('#total-streams').textContent) >= 50")
@@ -60,9 +62,15 @@ async def test_stream_moves_to_the_backup_when_the_encoder_freezes(demo, page):
 async def test_playback_resumes_with_the_origin(demo, page):
     await page.goto(demo.url)
     await play(page, 2)
+    await page.wait_for_selector('#map g[data-node="mumbai"]:is([data-origin="up"], [data-origin="frozen"])')
     await press_fault(page, "origin origin")
     await demo.wait_for_output("origin is stopped")
     await page.wait_for_selector('#nodes tr[data-node="mumbai"][data-level="2"]')
+    await page.wait_for_selector('#map g[data-node="hyderabad"]:has-text("backup down")')
+    await page.wait_for_selector('#origins li:has-text("origin down")')
+    await page.wait_for_selector('[data-answer="streams"][data-level="critical"]:has-text("/live/main.m3u8")')
+    await page.wait_for_selector('[data-answer="trouble"][data-level="critical"]')
+    assert "Live streams  critical" in (await run_edge("top", "--once", "--admin", demo.url)).output
     await page.click("#end-faults")
     await demo.wait_for_output("origin is running again")
     await play(page, 5)

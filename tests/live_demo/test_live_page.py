@@ -65,8 +65,8 @@ async def test_player_stays_with_one_node_until_that_fails(cluster, nodes, page,
         await nodes[name].crash()
         await play(page, 8)  # more than its buffer
         assert (await page.get_attribute("#player", "data-nodes")).split()[0] in set(CITIES) - senders
-    assert await page.is_hidden("#faults")  # only the demo has these buttons
-    assert await page.is_hidden("#match")
+    assert await page.is_hidden("#demo")  # only the demo has these buttons
+    assert await page.locator("#origins li").count() == 1
     assert errors == []
 
 

@@ -4,8 +4,9 @@ import itertools
 import json
 
 from live_demo.browser import block_stream, wait_for
-from live_demo.page_checks import overflowing_elements
+from live_demo.page_checks import overflowing_elements, texts_with_contrast_below
 from needs import CHROMIUM, needs
+from viewer_summaries import WELL, unwell
 
 pytestmark = needs(CHROMIUM)
 
@@ -45,12 +46,17 @@ class Map:
             self._member | {"name": f"edge-{number}", "zone": zone, "tags": tags or {}}
             for number, zone in enumerate(zones)
         ]
-        cluster = str(next(self._numbers))
-        self._view |= {"self": "edge-0", "members": members, "cluster": cluster}
-        await wait_for(self.page, f"document.querySelector('#cluster').textContent === '{cluster}'")
+        await self.change_view(self="edge-0", members=members)
         markers = {one["name"]: one for one in await self.page.evaluate(_MARKERS)}
         await self._check_readable(markers)
         return await self.page.get_attribute("#map svg", "data-picture"), markers
+
+    async def change_view(self, /, **changes):
+        """Send a view with these keys, and without those that are None. Waits until it is drawn."""
+        cluster = str(next(self._numbers))
+        view = self._view | changes | {"cluster": cluster}
+        self._view = {key: value for key, value in view.items() if value is not None}
+        await wait_for(self.page, f"document.querySelector('#cluster').textContent === '{cluster}'")
 
     async def _check_readable(self, markers):
         frame = await self.page.locator("#map svg").bounding_box()
@@ -76,7 +82,9 @@ async def test_map_and_first_screen(cluster, page):
     await drawn.open(node.admin)
     await check_zones_in_india(drawn)
     await check_other_zones(drawn)
+    await drawn.change_view(viewers=WELL)
     await check_first_screen(page)
+    await check_summary(drawn, page)
 
 
 async def check_zones_in_india(drawn):
@@ -114,7 +122,9 @@ async def check_other_zones(drawn):
 
 
 async def check_first_screen(page):
-    await page.evaluate("for (const id of ['match', 'faults']) document.getElementById(id).hidden = false")
+    await page.evaluate(
+        "for (const id of ['demo', 'match', 'faults']) document.getElementById(id).hidden = false"
+    )
     for width, height in ((1366, 768), (1920, 1080)):
         await page.set_viewport_size({"width": width, "height": height})
         for part in ("#map svg", "#player video"):
@@ -122,6 +132,35 @@ async def check_first_screen(page):
             assert box["height"] > 200
             assert box["y"] + box["height"] <= height, (part, height)
     await page.set_viewport_size({"width": 360, "height": 740})
-    box = await page.locator("#map svg").bounding_box()
+    box = await page.locator("#summary").bounding_box()
     assert box["y"] + box["height"] <= 740
     assert await overflowing_elements(page) == []
+
+
+async def check_summary(drawn, page):
+    """On a phone."""
+    names = ["Viewers", "In trouble", "Refused", "Live streams", "Where"]
+    assert await page.locator("#summary h3").all_inner_texts() == names
+    assert await page.locator("#summary .verdict").all_text_contents() == ["ok"] * 4
+    assert await page.locator("#summary .next:visible").count() == 0
+
+    zone = f"<img src=a>{'x' * 200}"
+    await drawn.change_view(viewers=unwell(zone))
+    trouble, refused, streams, places = await page.locator("#summary [data-answer]").all_text_contents()
+    assert "critical25%segments arrive too late (290)" in trouble
+    assert "warning3.2%their token is invalid (40)" in refused
+    assert f"critical1 stuck/live/{zone}.m3u8 stands still in {zone}" in streams
+    assert f"critical2 zonessegments arrive too late: {zone}/jio 75%" in places
+    assert await page.locator("#summary code:visible").all_inner_texts() == [
+        *("edge monsoon status", "EdgeViewersInTrouble", "edge keys", "EdgeTokensRefused"),
+        *("edge origins", "EdgeStreamStuck", "edge monsoon status", "EdgeViewersInTrouble"),
+    ]
+    assert (await page.text_content("#summary-state")).startswith("In trouble: critical. Refused: warning")
+    assert await overflowing_elements(page) == []
+    for scheme in ("light", "dark"):
+        await page.emulate_media(color_scheme=scheme)
+        assert await texts_with_contrast_below(page, 4.5) == []
+
+    await drawn.change_view(viewers=None, served=None)  # as earlier versions send it
+    assert await page.locator("#summary .verdict").all_text_contents() == ["unknown"] * 4
+    assert await page.locator("#summary .next:visible").count() == 0

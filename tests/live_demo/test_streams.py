@@ -33,4 +33,7 @@ async def test_streams_are_shown_as_text_and_stuck_ones_first(cluster, page):
     assert "its playlist stood still at http://a. It does not return by itself" in second
     assert rest.startswith("And 2 more")
     assert await overflowing_elements(page) == []
+    summary = {"streams": {"stuck": [{"stream": path}]}}
+    assert await page.evaluate(_DRAW, {"streams": [moved, stuck], "viewers": summary}) is not None
+    assert await page.evaluate(_DRAW, {"streams": [stuck], "viewers": summary}) is None
     assert await page.evaluate(_DRAW, {}) is None  # as earlier versions send it

@@ -47,6 +47,19 @@ export function syncKeys(entries, keys, create) {
   for (const key of keys) if (!entries.has(key)) entries.set(key, create(key));
 }
 
+/** Fill a list with lines of `[value of the attribute, bold text, further text]`; hide it if there are none. */
+export function drawLines(list, attribute, lines) {
+  while (list.children.length > lines.length) list.lastChild.remove();
+  while (list.children.length < lines.length) list.append(element("li", "", "", element("strong"), element("span")));
+  lines.forEach(([value, bold, rest], index) => {
+    const item = list.children[index];
+    set(item, { [attribute]: value });
+    setText(item.firstChild, bold);
+    setText(item.lastChild, rest);
+  });
+  list.hidden = !lines.length;
+}
+
 /** The first `max` names, and how many more there are. */
 export function listNames(names, max) {
   const rest = names.length - max;

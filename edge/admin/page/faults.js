@@ -2,14 +2,16 @@
 import { DemoControl } from "./demo_control.js";
 import { byId, element, setText } from "./dom.js";
 
-const KINDS = {
-  power: "cut the power in",
-  city: "disconnect a city",
-  region: "disconnect a region",
-  isp: "degrade an ISP",
-  origin: "stop the",
-  encoder: "freeze the primary",
-};
+// The kinds of faults in each group of buttons.
+const GROUPS = [
+  ["Cut a node's power", ["power"]],
+  ["Disconnect a city", ["city"]],
+  ["Disconnect a region", ["region"]],
+  ["ISP with LOSS loss", ["isp"]],
+  ["Break the origin", ["origin", "encoder"]],
+];
+const TITLES = { origin: "stop both origins", encoder: "freeze the primary encoder" };
+const STATES = { power: "NAME has no power", isp: "NAME drops packets", origin: "the origins are stopped", encoder: "the encoder is frozen" };
 
 export class FaultButtons {
   /** @param {HTMLElement} root hidden if there is no control */
@@ -29,24 +31,24 @@ export class FaultButtons {
   draw({ loss, faults }) {
     if (!this.buttons.size) this.addButtons(faults, loss);
     for (const { kind, name, on } of faults) this.buttons.get(`${kind} ${name}`)?.setAttribute("aria-pressed", on);
-    const active = faults.filter((fault) => fault.on).map(({ kind, name }) => (kind === "power" ? `no power in ${name}` : name));
+    const active = faults.filter((fault) => fault.on).map(({ kind, name }) => (STATES[kind] ?? "NAME is disconnected").replace("NAME", name));
     setText(this.state, active.length ? `active faults: ${active.join(", ")}` : "no active faults");
-    this.root.hidden = false;
+    this.root.hidden = this.root.parentElement.hidden = false;
   }
 
   addButtons(faults, loss) {
-    for (const [kind, label] of Object.entries(KINDS)) {
-      const title = kind === "isp" ? `${label} (${Math.round(100 * loss)}% loss)` : label;
-      const group = element("span", "group", "", element("span", "label", title));
+    for (const [label, kinds] of GROUPS) {
+      const title = label.replace("LOSS", `${Math.round(100 * loss)}%`);
+      const buttons = faults.filter(({ kind }) => kinds.includes(kind)).map((fault) => this.button(fault));
+      const group = element("div", "group", "", element("span", "label", title), element("div", "", "", ...buttons));
       group.role = "group";
       group.ariaLabel = title;
-      for (const fault of faults.filter((fault) => fault.kind === kind)) group.append(this.button(fault));
       this.groups.append(group);
     }
   }
 
   button({ kind, name }) {
-    const button = element("button", "", name);
+    const button = element("button", "", TITLES[kind] ?? name);
     button.type = "button";
     button.dataset.fault = `${kind} ${name}`;
     button.addEventListener("click", () => this.control.send({ kind, name, on: button.getAttribute("aria-pressed") !== "true" }));

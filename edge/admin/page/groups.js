@@ -67,8 +67,8 @@ export function describeProblems({ counts, far }) {
 }
 
 /** A marker's label for screen readers. */
-export function describeMarker({ place, members }, sum) {
-  const load = `load ${Math.round(100 * sum.ratio)}%, ${sum.streams} viewers`;
+export function describeMarker({ place, members, originText }, sum) {
+  const load = `load ${Math.round(100 * sum.ratio)}%, ${sum.streams} viewers${originText ? `; ${originText}` : ""}`;
   if (place) return `${place}: ${members.length} nodes, ${describeProblems(sum) || "no problems"}, ${load}`;
   return `${members[0].name}: ${members[0].status}${sum.side === "far" ? ", on the other side of the partition" : ""}, ${load}`;
 }

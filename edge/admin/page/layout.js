@@ -41,7 +41,7 @@ function separatePair(a, b, inlandX) {
  */
 export function labelSide(marker, markers, width, scale) {
   const [x, y] = marker.at;
-  const needed = (marker.r + 12 + LETTER_WIDTH * Math.max(marker.name.length, 0.85 * marker.zone.length)) * scale;
+  const needed = (marker.r + 12 + LETTER_WIDTH * Math.max(marker.name.length, 0.85 * marker.note.length)) * scale;
   const free = (side) =>
     (side > 0 ? x + needed < width : x - needed > 0) &&
     !markers.some((other) => {

@@ -1,11 +1,12 @@
 /**
  * The map: a circle for each node, or for each place if there are many (area: viewers, ring: load), links from this node,
- * and halos for the sides of a partition. Selecting a place shows its nodes.
+ * diamonds for origins, and halos for the sides of a partition. Selecting a place shows its nodes.
  */
 import { byId, set, setText, shape, syncKeys } from "./dom.js";
 import { describeMarker, describeProblems, summarize } from "./groups.js";
 import { OUTLINE } from "./india.js";
 import { clamp, labelSide, separate, spiralPoint, spiralRadius } from "./layout.js";
+import { originAt } from "./origins.js";
 import { sideByName } from "./partition.js";
 import { arrange, ELSEWHERE, HEIGHT, INLAND_X, project, WIDTH } from "./sites.js";
 import { Zoom } from "./zoom.js";
@@ -59,11 +60,11 @@ export class ClusterMap {
   /** Show each node of this place; of no place for "". */
   expand(place) {
     this.expandedPlace = place;
-    if (this.view) this.draw(this.view);
+    if (this.view) this.draw(this.view, this.origins);
   }
 
-  draw(view) {
-    this.view = view;
+  draw(view, origins) {
+    [this.view, this.origins] = [view, origins];
     const sideOf = sideByName(view);
     const { picture, sites } = arrange(view.members);
     [this.sites, this.markers] = [sites, sites.flatMap((site) => site.markers)];
@@ -71,8 +72,11 @@ export class ClusterMap {
     set(this.elsewhere, { visibility: sites.some((site) => site.elsewhere) ? "visible" : "hidden" });
     for (const marker of this.markers) {
       marker.name = marker.place || marker.members[0].name;
-      marker.zone = marker.place || marker.name.includes(marker.members[0].zone) ? "" : marker.members[0].zone;
       marker.sum = summarize(marker.members, sideOf);
+      marker.origin = originAt(marker.members, origins);
+      marker.originText = marker.origin ? `${marker.origin.role} ${marker.origin.state}` : "";
+      const zone = marker.place || marker.name.includes(marker.members[0].zone) ? "" : marker.members[0].zone;
+      marker.note = marker.originText || zone;
       marker.self = marker.members.some((member) => member.name === view.self);
       marker.expanded = marker.place !== "" && marker.place === this.expandedPlace;
     }
@@ -93,7 +97,8 @@ export class ClusterMap {
     const cross = shape("path", { class: "cross", d: "M-6,-6L6,6M-6,6L6,-6" });
     const count = shape("text", { class: "count" });
     const [label, note] = [shape("text", { class: "label" }), shape("text", { class: "note" })];
-    const root = shape("g", { class: "node" }, halo, dot, fill, cross, count, label, note);
+    const origin = shape("path", { class: "origin", d: "M0,-10L10,0L0,10L-10,0Z" });
+    const root = shape("g", { class: "node" }, halo, dot, fill, cross, count, origin, label, note);
     const place = key.startsWith("place ") ? key.slice("place ".length) : "";
     if (place) {
       const toggle = () => this.onSelect(this.expandedPlace === place ? "" : place);
@@ -106,22 +111,24 @@ export class ClusterMap {
       });
     } else set(root, { role: "img", "data-node": key });
     this.nodes.append(root);
-    return { root, halo, dot, fill, count, label, note };
+    return { root, halo, dot, fill, count, origin, label, note };
   }
 
   /** Everything about a marker except its position. */
   updateMarker(marker) {
-    const { root, halo, dot, fill, count, label, note } = this.elementsByKey.get(marker.key);
+    const { root, halo, dot, fill, count, origin, label, note } = this.elementsByKey.get(marker.key);
     const { sum, r, place, members } = marker;
     set(root, { "data-status": sum.status, "data-self": marker.self, "data-side": sum.side, "aria-label": describeMarker(marker, sum) });
     if (place) set(root, { "aria-expanded": marker.expanded, "data-count": members.length });
+    set(root, { "data-origin": marker.origin?.state ?? "" });
+    set(origin, { transform: `translate(0,${-(r + 9).toFixed(1)})` });
     set(halo, { r: r + 15 });
     set(dot, { r });
     const ratio = Math.min(1, sum.ratio);
     set(fill, { r: r + 5, "stroke-dashoffset": 100 - 100 * ratio, "data-full": ratio > FULL });
     setText(count, place ? members.length : members[0].load ? members[0].load.streams : "");
     setText(label, marker.name);
-    setText(note, place ? describeProblems(sum) : marker.zone);
+    setText(note, (place && describeProblems(sum)) || marker.note);
   }
 
   /** The nodes of the expanded place. */
@@ -202,7 +209,7 @@ export class ClusterMap {
     }
     const { r } = marker;
     const position = { x: side * (r + 12), "text-anchor": { "-1": "end", 0: "middle", 1: "start" }[side] };
-    const baseline = side ? (marker.zone ? -2 : 5) : r + 22;
+    const baseline = side ? (marker.note ? -2 : 5) : r + 22;
     set(label, { ...position, y: baseline });
     set(note, { ...position, y: baseline + 15 });
   }

@@ -6,7 +6,7 @@ export class MatchButtons {
   /** @param {HTMLElement} root hidden if there is no control */
   constructor(root) {
     this.root = root;
-    this.group = root.querySelector(".group");
+    this.group = root.querySelector(".group > div");
     this.story = root.querySelector(".story");
     this.buttons = new Map();
     this.control = new DemoControl("/v1/match", this.story, (state) => this.draw(state));
@@ -20,7 +20,7 @@ export class MatchButtons {
     if (!this.buttons.size) for (const moment of moments) this.addButton(moment);
     for (const [name, button] of this.buttons) button.ariaCurrent = String(name === latest);
     setText(this.story, story);
-    this.root.hidden = false;
+    this.root.hidden = this.root.parentElement.hidden = false;
   }
 
   addButton({ name, title }) {

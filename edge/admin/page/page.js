@@ -2,6 +2,7 @@
  * The live page: the state of the cluster, updated about twice a second.
  *
  * For tests and scripts: body[data-connection=connecting|live|lost], #total-alive, #total-streams, #source,
+ * #summary [data-answer=trouble|refused|streams|places][data-level=ok|warning|critical|unknown], #origins li[data-state], #map g[data-origin],
  * #nodes tr[data-node][data-status][data-side][data-level], #map g[data-node][data-status][data-side=near|far],
  * #map svg[data-picture=india|zones], in large clusters #map g[data-place][data-count][data-status][aria-expanded] and #map svg[data-zoom],
  * body[data-partition] and #banner[data-state]: majority|minority|changing or empty, #banner[data-partition][data-mode],
@@ -17,11 +18,13 @@ import { FaultButtons } from "./faults.js";
 import { drawPopular, EventList } from "./lists.js";
 import { ClusterMap } from "./map.js";
 import { MatchButtons } from "./match.js";
-import { MonsoonStatus } from "./monsoon.js";
+import { describeOrigins, drawOrigins } from "./origins.js";
 import { drawBanner } from "./partition.js";
 import { Player } from "./player.js";
+import { Polled } from "./polled.js";
 import { ServiceTable } from "./services.js";
 import { drawStreams } from "./streams.js";
+import { drawSummary } from "./summary.js";
 import { NodeTable } from "./table.js";
 import { Timeline } from "./timeline.js";
 import { Token } from "./token.js";
@@ -30,12 +33,13 @@ import { watchView } from "./view_stream.js";
 const token = new Token(byId("token-section"));
 const map = new ClusterMap(document.querySelector("#map svg"), selectPlace);
 const table = new NodeTable(byId("nodes-section"), selectPlace);
-const services = new ServiceTable(byId("services"));
+const services = new ServiceTable(byId("services"), byId("total-hits"));
 const events = new EventList(byId("events"), byId("announcement"));
 const timeline = new Timeline(byId("timeline"));
 const faults = new FaultButtons(byId("faults"));
 const match = new MatchButtons(byId("match"));
-const monsoon = new MonsoonStatus(token);
+const monsoon = new Polled("/v1/monsoon", token);
+const originStatus = new Polled("/v1/origins", token);
 const player = new Player(byId("player"), new URLSearchParams(location.search).get("player"), token, monsoon);
 const actions = new Actions(token);
 let latestView = null;
@@ -47,11 +51,10 @@ function selectPlace(place) {
 }
 
 function drawTotals(view) {
-  const { alive, members, streams, mbps, rps } = view.totals;
+  const { alive, members, mbps, rps } = view.totals;
   setText(byId("cluster"), view.cluster);
   setText(byId("total-alive"), alive);
   setText(byId("total-members"), ` of ${members}`);
-  setText(byId("total-streams"), streams.toLocaleString("en"));
   setText(byId("total-mbps"), mbps < 1000 ? mbps.toFixed(1) : Math.round(mbps).toLocaleString("en"));
   setText(byId("total-rps"), rps.toLocaleString("en"));
 }
@@ -61,12 +64,16 @@ watchView(location.origin, token, {
     document.body.dataset.connection = "live";
     setText(byId("source"), `as seen by ${view.self}`);
     drawTotals(view);
+    drawSummary(view);
     monsoon.update(base);
+    originStatus.update(base);
     latestView = view;
     drawBanner(byId("banner"), view, monsoon);
     drawStreams(byId("streams"), view);
     timeline.draw(view, monsoon.status);
-    map.draw(view);
+    const origins = describeOrigins(originStatus.status, view);
+    map.draw(view, origins);
+    drawOrigins(byId("origins"), origins);
     table.draw(view);
     drawPopular(byId("popular"), view.hot);
     services.draw(view);

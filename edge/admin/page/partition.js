@@ -1,5 +1,5 @@
 /** The current network partition: the side of each node, and the banner that describes it. */
-import { element, set, setText } from "./dom.js";
+import { drawLines, set, setText } from "./dom.js";
 
 const NAMES_MAX = 8;
 const ZONES_MAX = 4;
@@ -14,7 +14,7 @@ export function sideByName(view) {
 
 /**
  * Show the partition, this node's mode and its shortages; hide the banner if there is nothing to say.
- * @param {import("./monsoon.js").MonsoonStatus} source
+ * @param {import("./polled.js").Polled} source of /v1/monsoon
  */
 export function drawBanner(banner, view, { status: monsoon, isOutdated }) {
   const { partition } = view;
@@ -34,15 +34,7 @@ function drawShortages(list, shortages) {
   const rest = shortages.length - shown.length;
   const lines = shown.map(({ kind, what, whom, remedy }) => [kind, `${what[0].toUpperCase()}${what.slice(1)}.`, ` For ${whom}: ${remedy}.`]);
   if (rest) lines.push(["", "", `And ${rest} more, which "edge monsoon status" lists.`]);
-  while (list.children.length > lines.length) list.lastChild.remove();
-  while (list.children.length < lines.length) list.append(element("li", "", "", element("strong"), element("span")));
-  lines.forEach(([kind, what, remedy], index) => {
-    const item = list.children[index];
-    set(item, { "data-kind": kind });
-    setText(item.firstChild, what);
-    setText(item.lastChild, remedy);
-  });
-  list.hidden = !lines.length;
+  drawLines(list, "data-kind", lines);
 }
 
 /** "majority" or "minority" for this side, "changing" until the partition is stable, "" without one. */

@@ -22,7 +22,7 @@ export class Player {
    * @param {HTMLElement} section
    * @param {string | null} forcedEngine "native" or "hlsjs", from the page's URL
    * @param {import("./token.js").Token} token
-   * @param {import("./monsoon.js").MonsoonStatus} monsoon
+   * @param {import("./polled.js").Polled} monsoon
    */
   constructor(section, forcedEngine, token, monsoon) {
     Object.assign(this, { section, forcedEngine, token, monsoon });

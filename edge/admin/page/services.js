@@ -1,12 +1,16 @@
-/** The table of services, with the requests that this node has answered in the last seconds. */
+/** The hit ratio and the table of services, from the requests that this node has answered in the last seconds. */
 import { element, set, setText, syncKeys } from "./dom.js";
 
 const WINDOW_S = 10;
 const ROWS_MAX = 12; // with the most requests
 
 export class ServiceTable {
-  /** @param {HTMLElement} section hidden while there are no services */
-  constructor(section) {
+  /**
+   * @param {HTMLElement} section hidden while there are no services
+   * @param {HTMLElement} hitRatio shows the hit ratio of all requests
+   */
+  constructor(section, hitRatio) {
+    this.hitRatio = hitRatio;
     this.section = section;
     this.body = section.querySelector("tbody");
     this.more = section.querySelector("p");
@@ -14,13 +18,14 @@ export class ServiceTable {
     this.samples = []; // uptime of the node, and totals by service; the oldest first
   }
 
-  draw({ self, uptime_s: now, services = [] }) {
+  draw({ self, uptime_s: now, served, services = [] }) {
     if (self !== this.node || now < this.samples.at(-1)?.now) this.samples = []; // another node, or a restart
     this.node = self;
-    this.samples.push({ now, totals: new Map(services.map((one) => [one.name, one])) });
+    this.samples.push({ now, served, totals: new Map(services.map((one) => [one.name, one])) });
     while (this.samples.length > 2 && this.samples[1].now <= now - WINDOW_S) this.samples.shift();
     this.section.hidden = !services.length;
     const before = this.samples[0];
+    setText(this.hitRatio, served ? formatHits(since(served, before.served)) : "–");
     const recent = services.map((one) => ({ one, ...since(one, before.totals.get(one.name)) }));
     const shown = recent.sort((a, b) => b.requests - a.requests).slice(0, ROWS_MAX);
     shown.sort((a, b) => services.indexOf(a.one) - services.indexOf(b.one)); // in the order of their file
@@ -45,12 +50,16 @@ export class ServiceTable {
     set(root, { "data-service": one.name });
     setText(name, one.name);
     setText(figures[0], perSecond(requests));
-    setText(figures[1], requests ? `${Math.round((100 * hits) / requests)}%` : "–");
+    setText(figures[1], formatHits({ requests, hits }));
     setText(figures[2], perSecond((8 * bytes) / 1e6));
   }
 }
 
-/** Requests, hits and bytes of a service since earlier totals. */
+function formatHits({ requests, hits }) {
+  return requests ? `${Math.round((100 * hits) / requests)}%` : "–";
+}
+
+/** Requests, hits and bytes since earlier totals. */
 function since(totals, before = totals) {
   const [requests, hits, bytes] = ["requests", "hits", "served_bytes"].map((key) => Math.max(0, totals[key] - before[key]));
   return { requests, hits, bytes };

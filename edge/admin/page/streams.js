@@ -1,5 +1,5 @@
-/** The live streams that are stuck, or have been moved to another origin. */
-import { element, set, setText } from "./dom.js";
+/** The live streams that have been moved to another origin, and stuck ones that the summary does not name. */
+import { drawLines } from "./dom.js";
 import { duration } from "./partition.js";
 
 const STREAMS_MAX = 4;
@@ -12,20 +12,13 @@ const REASONS = {
 };
 
 /** @param {HTMLElement} list hidden while there are no such streams */
-export function drawStreams(list, { streams = [] }) {
+export function drawStreams(list, { streams: all = [], viewers }) {
+  const streams = all.filter(({ stream, stuck }) => !(stuck && viewers?.streams.stuck.some((one) => one.stream === stream)));
   const sorted = streams.toSorted((a, b) => b.stuck - a.stuck || a.since - b.since);
   const lines = sorted.slice(0, STREAMS_MAX).map(describe);
   const rest = streams.length - lines.length;
   if (rest) lines.push(["", "", `And ${rest} more, which "edge origins" lists.`]);
-  while (list.children.length > lines.length) list.lastChild.remove();
-  while (list.children.length < lines.length) list.append(element("li", "", "", element("strong"), element("span")));
-  lines.forEach(([state, what, details], index) => {
-    const item = list.children[index];
-    set(item, { "data-state": state });
-    setText(item.firstChild, what);
-    setText(item.lastChild, details);
-  });
-  list.hidden = !lines.length;
+  drawLines(list, "data-state", lines);
 }
 
 function describe({ stream, service, origin, reason, since, stuck, moved_to, aligned }) {

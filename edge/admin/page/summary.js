@@ -1,0 +1,89 @@
+/** The five answers about viewers on top of the page, from `viewers` of a view. The node decides the levels. */
+import { byId, element, listNames, set, setText } from "./dom.js";
+
+const LEVELS = ["ok", "warning", "critical"];
+const LINES_MAX = 3; // of an answer
+const ZONES_MAX = 3;
+const PLACES_MAX = 8; // that a node lists
+const UNKNOWN = { level: "unknown", value: "–", lines: ["This node's version does not say."] };
+
+export function drawSummary({ totals, members, viewers }) {
+  const capacity = members.reduce((sum, { status, load }) => sum + (status === "alive" && load ? load.capacity : 0), 0);
+  setText(byId("total-streams"), count(totals.streams));
+  setText(byId("total-capacity"), capacity ? `${Math.round((100 * totals.streams) / capacity)}% of the capacity of ${count(capacity)}` : "");
+  const answers = viewers && {
+    trouble: affected(viewers.trouble, ""),
+    refused: affected(viewers.refused, " in the last 30 s"),
+    streams: streams(viewers.streams),
+    places: places(viewers.places, viewers.trouble.reasons),
+  };
+  const problems = [];
+  for (const root of document.querySelectorAll("#summary [data-answer]")) {
+    const answer = answers?.[root.dataset.answer] ?? UNKNOWN;
+    drawAnswer(root, answer);
+    if (isProblem(answer)) problems.push(`${root.querySelector("h3").textContent}: ${answer.level}`);
+  }
+  setText(byId("summary-state"), problems.join(". ") || (viewers ? "Viewers are well" : "")); // without figures, which always change
+}
+
+function isProblem({ level }) {
+  return LEVELS.indexOf(level) > 0;
+}
+
+/** Unchanged texts are not touched, so that a command can be selected and copied. */
+function drawAnswer(root, answer) {
+  const { level, value, lines, cause } = answer;
+  const [list, next] = [root.querySelector("ul"), root.querySelector(".next")];
+  set(root, { "data-level": level });
+  setText(root.querySelector(".verdict"), level);
+  setText(root.querySelector(".value"), value);
+  while (list.children.length > lines.length) list.lastChild.remove();
+  while (list.children.length < lines.length) list.append(element("li"));
+  lines.forEach((line, index) => setText(list.children[index], line));
+  next.hidden = !(cause && isProblem(answer));
+  if (next.hidden) return;
+  if (!next.firstChild) next.append("Run ", element("code"), element("br"), "Runbook ", element("code"));
+  setText(next.firstElementChild, cause.command);
+  setText(next.lastElementChild, cause.runbook);
+}
+
+/** Viewers in trouble, or refused ones. */
+function affected({ level, viewers, share, reasons }, period) {
+  const total = `${viewers ? count(viewers) : "no"} ${viewers === 1 ? "viewer" : "viewers"}${period}`;
+  const lines = level === "ok" ? [] : limit(reasons.map((one) => `${one.text} (${count(one.viewers)})`));
+  return { level, value: viewers ? percent(share) : "0%", lines: lines.length ? lines : [total], cause: reasons[0] };
+}
+
+function streams({ level, advancing, stuck, command, runbook }) {
+  if (!stuck.length) return { level, value: advancing.length ? `${advancing.length} advancing` : "none", lines: [listNames(advancing, 1) || "no live stream is watched"] };
+  const where = (zones) => (zones.length ? ` in ${listNames(zones, ZONES_MAX)}` : "");
+  const lines = limit(stuck.map(({ stream, zones }) => `${stream} stands still${where(zones.filter(Boolean))}`));
+  return { level, value: `${stuck.length} stuck`, lines: advancing.length ? [...lines, `${advancing.length} advancing`] : lines, cause: { command, runbook } };
+}
+
+function places(all, reasons) {
+  if (!all.length && reasons.length) return { level: "ok", value: "scattered", lines: ["no zone stands out"] };
+  if (!all.length) return { level: "ok", value: "nowhere", lines: ["no zone has trouble"] };
+  const level = LEVELS.findLast((one) => all.some((place) => place.level === one));
+  const reasonOf = (name) => reasons.find(({ reason }) => reason === name);
+  const describe = ({ zone, isp, share }) => `${[zone, isp].filter(Boolean).join("/") || "no zone"} ${percent(share)}`;
+  const lines = [...new Set(all.map(({ reason }) => reason))].map((name) => {
+    const names = all.filter(({ reason }) => reason === name).map(describe);
+    return `${reasonOf(name)?.text ?? name}: ${names.slice(0, ZONES_MAX).join(", ")}${names.length > ZONES_MAX ? ", …" : ""}`;
+  });
+  const zones = [...new Set(all.map(({ zone }) => zone || "no zone"))];
+  const value = zones.length === 1 ? zones[0] : `${zones.length}${all.length < PLACES_MAX ? "" : "+"} zones`;
+  return { level, value, lines: level === "ok" ? [describe(all[0])] : limit(lines), cause: reasonOf(all[0].reason) };
+}
+
+function limit(lines) {
+  return lines.length > LINES_MAX ? [...lines.slice(0, LINES_MAX - 1), `and ${lines.length - LINES_MAX + 1} more`] : lines;
+}
+
+function count(number) {
+  return number.toLocaleString("en");
+}
+
+function percent(share) {
+  return share < 0.001 ? "<0.1%" : `${(100 * share).toFixed(share < 0.1 ? 1 : 0)}%`;
+}
