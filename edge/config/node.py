@@ -106,7 +106,7 @@ class NodeConfig:
     tags: Annotated[
         dict[str, str],
         setting(
-            "Labels, e.g. lat=19.1,lon=72.9,lang=hi+mr. The map uses lat and lon, prewarming uses lang.",
+            "Labels, e.g. lat=19.1,lon=72.9,lang=hi+mr. The map uses lat, lon and origin, prewarming uses lang.",
             max_length=16,
             examples=["lat=19.1,lon=72.9"],
         ),

@@ -58,7 +58,7 @@ class QualityConfig:
     sessions_min: Annotated[
         int,
         setting(
-            "Minimum number of players at a place for its quality to be reported to other nodes.",
+            "Minimum number of players at a place for its quality and health to be reported to other nodes.",
             ge=1,
             le=256,
         ),

@@ -93,8 +93,9 @@ def by_place(
         places, key=lambda place: (-_troubled(places[place]), -sum(places[place].values()), place)
     )
     named = sorted([one for one in ranked if sum(places[one].values()) >= viewers_min][: PLACES_TOLD - 1])
-    for place in places.keys() - named:
-        _add(rest, places[place].items())
+    for place, states in places.items():
+        if place not in named:
+            _add(rest, states.items())
     return _health((own[0], ""), rest, vanished), *(_health(one, places[one], 0) for one in named)
 
 

@@ -18,7 +18,7 @@ from edge.state.viewers import VIEWER_TTL_S
 
 VANISHED_FOR_S = 120.0  # by then they have given up
 TROUBLED_SHARE = 0.5  # of a node's viewers; from then on, those who leave have given up
-_SILENT_S = 5.0  # for which the viewers of a node that does not answer have a buffer, and time to move
+_SILENT_S = 4.0  # for which the viewers of a node that does not answer have a buffer, and time to move
 _DROP_S, _DROP_TO, _DROP_FROM_MIN = (
     8.0,
     0.2,

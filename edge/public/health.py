@@ -19,12 +19,13 @@ from edge.public.finished import Finished
 from edge.public.geo import Locator
 from edge.state.bounded import BoundedDict
 from edge.state.refused_viewers import RefusedViewers
-from edge.state.session_health import Segment, SessionHealth, State
+from edge.state.session_health import BUFFER_SEGMENTS, Segment, SessionHealth, State
 from edge.state.viewers import Viewers
 
 SURVEY_EVERY_S = 1.0
 SESSIONS_MAX = 512
 _TRACKS_MAX = 4096
+_BEHIND_MAX = 32  # segments; after a lower number, the encoder may have started again
 _FAILED_FROM, _SERVER_ERROR, _WRONG_RANGE = 400, 500, 416
 
 
@@ -39,6 +40,14 @@ class Survey(NamedTuple):
         """Of the viewers whose state counts, 0 to 1."""
         counted = sum(count for (_, _, state), count in self.viewers.items() if counts(state))
         return counted and counted / sum(self.viewers.values())
+
+
+class _Numbers(NamedTuple):
+    """What all sessions have requested of a track."""
+
+    newest: int
+    step: int  # see `Segment`; 0: unknown
+    advanced_at: float
 
 
 class HealthMeter:
@@ -57,7 +66,7 @@ class HealthMeter:
         self._refused = RefusedViewers()
         self._sessions: dict[str, SessionHealth] = {}  # by viewer
         self._mask = 0  # a session is followed if its hash has none of these bits
-        self._steps = BoundedDict[str, tuple[int, int]](_TRACKS_MAX)  # last number and step, by track
+        self._numbers = BoundedDict[str, _Numbers](_TRACKS_MAX)  # by track
 
     def on_request(self, viewer: str, request: Finished, now: float) -> bool:
         """Note a viewer's request for an object. If this returns True, `on_segment` has to follow."""
@@ -72,15 +81,14 @@ class HealthMeter:
         if request.kind is Kind.PLAYLIST:
             session.playlist = request.path
         if status >= _SERVER_ERROR or (status >= _FAILED_FROM and status != _WRONG_RANGE and session.track):
-            segment = self._segment(request.target)
-            session.on_failure(segment.track if segment else "", now)
+            session.on_failure(self._segment(request.target), now)
         return request.segment is not None
 
     def on_segment(self, viewer: str, target: str, cmcd: Cmcd, now: float) -> None:
         """A session that is followed has got a segment."""
-        self._sessions[viewer].on_segment(
-            self._segment(target), now, buffer_s=(cmcd.bl or 0) / 1000, has_stalled=cmcd.bs
-        )
+        if (segment := self._segment(target)) and segment.number is not None:
+            segment = Segment(*segment[:3], self._step(segment.track, segment.number, now))
+        self._sessions[viewer].on_segment(segment, now, buffer_s=(cmcd.bl or 0) / 1000, has_stalled=cmcd.bs)
 
     def on_refused(self, viewer: str, address: str, refusal: str, now: float) -> None:
         """A viewer has got a response with a `Response.refusal`."""
@@ -93,11 +101,7 @@ class HealthMeter:
         viewers, weights = self._viewers, dict[tuple[str, str, State], float]()
         self._sessions = {name: one for name, one in self._sessions.items() if viewers.is_active(name, now)}
         for name, one in self._sessions.items():
-            has_ended = one.track != "" and duration_of(one.track, self._durations()) == ENDED
-            key = (
-                *one.place,
-                one.state(now, is_stream_stuck=is_stuck(one.playlist), has_stream_ended=has_ended),
-            )
+            key = (*one.place, self._state(one, now, is_stream_stuck=is_stuck(one.playlist)))
             weights[key] = weights.get(key, 0.0) + viewers.weight(name, now)
         if len(self._sessions) < SESSIONS_MAX // 4:
             self._mask >>= 1
@@ -119,16 +123,29 @@ class HealthMeter:
         """What live playlists say of a segment; None if nothing."""
         (pattern, number, folder), durations = _names_of(target), self._durations()
         if 0 < (duration_s := duration_of(pattern, durations)) < ENDED:
-            return Segment(pattern, duration_s, number, self._step(pattern, number))
+            return Segment(pattern, duration_s, number)
         return Segment(folder, duration_s) if 0 < (duration_s := durations.get(folder, 0)) < ENDED else None
 
-    def _step(self, track: str, number: int) -> int:
-        """The smallest difference that was seen between two numbers of a track."""
-        last, step = self._steps.get(track, (number, 0))
-        if number != last or track not in self._steps:
-            step = min(step or abs(number - last), abs(number - last))
-            self._steps.put(track, (number, step))
-        return step or 1
+    def _step(self, track: str, number: int, now: float) -> int:
+        """Note a number of a track. Return the smallest difference that was seen between two."""
+        newest, step, _ = seen = self._numbers.get(track) or _Numbers(number, 0, now)
+        if number != newest:
+            seen = seen._replace(step=min(step or abs(number - newest), abs(number - newest)))
+        if number > newest or number < newest - _BEHIND_MAX * seen.step:
+            seen = _Numbers(number, seen.step, now)
+        if seen != self._numbers.get(track):
+            self._numbers.put(track, seen)
+        return seen.step or 1
+
+    def _state(self, session: SessionHealth, now: float, *, is_stream_stuck: bool) -> State:
+        duration_s = duration_of(session.track, self._durations())
+        if duration_s == ENDED:
+            return State.ENDED
+        # A player that starts again fills its buffer with segments that it has played.
+        seen = self._numbers.get(session.track) if is_stream_stuck else None
+        if seen and now > seen.advanced_at + BUFFER_SEGMENTS * duration_s:
+            return State.STUCK
+        return session.state(now, is_stream_stuck=is_stream_stuck)
 
 
 def add_surveys(surveys: list[Survey]) -> Survey:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import NamedTuple
 
-_BUFFER_SEGMENTS = 3  # players begin so far behind the live edge (RFC 8216 §6.3.3)
+BUFFER_SEGMENTS = 3  # players begin so far behind the live edge (RFC 8216 §6.3.3)
 # Durations are means, so their errors would add up. A buffer below its usual size therefore gets a little more than a
 # segment, and a larger one less.
 _CREDIT_BELOW, _CREDIT_ABOVE = 1.05, 0.8
@@ -43,10 +43,14 @@ class Segment(NamedTuple):
     number: int | None = None  # None: it may be only a part of a segment
     step: int = 1  # from its number to the next one, which is large if numbers are times
 
+    @property
+    def buffer(self) -> str:
+        """The buffer that it fills. Without numbers all share one, or a change of bitrate would look like a gap."""
+        return "" if self.number is None else self.track
+
 
 @dataclass(slots=True)
 class _Track:
-    name: str
     number: int | None
     empty_at: float
 
@@ -62,20 +66,17 @@ class SessionHealth:
         "_tracks",
         "place",
         "playlist",
+        "track",
     )
 
     def __init__(self, place: tuple[str, str]) -> None:
         self.place = place
         self.playlist = ""  # the path of the last one that it has requested
-        self._tracks: dict[str, _Track] = {}
+        self.track = ""  # of the last live segment that it has got
+        self._tracks: dict[str, _Track] = {}  # by `Segment.buffer`
         self._latest: _Track | None = None  # that has got the last segment
         self._failed_track: _Track | None = None
         self._failed_at = self._late_until = -math.inf
-
-    @property
-    def track(self) -> str:
-        """The name of the track that has got the last live segment; empty if there was none."""
-        return self._latest.name if self._latest else ""
 
     def on_segment(
         self, segment: Segment | None, now: float, *, buffer_s: float = 0.0, has_stalled: bool = False
@@ -90,14 +91,13 @@ class SessionHealth:
         if late_s > 0:
             self._late_until = max(self._late_until, now + min(late_s, _REMEMBERED_S))
 
-    def on_failure(self, track: str, now: float) -> None:
-        """A request has failed: for a segment of a track, or for a playlist."""
-        self._failed_at, self._failed_track = now, self._tracks.get(track, self._latest)
+    def on_failure(self, segment: Segment | None, now: float) -> None:
+        """A request has failed: for a live segment, or for something else."""
+        self._failed_at = now
+        self._failed_track = self._tracks.get(segment.buffer, self._latest) if segment else self._latest
 
-    def state(self, now: float, *, is_stream_stuck: bool, has_stream_ended: bool) -> State:
+    def state(self, now: float, *, is_stream_stuck: bool) -> State:
         """How it is. A session that only requests no segments is well: its viewer may have paused."""
-        if has_stream_ended:
-            return State.ENDED
         if is_stream_stuck and _is_empty(self._latest, now):
             return State.STUCK
         if now < self._failed_at + _REMEMBERED_S and _is_empty(self._failed_track, now):
@@ -106,17 +106,18 @@ class SessionHealth:
 
     def _add(self, segment: Segment, now: float, buffer_s: float) -> float:
         """Add a segment to its track. Return by how many seconds it was late; at most 0 if it was not."""
-        track, duration_s = self._tracks.get(segment.track), segment.duration_s
-        usual_s, advance = _BUFFER_SEGMENTS * duration_s, 1
+        track, duration_s = self._tracks.get(segment.buffer), segment.duration_s
+        self.track = segment.track
+        usual_s, advance = BUFFER_SEGMENTS * duration_s, 1
         if track and track.number is not None and segment.number is not None:
             advance = round((segment.number - track.number) / segment.step)
         if track and not advance:
             return 0.0
         late_s = now - track.empty_at - (advance - 1) * duration_s if track else 0.0
         if track is None or not 0 < advance <= _SKIPPED_MAX or late_s > _PAUSE_S:
-            self._begin(_Track(segment.track, segment.number, now + usual_s))
+            self._begin(segment.buffer, _Track(segment.number, now + usual_s))
             return 0.0
-        if buffer_s >= (_BUFFER_SEGMENTS - 1) * duration_s:
+        if buffer_s >= (BUFFER_SEGMENTS - 1) * duration_s:
             late_s = min(late_s, -buffer_s + duration_s)  # the download has taken some of it
         left_s = max(0.0, -late_s)
         left_s += duration_s * (_CREDIT_BELOW if left_s + duration_s < usual_s else _CREDIT_ABOVE)
@@ -124,11 +125,10 @@ class SessionHealth:
         track.number, self._latest = segment.number, track
         return late_s
 
-    def _begin(self, track: _Track) -> None:
-        self._tracks.pop(track.name, None)
-        if len(self._tracks) == _TRACKS_MAX:
-            del self._tracks[min(self._tracks.values(), key=lambda one: one.empty_at).name]
-        self._tracks[track.name] = self._latest = track
+    def _begin(self, name: str, track: _Track) -> None:
+        if name not in self._tracks and len(self._tracks) == _TRACKS_MAX:
+            del self._tracks[min(self._tracks, key=lambda one: self._tracks[one].empty_at)]
+        self._tracks[name] = self._latest = track
         self._failed_at = -math.inf  # the player has changed to another bitrate
 
 

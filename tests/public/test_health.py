@@ -130,9 +130,11 @@ def test_a_player_may_change_bitrates_pause_and_seek():
     assert process.play([*changing, *paused, *back]) == 0
 
 
-def test_parts_are_late_after_a_gap():
+def test_parts_are_late_after_a_gap_but_not_after_a_change_of_bitrate():
     process = Process(text=hls(tail=PARTS))
-    assert process.play((number / 2, f"/live/v/{number // 4}.{number % 4}.ts") for number in range(200)) == 0
+    process.learn("/live/w/a.m3u8", hls(tail=PARTS))
+    paths = (f"/live/{'vw'[number // 30 % 2]}/{number // 4}.{number % 4}.ts" for number in range(200))
+    assert process.play((number / 2, path) for number, path in enumerate(paths)) == 0
     process.request("/live/v/50.0.ts", 108)
     assert process.states(109) == {State.LATE: 1}
 
@@ -158,6 +160,17 @@ def test_failures_and_stuck_streams_count_once_the_buffer_is_empty():
     process.request("/live/v/2.ts", 7)
     process.is_stuck = True
     assert [process.states(now) for now in (8.5, 10)] == [{State.WELL: 1}, {State.STUCK: 1}]
+
+
+def test_a_player_that_repeats_the_end_of_a_stuck_stream_is_stuck():
+    process = Process()
+    process.is_stuck = True
+    for now in (0, 8):
+        for number in (3, 4, 5):
+            process.request(f"/live/v/{number}.ts", now)
+    assert process.states(9) == {State.STUCK: 1}
+    process.request("/live/v/6.ts", 9)  # only another rendition is stuck
+    assert process.states(10) == {State.WELL: 1}
 
 
 @pytest.mark.parametrize(
