@@ -9,17 +9,17 @@ from typing import Any
 from rich.box import SIMPLE
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn
-from rich.table import Table
+from rich.table import Column, Table
 
 from loadtest.drive.coordination import Coordinated
 from loadtest.drive.run import OnSecond, Setting, drive
 from loadtest.drive.series import Second
-from loadtest.report.experience import findings, warnings
+from loadtest.report import outcome
+from loadtest.report.experience import LATENCY_COLUMNS, findings, latencies, totals, warnings
 from loadtest.report.files import holds, write_report
 
 _LOG_EVERY_S = 10  # if the output is no terminal
-_COUNTS = "sessions", "segments", "parts", "rerouted", "gave_up", "steered", "capped", "skipped", "abandoned"
-_PERCENTILES = {"p50": "p50", "p90": "p90", "p99": "p99", "p999": "p99.9", "max": "max"}
+_STYLES = {"met": "", "missed": "red", "reported only": "dim"}
 
 
 def create_console() -> Console:
@@ -66,12 +66,18 @@ async def drive_with_progress(
 def finish(report: dict[str, Any], folder: Path, console: Console, *, page: bool = True) -> None:
     """Write and print a report; exits with 1 if an expectation is missed."""
     written = write_report(report, folder)
-    for table in (_findings(report), _latencies(report), _verdicts(report)):
-        console.print(table)
-    for line in _summary(report):
-        console.print(line)
+    console.print()
+    console.print(outcome.verdict(report), style="bold green" if holds(report) else "bold red")
+    console.print(outcome.target(report))
+    console.print(outcome.extent(report))
     for line in warnings(report):
         console.print(line, style="yellow")
+    for table in (_findings(report), _checks(report), _latencies(report), _totals(report)):
+        console.print()
+        console.print(table)
+    console.print()
+    for one in report["left_out"]:
+        console.print(f"Skipped: {one['kind']} at {one['at_s']:.0f} s: {one['why']}")
     if page:
         from loadtest.report.page import write  # noqa: PLC0415  (the image for drives has no plotting libraries)
 
@@ -82,8 +88,7 @@ def finish(report: dict[str, Any], folder: Path, console: Console, *, page: bool
 
 
 def _findings(report: dict[str, Any]) -> Table:
-    title = f"{report['scenario']}: {report['asked']:,} viewers, seed {report['seed']}"
-    table = Table(box=SIMPLE, title=title, title_justify="left", show_header=False)
+    table = Table(box=SIMPLE, show_header=False, show_edge=False)
     table.add_column(no_wrap=True)
     table.add_column(justify="right", style="bold", no_wrap=True)
     table.add_column(no_wrap=False)
@@ -92,47 +97,24 @@ def _findings(report: dict[str, Any]) -> Table:
     return table
 
 
+def _checks(report: dict[str, Any]) -> Table:
+    numbers = (Column(name, justify="right") for name in ("found", "expected"))
+    table = Table("expectation", *numbers, "", box=SIMPLE, show_edge=False)
+    for one in outcome.checks(report):
+        table.add_row(*one, style=_STYLES[one.result])
+    return table
+
+
 def _latencies(report: dict[str, Any]) -> Table:
-    table = Table("latency, ms", box=SIMPLE, show_edge=False)
-    for name in ("count", *_PERCENTILES.values()):
-        table.add_column(name, justify="right")
-    for kind, one in {**report["latency_ms"], "first picture": report["startup_ms"]}.items():
-        if one["count"]:
-            table.add_row(kind, f"{one['count']:,.0f}", *(_format(one[name]) for name in _PERCENTILES))
+    numbers = (Column(name, justify="right") for name in LATENCY_COLUMNS[1:])
+    table = Table(LATENCY_COLUMNS[0], *numbers, box=SIMPLE, show_edge=False)
+    for row in latencies(report):
+        table.add_row(*row)
     return table
 
 
-def _verdicts(report: dict[str, Any]) -> Table:
-    table = Table("expectation", box=SIMPLE)
-    for name in ("found", "expected"):
-        table.add_column(name, justify="right")
-    table.add_column()
-    for one in report["verdicts"]:
-        verdict, style = (
-            ("holds", "") if one["holds"] else ("reported only", "dim") if one["told"] else ("MISSED", "red")
-        )
-        found = "not measured" if one["found"] is None else _format(one["found"])
-        table.add_row(one["figure"], found, f"{one['op']} {_format(one['value'])}", verdict, style=style)
+def _totals(report: dict[str, Any]) -> Table:
+    table = Table("totals", Column(justify="right"), box=SIMPLE, show_edge=False)
+    for row in totals(report):
+        table.add_row(*row)
     return table
-
-
-def _format(value: float) -> str:
-    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
-
-
-def _summary(report: dict[str, Any]) -> list[str]:
-    counts, busiest = report["counts"], max(report["series"]["requests"], default=0)
-    lines = [
-        f"{counts['requests']:,.0f} requests in {report['seconds']:.0f} s, {busiest:,.0f} in the busiest second; "
-        f"{counts['bytes'] / 1e6:,.0f} MB",
-        ", ".join(
-            f"{counts.get(name, 0):,.0f} {name.replace('_', ' ')}" for name in _COUNTS if counts.get(name)
-        ),
-    ]
-    if report["faults"]:
-        during, grace_s = report["failed_in_faults"], report["grace_s"]
-        lines.append(f"{during} requests failed during faults, or up to {grace_s:g} s after")
-    lines += [f"failed: {reason}, {count} times" for reason, count in report["errors_outside"].items()]
-    return lines + [
-        f"skipped: {one['kind']} at {one['at_s']:g} s: {one['why']}" for one in report["left_out"]
-    ]

@@ -9,7 +9,6 @@ from rich.console import Console
 from rich.table import Table
 
 from loadtest.report import compare, page
-from loadtest.report.figures import figure
 from loadtest.report.files import read_report
 
 _COLOURS = {"better": "green", "holds now": "green", "worse": "yellow", "now missed": "red"}
@@ -43,9 +42,9 @@ def compare_command(a: Path, b: Path, out: Path) -> None:
     for one in every:
         if one.differs:
             verdict = f"[{_COLOURS[one.verdict]}]{one.verdict}" if one.verdict else ""
-            table.add_row(one.name, figure(one.a), figure(one.b), one.change, verdict, one.expected)
+            table.add_row(one.wording.label, *one.values, one.change, verdict, one.expected)
     console.print(table if table.row_count else "All figures are equal.")
     console.print(f"The page is {compare.write(first, second, out)}.", highlight=False)
-    if missed := [one.name for one in every if one.newly_missed]:
+    if missed := [one.wording.label for one in every if one.newly_missed]:
         console.print(f"B misses, but A meets: {', '.join(missed)}", highlight=False)
         sys.exit(1)

@@ -5,12 +5,14 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from edge.model import ConfigError
-from loadtest.report.figures import direction, figure, figures, meaning
+from loadtest.report import outcome
+from loadtest.report.figures import direction, figure, figures, meaning, wording
 from loadtest.report.html import document, table, tag
 from loadtest.report.page import plots
 from loadtest.report.reported_run import ReportedRun
 from loadtest.report.sections import expected
 from loadtest.report.sim_results import marked
+from loadtest.report.wording import Wording
 
 COMPARISON_FILE = "compare.html"
 _CLASSES = {"better": "holds", "holds now": "holds", "worse": "missed", "now missed": "missed"}
@@ -26,11 +28,17 @@ class Difference(NamedTuple):
     expected: str
     holds: tuple[bool | None, bool | None]  # whether A and B meet the expectation
     meaning: str
+    wording: Wording
+
+    @property
+    def values(self) -> list[str]:
+        """Those of A and B as text."""
+        return [self.wording.missing if one is None else self.wording.write(one) for one in (self.a, self.b)]
 
     @property
     def differs(self) -> bool:
         """Whether values or verdicts differ."""
-        return self.a != self.b or self.holds[0] != self.holds[1]
+        return len(set(self.values)) > 1 or self.holds[0] != self.holds[1]
 
     @property
     def newly_missed(self) -> bool:
@@ -43,8 +51,9 @@ class Difference(NamedTuple):
         if self.a is None or self.b is None:
             return "–"
         change = self.b - self.a
-        share = f" ({change / abs(self.a):+.1%})" if self.a else ""
-        return f"{'+' if change > 0 else ''}{figure(change)}{share}" if change else "0"
+        ratio = change / abs(self.a) if self.a else 0.0
+        share = f" ({ratio:+.{int(abs(ratio) < 0.1)}%})" if ratio else ""
+        return f"{'+' if change > 0 else '-'}{self.wording.write(abs(change))}{share}" if change else "0"
 
     @property
     def verdict(self) -> str:
@@ -75,8 +84,10 @@ def differences(a: ReportedRun, b: ReportedRun) -> list[Difference]:
         better = direction(name, verdict["op"] if verdict else "") * ((change > 0) - (change < 0))
         holds = a_verdicts.get(name, {}).get("holds"), b_verdicts.get(name, {}).get("holds")
         text = meaning(b, name) or meaning(a, name)
-        expectation = expected(verdict) if verdict else ""
-        compared.append(Difference(name, a_value, b_value, better, expectation, holds, text))
+        expectation = (expected if b.kind == "sim" else outcome.expected)(verdict) if verdict else ""
+        compared.append(
+            Difference(name, a_value, b_value, better, expectation, holds, text, wording(b, name))
+        )
     return compared
 
 
@@ -85,9 +96,9 @@ def create_comparison(a: ReportedRun, b: ReportedRun) -> str:
     every = differences(a, b)
     rows = [
         (
-            tag("code", one.name),
-            marked(a.report, one.name, figure(one.a)),
-            marked(b.report, one.name, figure(one.b)),
+            tag("code" if b.kind == "sim" else "span", one.wording.label),
+            marked(a.report, one.name, one.values[0]),
+            marked(b.report, one.name, one.values[1]),
             one.change,
             tag("span", one.verdict, class_=_CLASSES[one.verdict]) if one.verdict else "",
             one.expected,
@@ -96,20 +107,20 @@ def create_comparison(a: ReportedRun, b: ReportedRun) -> str:
         for one in every
         if one.differs
     ]
-    missed = [one.name for one in every if one.newly_missed]
+    missed = [one.wording.label for one in every if one.newly_missed]
     summary = tag("p", "✓ B meets all expectations that A meets", class_="sum holds")
     if missed:
         summary = tag("p", f"✗ B misses, but A meets: {', '.join(missed)}", class_="sum missed")
-    columns = ("figure", "A", "B", "difference", "", "expected", "meaning")
+    columns = ("figure", "A", "B", "difference", "", "expected", "meaning" if b.kind == "sim" else "")
     title = str(b.report.get("title") or b.report.get("scenario", "Two runs"))
     body = [
         tag("h1", title),
-        tag("p", *(f"{run.label}: {_describe(run.report)}. " for run in (a, b)), class_="soft"),
+        *(tag("p", f"{run.label}: {_describe(run)}", class_="soft") for run in (a, b)),
         summary,
         tag("h2", "Differences"),
         table(columns, rows, (1, 2, 3)) if rows else tag("p", "All figures are equal."),
         tag("h2", "Plots"),
-        *plots([a, b]),
+        plots([a, b]),
     ]
     return document(f"{title}: A and B", body)
 
@@ -122,8 +133,11 @@ def write(a: ReportedRun, b: ReportedRun, folder: Path) -> Path:
     return path
 
 
-def _describe(report: Mapping[str, Any]) -> str:
-    units = {"nodes": "nodes", "asked": "viewers", "peak": "viewers at the peak"}
+def _describe(run: ReportedRun) -> str:
+    report = run.report
+    if run.kind == "drive":
+        return ". ".join(filter(None, (outcome.target(report), outcome.extent(report))))
+    units = {"nodes": "nodes", "peak": "viewers at the peak"}
     parts = [
         f"{figure(report[key])} {unit}"
         for key, unit in units.items()

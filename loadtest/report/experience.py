@@ -1,9 +1,34 @@
-"""What viewers saw in a drive, in words; the terminal and the page begin with it."""
+"""What viewers saw in a drive, in words and tables, for the terminal and the page."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
+from loadtest.report.wording import (
+    PERCENTILES,
+    REQUESTS,
+    counted,
+    milliseconds,
+    number,
+    percent,
+    percentile,
+    seconds,
+)
+
 _BY_HEADERS = "by the headers of responses, without what caches fetch by themselves"
+_COUNTS = {
+    "sessions": "sessions",
+    "requests": "requests",
+    "segments": "segments received",
+    "parts": "parts received",
+    "rerouted": "changes of server after an error",
+    "steered": "changes of server by content steering",
+    "gave_up": "sessions that gave up",
+    "capped": "requests for a withheld bitrate",
+    "skipped": "segments skipped",
+    "abandoned": "requests that players cancelled",
+}
+_LIMITS = {"streams": "its configured capacity", "lag": "event-loop lag", "processor": "processor time"}
+LATENCY_COLUMNS = ("response time, ms", "count", *PERCENTILES.values())
 
 
 class Finding(NamedTuple):
@@ -21,26 +46,52 @@ def findings(report: Mapping[str, Any]) -> list[Finding]:
     startup, stalls, failed = report["startup_ms"], report["stalls"], report["failed_starts"]
     start = Finding("time to start", "never", "no viewer saw a picture")
     if startup["count"]:
-        slowest = (
-            f"median; 90% within {startup['p90'] / 1000:.2f} s, 99% within {startup['p99'] / 1000:.2f} s"
-        )
-        start = Finding("time to start", f"{startup['p50'] / 1000:.2f} s", slowest)
+        slowest = [
+            f"{PERCENTILES[name]} within {seconds(value / 1000)}"
+            for name in ("p90", "p99")
+            if (value := percentile(startup, name)) is not None
+        ]
+        start = Finding("time to start", seconds(startup["p50"] / 1000), "; ".join(["median", *slowest]))
     return [
         *([_capacity(report["capacity"])] if "capacity" in report else []),
         start,
         Finding(
             "time stalled",
-            f"{stalls['share']:.2%}",
-            f"{stalls['count']:,.0f} stalls, {stalls['seconds']:,.1f} s in all",
+            percent(stalls["share"]),
+            f"{counted(stalls['count'], 'stall')}, {seconds(stalls['seconds'])} in all",
         ),
         Finding("bitrate", f"{report['bitrate_kbps']:,.0f} kb/s", "mean of the received video and audio"),
         Finding(
             "failed starts",
-            f"{failed['share']:.2%}",
-            f"{failed['count']:,.0f} of {report['counts']['sessions']:,.0f} sessions",
+            percent(failed["share"]),
+            f"{failed['count']:,.0f} of {counted(report['counts']['sessions'], 'session')}",
         ),
+        _failures(report),
+        _redirects(report),
         *_caching(report),
     ]
+
+
+def latencies(report: Mapping[str, Any]) -> list[tuple[str, ...]]:
+    """Rows for `LATENCY_COLUMNS`: each kind of request, and the time to the first picture."""
+    kinds = {REQUESTS[kind]: one for kind, one in report.get("latency_ms", {}).items()}
+    rows = []
+    for name, one in (kinds | {"first picture": report.get("startup_ms", {})}).items():
+        if one.get("count"):
+            values = (percentile(one, key) for key in PERCENTILES)
+            rows.append(
+                (name, number(one["count"]), *("–" if ms is None else milliseconds(ms) for ms in values))
+            )
+    return rows
+
+
+def totals(report: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """What happened how often, and the failed requests by reason."""
+    counts = report.get("counts", {})
+    rows = [(label, counts.get(name)) for name, label in _COUNTS.items()]
+    rows.append(("megabytes received", counts.get("bytes", 0) / 1e6))
+    rows += [(f"failed: {reason}", count) for reason, count in report.get("errors", {}).items()]
+    return [(label, number(value)) for label, value in rows if value]
 
 
 def warnings(report: Mapping[str, Any]) -> Iterator[str]:
@@ -70,22 +121,42 @@ def _capacity(capacity: Mapping[str, Any]) -> Finding:
         detail += "; the server may carry more"
     elif capacity["node_limits"]:
         lowest = min(capacity["node_limits"], key=lambda one: one["viewers"])
-        detail += f"; the node's own limit is `{lowest['binding']}`, at {lowest['viewers']:,.0f} viewers"
+        binding = _LIMITS.get(lowest["binding"], lowest["binding"])
+        detail += f"; the node's own limit is {binding}, at {lowest['viewers']:,.0f} viewers"
     at_least = "≥ " if not limit or limit["is_generator"] else ""
     return Finding(
         "capacity", f"{at_least}{viewers:,} viewers", f"held for {capacity['hold_s']:g} s; {detail}"
     )
 
 
+def _failures(report: Mapping[str, Any]) -> Finding:
+    detail = f"of {report['counts']['requests']:,.0f}"
+    if during := report["failed_in_faults"]:
+        detail += f"; {during:,} of them during a fault, or up to {report['grace_s']:g} s after"
+    return Finding("failed requests", number(during + report["failed_outside"]), detail)
+
+
+def _redirects(report: Mapping[str, Any]) -> Finding:
+    """Older reports have only the redirects of `/v1/route`, if their viewers asked it."""
+    counts, hosts = report["counts"], f"{counted(len(report['nodes']), 'host')} answered"
+    redirects = counts.get("redirects", report["latency_ms"]["route"]["count"] or None)
+    if redirects is None:
+        return Finding("redirects", "not counted", hosts)
+    each = f"{number(redirects / max(1, counts['sessions']))} per session; " if redirects else ""
+    return Finding("redirects", number(redirects), each + hosts)
+
+
 def _caching(report: Mapping[str, Any]) -> Iterator[Finding]:
     if (ratio := report["hit_ratio"]) is None:
         yield Finding("hit ratio", "unknown", "responses have no Cache-Status, X-Cache or similar header")
     else:
-        yield Finding("hit ratio", f"{ratio:.1%}", "responses that the nearest cache had ready")
+        yield Finding("hit ratio", percent(ratio), "responses that the nearest cache had ready")
     if (origin := report["origin"]) is None:
         yield Finding("origin load", "unknown", "for edge nodes, add --admin")
     else:
         source = "as the nodes count" if origin["source"] == "nodes" else _BY_HEADERS
         yield Finding(
-            "origin load", f"{origin['per_s']:,.1f} requests/s", f"{origin['share']:.1%} of all, {source}"
+            "origin load",
+            f"{number(origin['per_s'])} requests/s",
+            f"{percent(origin['share'])} of all, {source}",
         )

@@ -5,20 +5,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from loadtest.report.reported_run import ReportedRun
-from loadtest.scenario.figures import FIGURES, VIEWER_FIGURES
+from loadtest.report.wording import PERCENTILES, REQUESTS, WORDINGS, Wording, percentile
 
-_PERCENTILES = ("p50", "p90", "p99", "p999", "max")
-_DRIVE_MEANINGS = {
-    **FIGURES,
-    **VIEWER_FIGURES,
-    "viewers-peak": "most viewers at a time; 95% of the requested number are enough",
-    "held-back": "requests that had to wait because of --max-rate; reported only",
-    "lateness-p99-ms": "how late the timers of the load generator were; reported only",
-    "failed in faults": "requests that failed during a fault, or in the seconds after it",
-    "stalls count": "interruptions of playback",
-    "stalls seconds": "their total length",
-    "stalls share": "their share of the viewing time",
-}
 _HIGHER_IS_BETTER = ("hit-ratio", "origin-offload", "bitrate-kbps")
 _LOWER_IS_BETTER = (
     "origin-per-segment",
@@ -52,27 +40,32 @@ def figures(run: ReportedRun) -> dict[str, float | None]:
     if run.kind == "sim":
         return {name: one["value"] for name, one in run.report.get("figures", {}).items()}
     return dict(_drive_figures(run.report)) | {
-        one["figure"]: one.get("found") for one in run.report["verdicts"]
+        one["figure"]: one.get("found") for one in run.report["verdicts"] if one["figure"] in WORDINGS
     }
 
 
 def meaning(run: ReportedRun, name: str) -> str:
     """What a figure means, if it is known."""
-    return str(run.report.get("figures", {}).get(name, {}).get("means", _DRIVE_MEANINGS.get(name, "")))
+    return str(run.report.get("figures", {}).get(name, {}).get("means", ""))
+
+
+def wording(run: ReportedRun, name: str) -> Wording:
+    """Label and format of a figure. A simulation keeps the names of its scenario file, and is exact."""
+    return Wording(name, figure, figure(None)) if run.kind == "sim" else WORDINGS.get(name, Wording(name))
 
 
 def direction(name: str, operator: str = "") -> int:
     """1 if more is better, -1 if less is, 0 if neither; `operator` is that of the scenario's expectation."""
     if name in _HIGHER_IS_BETTER:
         return 1
-    if name in _LOWER_IS_BETTER or name.startswith(("latency ", "errors ", "failed", "stalls ", "startup")):
+    if name in _LOWER_IS_BETTER or name.startswith(("failed", "stall", "startup")) or name.endswith(", ms"):
         return -1
     return {"<=": -1, ">=": 1}.get(operator, 0)
 
 
 def _drive_figures(report: Mapping[str, Any]) -> Iterator[tuple[str, float | None]]:
     if "failed_in_faults" in report:
-        yield "failed in faults", report["failed_in_faults"]
+        yield "failed requests during faults", report["failed_in_faults"]
     if "failed_starts" in report:
         yield from (
             ("bitrate-kbps", report["bitrate_kbps"]),
@@ -80,9 +73,11 @@ def _drive_figures(report: Mapping[str, Any]) -> Iterator[tuple[str, float | Non
         )
     if report.get("hit_ratio") is not None:
         yield "hit-ratio", report["hit_ratio"]
-    for name, value in report.get("startup_ms", {}).items():
-        yield f"startup {name}, ms", value
-    for group in ("stalls", "errors"):
-        yield from ((f"{group} {name}", value) for name, value in report.get(group, {}).items())
-    for kind, one in report.get("latency_ms", {}).items():
-        yield from ((f"latency {kind} {name}, ms", one[name]) for name in _PERCENTILES if name in one)
+    if stalls := report.get("stalls"):
+        yield from (("stall-share", stalls["share"]), ("stalls", stalls["count"]))
+    yield from ((f"failed: {reason}", count) for reason, count in report.get("errors", {}).items())
+    times = {REQUESTS[kind]: one for kind, one in report.get("latency_ms", {}).items()}
+    for what, one in ({"first picture": report.get("startup_ms", {})} | times).items():
+        for name, label in PERCENTILES.items():
+            if one and (value := percentile(one, name)) is not None:
+                yield f"{what}, {label}, ms", value

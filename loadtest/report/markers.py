@@ -12,7 +12,7 @@ from loadtest.report.time_axis import TimeAxis
 
 ROW_IN = 0.15  # height of a row of names
 _ROWS_MAX = 6
-_LETTER_WIDTH = 0.0078  # about, as a share of the axis
+_LETTER_IN = 0.078  # about, with its part of the margins
 _SPACING = 0.008
 _NO_BREAK_SPACE = "\N{NO-BREAK SPACE}"
 
@@ -41,7 +41,7 @@ def _fault(one: Mapping[str, Any], report: Mapping[str, Any]) -> Marker:
         turns = math.ceil((nodes if isinstance(nodes, int) else 1) / max(1, one.get("at_once", 1)))
         lasts_s = turns * (one["drain_s"] + one.get("away_s", 0.0))
     end_s = one.get("end_s", one["at_s"] + lasts_s)  # a drive reports the measured end
-    return Marker(float(one["at_s"]), str(one.get("kind", "fault")), float(end_s))
+    return Marker(float(one["at_s"]), str(one.get("kind", "fault")).replace("-", " "), float(end_s))
 
 
 def arrange(markers: Sequence[Marker], axis: TimeAxis) -> list[tuple[int, Marker]]:
@@ -49,7 +49,7 @@ def arrange(markers: Sequence[Marker], axis: TimeAxis) -> list[tuple[int, Marker
     ends: list[float] = []
     arranged = []
     for one in markers:
-        width = len(one.what) * _LETTER_WIDTH + _SPACING
+        width = len(one.what) * _LETTER_IN / axis.width_in + _SPACING
         left = min(axis.share(one.at_s), 1 - width)
         row = next((number for number, end in enumerate(ends) if end <= left), len(ends))
         if row >= _ROWS_MAX:
@@ -67,7 +67,7 @@ def draw_names(axes: Axes, markers: Sequence[Marker], axis: TimeAxis) -> None:
     axes.axis("off")
     for row, one in arranged:
         x = axis.at(one.at_s)
-        left_of_line = axis.share(one.at_s) > 1 - len(one.what) * _LETTER_WIDTH
+        left_of_line = axis.share(one.at_s) > 1 - len(one.what) * _LETTER_IN / axis.width_in
         colour = GREY if one.end_s is None else RED
         axes.plot([x, x], [0, row + 0.8], color=colour, linewidth=0.7, clip_on=False)
         axes.text(

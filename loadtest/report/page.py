@@ -6,17 +6,19 @@ from typing import Any, NamedTuple
 
 from matplotlib.figure import Figure
 
-from loadtest.report import sections
+from loadtest.report import outcome, sections
 from loadtest.report.bars import draw_fidelity, draw_levels, draw_node_loads
 from loadtest.report.event_spread import draw_event_spread
-from loadtest.report.experience import findings, warnings
-from loadtest.report.html import Markup, document, join_lines, tag
+from loadtest.report.experience import LATENCY_COLUMNS, findings, latencies, totals, warnings
+from loadtest.report.files import holds
+from loadtest.report.html import Markup, document, join_lines, table, tag
 from loadtest.report.reported_run import ReportedRun
 from loadtest.report.series import DRIVE, SIM
 from loadtest.report.series_plots import Plot, draw
 from loadtest.report.svg import to_svg
 
 PAGE_FILE = "report.html"
+_RESULTS = {"met": ("✓ ", "holds"), "missed": ("✗ ", "missed"), "reported only": ("", "soft")}  # sign, class
 
 
 class _OtherPlot(NamedTuple):
@@ -65,29 +67,39 @@ _SIM_PLOTS: tuple[Plot | _OtherPlot, ...] = (
 def create_page(report: dict[str, Any]) -> str:
     """The page of one run; equal reports give equal pages."""
     run = ReportedRun(report)
-    body = [
-        sections.heading(run),
-        _experience(report),
-        sections.verdicts(run),
-        sections.key_figures(run),
-        tag("h2", "Plots"),
-        sections.resolution(run),
-        *plots([run]),
-        *sections.details(run),
-    ]
-    return document(str(report.get("title") or report.get("scenario", "A run")), [one for one in body if one])
+    if run.kind == "drive":
+        title, summary = (
+            f"Load test: {outcome.target(report) or report['scenario']}",
+            [*_drive_summary(report)],
+        )
+    else:
+        title = str(report.get("title") or report.get("scenario", "A run"))
+        summary = [sections.heading(run), sections.verdicts(run), sections.key_figures(run)]
+    body = [*summary, tag("h2", "Plots"), sections.resolution(run), plots([run]), *sections.details(run)]
+    return document(title, [one for one in body if one])
 
 
-def _experience(report: dict[str, Any]) -> Markup:
-    """What real viewers saw; nothing for a simulation."""
-    if not (found := findings(report)):
-        return Markup()
-    cards = [
+def _drive_summary(report: dict[str, Any]) -> Iterator[Markup]:
+    """The verdict, what was tested, what viewers saw, and the tables."""
+    yield tag("h1", outcome.verdict(report), class_=f"verdict {'holds' if holds(report) else 'missed'}")
+    yield tag("p", outcome.target(report), class_="target")
+    yield tag("p", outcome.extent(report), class_="soft")
+    yield from (tag("p", one, class_="sum missed") for one in warnings(report))
+    if cards := [
         tag("div", tag("dt", one.name), tag("dd", one.value), tag("dd", one.detail, class_="soft"))
-        for one in found
+        for one in findings(report)
+    ]:
+        yield tag("h2", "What viewers saw")
+        yield tag("dl", *cards, class_="findings")
+    checks = [
+        (*one[:3], tag("span", _RESULTS[one.result][0], one.result, class_=_RESULTS[one.result][1]))
+        for one in outcome.checks(report)
     ]
-    notes = [tag("p", one, class_="sum missed") for one in warnings(report)]
-    return join_lines([tag("h2", "What viewers saw"), *notes, tag("dl", *cards, class_="findings")])
+    yield tag("h2", "Expectations")
+    yield table(("", "found", "expected", ""), checks, (1, 2))
+    yield tag("h2", "Requests")
+    yield table(LATENCY_COLUMNS, latencies(report), range(1, len(LATENCY_COLUMNS)))
+    yield table(("totals", ""), totals(report), (1,))
 
 
 def write(report: dict[str, Any], folder: Path) -> Path:
@@ -97,8 +109,12 @@ def write(report: dict[str, Any], folder: Path) -> Path:
     return path
 
 
-def plots(runs: Sequence[ReportedRun]) -> Iterator[Markup]:
+def plots(runs: Sequence[ReportedRun]) -> Markup:
     """All plots of one run, or of two runs of the same kind."""
+    return tag("div", join_lines(_plots(runs)), class_=f"plots {runs[0].kind}")
+
+
+def _plots(runs: Sequence[ReportedRun]) -> Iterator[Markup]:
     for plot in DRIVE if runs[0].kind == "drive" else _SIM_PLOTS:
         if isinstance(plot, Plot):
             figure = draw(plot, runs)

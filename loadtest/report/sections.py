@@ -8,10 +8,10 @@ from loadtest.report.figures import figure, figures, meaning
 from loadtest.report.html import Markup, join_lines, table, tag
 from loadtest.report.reported_run import ReportedRun
 from loadtest.report.time_axis import format_time
+from loadtest.report.wording import number
 
 _OPERATORS = {"<=": "≤", ">=": "≥", "==": "="}
 _LEVEL_CHANGES_MAX = 100
-_LATENCY = {"count": "requests", "p50": "median", "p90": "p90", "p99": "p99", "p999": "p99.9", "max": "max"}
 _SETTINGS = {
     "scenario": "scenario",
     "seed": "seed",
@@ -20,10 +20,8 @@ _SETTINGS = {
     "node_capacity": "capacity of a node, viewers",
     "measured_capacity": "capacity of a node by measured costs, viewers",
     "peak": "peak, viewers",
-    "asked": "viewers",
-    "workers": "worker processes",
-    "seconds": "length, s",
-    "speed": "speed, times that of the match",
+    "workers": "processes of the load generator",
+    "speed": "speed, times that of the scenario",
     "made": "date",
 }
 _DELAYS = {
@@ -35,15 +33,11 @@ _DELAYS = {
 
 
 def heading(run: ReportedRun) -> Markup:
-    """The title, and what was simulated or driven."""
+    """The title, and what was simulated."""
     report = run.report
-    parts = [
-        f"{report.get('scenario', '')}, {'simulated' if run.kind == 'sim' else 'real viewers and nodes'}"
-    ]
+    parts = [f"{report.get('scenario', '')}, simulated"]
     if "peak" in report:
         parts.append(f"peak of {report['peak']:,.0f} viewers on {report['nodes']:,} nodes")
-    elif "asked" in report:
-        parts.append(f"{figure(report['asked'])} viewers")
     parts += [f"seed {report['seed']}"] if "seed" in report else []
     parts += [str(report["made"])] if "made" in report else []
     title = str(report.get("title") or report.get("scenario", "A run"))
@@ -52,7 +46,7 @@ def heading(run: ReportedRun) -> Markup:
 
 
 def verdicts(run: ReportedRun) -> Markup:
-    """Whether each expectation is met."""
+    """Whether each expectation of a simulation is met."""
     every = run.report["verdicts"]
     missed = sum(not (one["holds"] or one.get("told")) for one in every)
     if not every:
@@ -68,7 +62,7 @@ def verdicts(run: ReportedRun) -> Markup:
         (
             _verdict(one),
             tag("code", one["figure"]),
-            sim_results.marked(run.report, one["figure"], _found(run, one.get("found"))),
+            sim_results.marked(run.report, one["figure"], figure(one.get("found"))),
             expected(one),
             meaning(run, one["figure"]),
         )
@@ -78,10 +72,6 @@ def verdicts(run: ReportedRun) -> Markup:
     if rows:
         parts.append(table(("", "figure", "found", "expected", "meaning"), rows, (2, 3)))
     return join_lines([*parts, *sim_results.round_robin(run.report)])
-
-
-def _found(run: ReportedRun, value: float | None) -> str:
-    return "not measured" if value is None and run.kind == "drive" else figure(value)
 
 
 def _verdict(one: Mapping[str, Any]) -> Markup:
@@ -98,19 +88,13 @@ def expected(verdict: Mapping[str, Any]) -> str:
 
 
 def key_figures(run: ReportedRun) -> Markup:
-    """Latencies, and all figures without an expectation."""
+    """All figures of a simulation that have no expectation."""
     known = [one["figure"] for one in run.report["verdicts"]]
     parts = [tag("h2", "Key figures")]
-    if latencies := run.report.get("latency_ms"):
-        kinds = {kind: one for kind, one in latencies.items() if one["count"]} | {
-            "first picture": run.report["startup_ms"]
-        }
-        rows = [(kind, *(figure(one.get(name, "–")) for name in _LATENCY)) for kind, one in kinds.items()]
-        parts.append(table(["latency, ms", *_LATENCY.values()], rows, range(1, 1 + len(_LATENCY))))
     others = [
         (tag("code", name), sim_results.marked(run.report, name, figure(value)), meaning(run, name))
         for name, value in figures(run).items()
-        if name not in known and not name.startswith(("latency ", "startup "))
+        if name not in known
     ]
     if others:
         parts.append(table(("figure", "value", "meaning"), others, (1,)))
@@ -119,8 +103,11 @@ def key_figures(run: ReportedRun) -> Markup:
 
 def resolution(run: ReportedRun) -> Markup:
     """What one point of a series stands for."""
-    if run.kind != "sim" or len(run.times) < 2:
+    if len(run.times) < 2:
         return Markup()
+    if run.kind == "drive":
+        text = f"Players fetch a segment at a time, so each point of a rate or response time covers {run.window_s} s."
+        return tag("p", text, class_="soft")
     stride = round(run.times[1] - run.times[0])
     if stride <= 1:
         return tag("p", "Each point is one second of the match.", class_="soft")
@@ -144,16 +131,21 @@ def details(run: ReportedRun) -> Iterator[Markup]:
         yield table(("at", "zone", "level", "reason"), shown)
         if more := max(0, len(changes) - _LEVEL_CHANGES_MAX) + report.get("modes_dropped", 0):
             yield tag("p", f"There were {more:,} more changes.", class_="soft")
+    local = {url.partition("//")[2]: name for name, url in report.get("target", {}).get("nodes", {}).items()}
     for key, title, names in (
-        ("nodes", "Requests by node", ("node", "requests")),
+        ("nodes", "Responses by host", ("host", "responses")),
         ("rungs", "Segments by bitrate", ("bitrate, kb/s", "segments")),
     ):
         if isinstance(report.get(key), Mapping):
             yield tag("h2", title)
-            yield table(names, [(name, figure(value)) for name, value in report[key].items()], (1,))
+            yield table(
+                names, [(local.get(name, name), figure(value)) for name, value in report[key].items()], (1,)
+            )
     if skipped := report.get("left_out"):
         yield tag("h2", "Skipped faults")
-        yield tag("ul", *(tag("li", f"{one['kind']} at {one['at_s']:g} s: {one['why']}") for one in skipped))
+        yield tag(
+            "ul", *(tag("li", f"{one['kind']} at {one['at_s']:.0f} s: {one['why']}") for one in skipped)
+        )
     if sources := report.get("sources"):
         yield tag("h2", "Sources")
         yield table(("what", "where"), [(one["what"], one["where"]) for one in sources])
@@ -173,7 +165,8 @@ def _published(one: Mapping[str, Any]) -> tuple[str, ...]:
 def _settings(report: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     for name, label in _SETTINGS.items():
         if name in report and not isinstance(report[name], Mapping):
-            yield label, str(report[name]) if name == "seed" else figure(report[name])
+            value = report[name]
+            yield label, str(value) if name == "seed" else number(value) if name == "speed" else figure(value)
     if "short" in report:
         yield "simulated", "seconds around events and faults" if report["short"] else "every second"
     for name, label in _DELAYS.items():

@@ -134,7 +134,7 @@ DRIVE = (
         "hits",
         "Hit ratio",
         "By the headers of the responses. It rises with the number of viewers.",
-        (Panel("responses that the nearest cache had ready", (Line("hit_ratio", "hit ratio"),), "percent"),),
+        (Panel("answered by the nearest cache", (Line("hit_ratio", "hit ratio"),), "percent"),),
     ),
     Plot(
         "requests",
@@ -149,17 +149,17 @@ DRIVE = (
     ),
     Plot(
         "latency",
-        "Latency",
+        "Response time",
         "Time from when a request was due until its response was complete.",
-        (Panel("milliseconds", (Line("p99_ms", "99th percentile", RED), Line("p50_ms", "median")), "plain"),),
+        (Panel("ms", (Line("p99_ms", "99%", RED), Line("p50_ms", "median")), "plain"),),
     ),
     Plot(
         "generator",
         "Load generator",
         "Near a whole core, or with late timers, the figures above show this machine and not the servers.",
         (
-            Panel("processor time of its busiest process", (Line("processor", "used"),), "percent"),
-            Panel("lateness of its timers, milliseconds", (Line("lateness_ms", "lateness", RED),), "plain"),
+            Panel("busiest process, share of a core", (Line("processor", "used"),), "percent"),
+            Panel("delay of its timers, ms", (Line("lateness_ms", "lateness", RED),), "plain"),
         ),
     ),
 )

@@ -12,7 +12,7 @@ from matplotlib.ticker import EngFormatter, FuncFormatter, PercentFormatter
 
 from loadtest.report.markers import ROW_IN, Marker, arrange, draw_markers, draw_names, markers_of
 from loadtest.report.reported_run import ReportedRun
-from loadtest.report.svg import BLUE, FONT_PT, INK, RED, create_figure, style_axes
+from loadtest.report.svg import BLUE, COLUMN_IN, FONT_PT, INK, RED, WIDTH_IN, create_figure, style_axes
 from loadtest.report.time_axis import TimeAxis
 
 _SINGLE_IN, _STACKED_IN, _MARGIN_IN = 2.3, 1.45, 0.45
@@ -60,8 +60,12 @@ def draw(plot: Plot, runs: Sequence[ReportedRun]) -> Figure | None:
     panels = _visible_panels(plot, runs)
     if not panels:
         return None
-    axis, markers = TimeAxis(run.spans for run in runs), markers_of(runs[0])
-    heights_in = [_STACKED_IN if len(panels) > 1 else _SINGLE_IN] * len(panels)
+    is_column = runs[0].kind == "drive"
+    axis = TimeAxis((run.spans for run in runs), COLUMN_IN if is_column else WIDTH_IN)
+    markers = markers_of(runs[0])
+    heights_in = [_SINGLE_IN / min(2, len(panels)) if is_column or len(panels) == 1 else _STACKED_IN] * len(
+        panels
+    )
     figure, every = create_axes(heights_in, markers, axis)
     for panel, axes in zip(panels, every, strict=True):
         draw_markers(axes, markers, axis)
@@ -76,7 +80,7 @@ def create_axes(
     """A figure with axes of these heights, below the names of the markers."""
     rows = 1 + max((row for row, _ in arrange(markers, axis)), default=0)
     every_in = [ROW_IN * rows if markers else 0.02, *heights_in]
-    figure = create_figure(sum(every_in) + _MARGIN_IN)
+    figure = create_figure(sum(every_in) + _MARGIN_IN, axis.width_in)
     figure.get_layout_engine().set(h_pad=0.02, hspace=0.02)  # type: ignore[union-attr, call-arg]
     grid = figure.add_gridspec(len(every_in), 1, height_ratios=every_in)
     draw_names(figure.add_subplot(grid[0]), markers, axis)

@@ -8,7 +8,7 @@ import matplotlib as mpl
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-_WIDTH_IN = 10.0
+WIDTH_IN, COLUMN_IN = 10.0, 4.4  # of the page, and of one of two columns, which fits a phone
 FONT_PT = 8.5
 # The page replaces each colour by a variable, which has a value for light and one for dark mode. Those for data are of
 # Okabe and Ito, which colour-blind readers can tell apart.
@@ -31,9 +31,9 @@ _DECIMAL = re.compile(r"-?\d+\.\d+")
 _REFERENCE = re.compile(r'(?:url\(#|href="#)([^)"]+)')
 
 
-def create_figure(height_in: float) -> Figure:
-    """An empty figure with the width of the page."""
-    figure = Figure(figsize=(_WIDTH_IN, height_in), layout="constrained")
+def create_figure(height_in: float, width_in: float = WIDTH_IN) -> Figure:
+    """An empty figure."""
+    figure = Figure(figsize=(width_in, height_in), layout="constrained")
     figure.patch.set_alpha(0)
     return figure
 

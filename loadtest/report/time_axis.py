@@ -6,19 +6,20 @@ import numpy as np
 from matplotlib.axes import Axes
 
 from loadtest.report.files import Spans, merge_spans
-from loadtest.report.svg import BREAK
+from loadtest.report.svg import BREAK, WIDTH_IN
 
 _GAPS_MIN = 0.3  # if gaps are a larger share of the time, they are drawn as breaks
 _BREAK_WIDTH = 0.02  # of the simulated time
 _LABEL_DISTANCE = 0.07  # of the axis
-_STEPS_S = (10, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14_400, 43_200)
-_LABELS_MAX = 10
+_STEPS_S = (2, 5, 10, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14_400, 43_200)
+_LABELS_MAX = 10  # across the page; half as many in a column
 
 
 class TimeAxis:
-    """Positions of times on an axis, for runs with these simulated spans."""
+    """Positions of times on an axis, for runs with these simulated spans, in a figure of this width."""
 
-    def __init__(self, runs: Iterable[Spans]) -> None:
+    def __init__(self, runs: Iterable[Spans], width_in: float = WIDTH_IN) -> None:
+        self.width_in = width_in
         self._spans = merge_spans(span for spans in runs for span in spans)
         simulated_s = sum(end - start for start, end in self._spans)
         self._broken = simulated_s < (1 - _GAPS_MIN) * (self._spans[-1][1] - self._spans[0][0])
@@ -49,9 +50,9 @@ class TimeAxis:
         axes.set_xlim(self.start, self.end)
         ticks = self._ticks()
         axes.set_xticks([self.at(one) for one in ticks], [format_time(one) for one in ticks])
-        axes.tick_params(axis="x", labelbottom=labels)
+        axes.tick_params(axis="x", labelbottom=labels, pad=6)
         if labels:
-            unit = "time of the match, h:mm:ss" if ticks[-1] >= 3600 else "time of the match, m:ss"
+            unit = "time, h:mm:ss" if ticks[-1] >= 3600 else "time, m:ss"
             axes.set_xlabel(f"{unit}; shaded breaks were not simulated" if self._broken else unit)
         if self._broken:
             for (_, left_s), (right_s, _) in zip(self._spans, self._spans[1:], strict=False):
@@ -61,7 +62,8 @@ class TimeAxis:
         """Round times, or the starts of spans if there are breaks."""
         if not self._broken:
             length_s = self.end - self.start
-            step = next((one for one in _STEPS_S if length_s / one <= _LABELS_MAX), _STEPS_S[-1])
+            most = _LABELS_MAX if self.width_in == WIDTH_IN else _LABELS_MAX // 2
+            step = next((one for one in _STEPS_S if length_s / one <= most), _STEPS_S[-1])
             return [float(one) for one in np.arange(-(-self.start // step) * step, self.end + 1, step)]
         ticks: list[float] = []
         for start_s, _ in self._spans:

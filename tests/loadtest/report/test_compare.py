@@ -75,8 +75,8 @@ def test_reports_of_different_runs_are_refused():
         pair(driven(), driven() | {"scenario": "flash-crowd"})
 
 
-def test_reports_of_real_viewers():
+def test_reports_of_a_drive():
     slower = driven()
     slower["latency_ms"]["segment"]["p99"] = 40.0
     [changed] = [one for one in differences(*pair(driven(), slower)) if one.differs]
-    assert (changed.name, changed.verdict) == ("latency segment p99, ms", "worse")
+    assert (changed.name, changed.verdict) == ("segment, 99%, ms", "worse")

@@ -56,9 +56,11 @@ def test_page_of_a_simulated_match():
     assert create_page(simulated()) == text
 
 
-def test_page_of_real_viewers():
+def test_page_of_a_drive_of_an_older_version():
     page = Parser(create_page(driven()))
-    assert page.headings[1] == "Verdicts"
+    assert (
+        page.headings[0] == "Passed: playback never stalled, and 5 requests failed during the planned faults."
+    )
     assert "Skipped faults" in page.headings
     assert page.plots == 4  # without one of stalls, as there were none
 
@@ -82,7 +84,7 @@ def test_missing_parts_are_skipped():
     report = driven()
     for name in ("series", "latency_ms", "startup_ms", "nodes", "faults", "left_out", "title"):
         del report[name]
-    assert Parser(create_page(report)).headings[0] == "toss-to-toss"
+    assert Parser(create_page(report)).headings[0].startswith("Passed")
 
 
 def test_command_creates_the_page_again(tmp_path):
