@@ -26,6 +26,7 @@ from monitoring.boards import (
     ONLY_WITH_DNS,
     ONLY_WITH_FAULTS,
     ONLY_WITH_SERVICES,
+    ONLY_WITH_TOKENS,
     filled,
 )
 from monitoring.prometheus import Prometheus
@@ -33,8 +34,8 @@ from monitoring.prometheus import Prometheus
 PULLS_IMAGES = not os.environ.get("E2E_PROMETHEUS_IMAGE")
 READY_S = 120.0
 ATTEMPTS = 30  # rates need two samples, which takes a while on slow machines
-# The release has one node in each zone, no services and no other CDN.
-WITHOUT_DATA = ONLY_WITH_FAULTS | ONLY_IN_LARGE_ZONES | ONLY_WITH_DNS | ONLY_WITH_SERVICES
+# The release has one node in each zone, no services, no tokens and no other CDN.
+WITHOUT_DATA = ONLY_WITH_FAULTS | ONLY_IN_LARGE_ZONES | ONLY_WITH_DNS | ONLY_WITH_SERVICES | ONLY_WITH_TOKENS
 
 
 def enable_monitoring(release):

@@ -23,6 +23,7 @@ from monitoring.boards import (
     ONLY_WITH_DNS,
     ONLY_WITH_FAULTS,
     ONLY_WITH_SERVICES,
+    ONLY_WITH_TOKENS,
     filled,
     queries_of,
 )
@@ -46,6 +47,7 @@ WITHOUT_DATA = {
     *ONLY_IN_LARGE_ZONES,
     *ONLY_WITH_DNS,
     *ONLY_WITH_SERVICES,
+    *ONLY_WITH_TOKENS,
     # The demo has no nginx.
     ("nginx, by what its cache did", "{{reason}}"),
     *(("Worker requests", legend) for legend in ("{{reason}}", "connections dropped by nginx")),
