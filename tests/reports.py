@@ -27,7 +27,7 @@ def simulated(seed=1):
 
 
 def driven():
-    """An invented report of real viewers: thirty seconds in which a node is killed."""
+    """An invented report of simulated viewers: thirty seconds in which a node is killed."""
     times = list(range(30))
     percentiles = {"p50": 2.0, "p90": 5.0, "p99": 20.0, "p999": 45.0, "max": 60.0}
     return {

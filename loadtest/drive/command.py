@@ -1,4 +1,4 @@
-"""`python -m loadtest drive` and `merge`: real viewers, and one report of several machines."""
+"""`python -m loadtest drive` and `merge`: simulated viewers, and one report of several machines."""
 
 import asyncio
 from pathlib import Path
@@ -56,7 +56,7 @@ from loadtest.scenario.load import load, names
 )
 @machine_options
 def drive_command(**options: Any) -> None:
-    """Let real viewers watch as in SCENARIO. The exit code is 1 if requests fail outside its faults."""
+    """Let simulated viewers watch as in SCENARIO. The exit code is 1 if requests fail outside its faults."""
     scenario, console = load(options["name"]), create_console()
     _check(options)
     same = "backend", "path", "viewers", "speed", "max_rate", "route", "capacity", "cdn_mbps"

@@ -1,4 +1,4 @@
-"""The options that all commands with real viewers have, and a run on this machine as one of several."""
+"""The options that all commands with simulated viewers have, and a run on this machine as one of several."""
 
 import asyncio
 import math

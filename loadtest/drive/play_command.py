@@ -1,4 +1,4 @@
-"""`edge loadtest URL`, which is also `python -m loadtest play URL`: real viewers of any stream at any CDN."""
+"""`edge loadtest URL`, which is also `python -m loadtest play URL`: simulated viewers of any stream at any CDN."""
 
 import asyncio
 from functools import partial

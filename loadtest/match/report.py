@@ -92,7 +92,7 @@ def _notes(run: Run) -> list[str]:
     ]
     simulated = run.recorder.figures(run.heal_s())
     if others := [one.figure for one in scenario.expect if one.figure not in simulated]:
-        notes.append(f"Not checked, because only real viewers have these figures: {', '.join(others)}.")
+        notes.append(f"Not checked, because only the load test has these figures: {', '.join(others)}.")
     return [one for one in notes if one]
 
 

@@ -164,6 +164,7 @@ class Requester:
                 if not timeout.expired():
                     timeout.reschedule(began + policy.load_s)
                 self.counters.on_served(response.url.host_port_subcomponent or "")
+                self.counters.counts["redirects"] += len(response.history) + ("Location" in response.headers)
                 await self._check(request, response)
                 body, size = await self._read(request, response)
         except TimeoutError:

@@ -23,7 +23,7 @@ FIGURES = {
     "growth": "most additional viewers within a minute, as a share of the scenario's peak",
 }
 
-# Figures that only real viewers have.
+# Figures that only the load test has.
 VIEWER_FIGURES = {
     "stall-share": "share of the viewing time in which playback was interrupted, 0–1",
     "failed-starts": "sessions without a picture after 10 s, or that ended without one after an error",

@@ -1,4 +1,4 @@
-"""Real viewers and real nodes for a few seconds."""
+"""Simulated viewers and real nodes for a few seconds."""
 
 import asyncio
 import json

@@ -206,7 +206,7 @@ async def test_uris_are_resolved_against_the_url_after_a_redirect(origins):
     second.serve("/other.m3u8", MAIN)
     async with watching(f"{first.url}/v1/route/main.m3u8") as (_, counters):
         await asyncio.sleep(10)
-    assert (len(first.seen), counters.counts["stalls"]) == (1, 0)
+    assert (len(first.seen), counters.counts["stalls"], counters.counts["redirects"]) == (1, 0, 1)
     assert second.segments
 
 

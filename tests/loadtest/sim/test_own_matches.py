@@ -93,7 +93,7 @@ def test_capacity_above_the_measured_one_is_named():
 def test_expectation_about_real_viewers_is_named_as_not_checked():
     report = report_of(DERBY + '[[expect]]\nfigure = "stall-share"\nop = "<="\nvalue = 0.01')
     assert report["verdicts"] == []
-    assert report["notes"] == ["Not checked, because only real viewers have these figures: stall-share."]
+    assert report["notes"] == ["Not checked, because only the load test has these figures: stall-share."]
 
 
 def test_load_is_marked_as_clipped_only_if_nodes_reach_their_limit():
