@@ -4,7 +4,7 @@ The parser never raises. Malformed and excessive values count as absent, and key
 """
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import NamedTuple
 from urllib.parse import unquote
 
@@ -75,13 +75,6 @@ def parse(argument: str, fields: Iterable[str] = ()) -> Cmcd:
         elif value in _WORDS.get(key, ()):
             values[key] = value
     return Cmcd(**values) if values else NOTHING  # type: ignore[arg-type]
-
-
-def of_request(argument: str, headers: Mapping[str, str]) -> Cmcd:
-    """Parse the raw CMCD argument, or else the header fields of a request."""
-    if not argument and "CMCD-Session" not in headers:
-        return NOTHING
-    return parse(argument, [headers.get(name, "") for name in FIELDS])
 
 
 def _text(argument: str, fields: Iterable[str]) -> str:

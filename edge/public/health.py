@@ -4,7 +4,8 @@ It follows at most `SESSIONS_MAX` sessions, chosen by a hash of their names. All
 """
 
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -12,7 +13,7 @@ from edge.cache.durations import ENDED, duration_of
 from edge.cache.live import folder_of, split_number
 from edge.decide.restrictions import REASONS as PLACE_REASONS
 from edge.decide.restrictions import UNKNOWN
-from edge.http.cmcd import Cmcd
+from edge.http.cmcd import NOTHING, parse
 from edge.http.keys import Kind
 from edge.http.response import DEGRADED, FULL
 from edge.public.finished import Finished
@@ -23,7 +24,7 @@ from edge.state.session_health import BUFFER_SEGMENTS, Segment, SessionHealth, S
 from edge.state.viewers import Viewers
 
 SURVEY_EVERY_S = 1.0
-SESSIONS_MAX = 512
+SESSIONS_MAX = 256
 _TRACKS_MAX = 4096
 _BEHIND_MAX = 32  # segments; after a lower number, the encoder may have started again
 _FAILED_FROM, _SERVER_ERROR, _WRONG_RANGE = 400, 500, 416
@@ -42,7 +43,8 @@ class Survey(NamedTuple):
         return counted and counted / sum(self.viewers.values())
 
 
-class _Numbers(NamedTuple):
+@dataclass(slots=True)
+class _Numbers:
     """What all sessions have requested of a track."""
 
     newest: int
@@ -84,11 +86,13 @@ class HealthMeter:
             session.on_failure(self._segment(request.target), now)
         return request.segment is not None
 
-    def on_segment(self, viewer: str, target: str, cmcd: Cmcd, now: float) -> None:
-        """A session that is followed has got a segment."""
-        if (segment := self._segment(target)) and segment.number is not None:
-            segment = Segment(*segment[:3], self._step(segment.track, segment.number, now))
-        self._sessions[viewer].on_segment(segment, now, buffer_s=(cmcd.bl or 0) / 1000, has_stalled=cmcd.bs)
+    def on_segment(self, viewer: str, target: str, cmcd: str, fields: Sequence[str], now: float) -> None:
+        """A session that is followed has got a segment. `cmcd` and `fields` are the arguments of `parse`."""
+        session, segment = self._sessions[viewer], self._segment(target, now)
+        # Parsing takes longer than all the rest, and seldom changes the result.
+        may_matter = session.is_empty(segment, now) or "bs" in cmcd or "bs" in "".join(fields)
+        said = parse(cmcd, fields) if may_matter else NOTHING
+        session.on_segment(segment, now, buffer_s=(said.bl or 0) / 1000, has_stalled=said.bs)
 
     def on_refused(self, viewer: str, address: str, refusal: str, now: float) -> None:
         """A viewer has got a response with a `Response.refusal`."""
@@ -119,22 +123,24 @@ class HealthMeter:
             self._sessions = {name: one for name, one in self._sessions.items() if not hash(name) & mask}
         return self._sessions.get(viewer)
 
-    def _segment(self, target: str) -> Segment | None:
-        """What live playlists say of a segment; None if nothing."""
+    def _segment(self, target: str, sent_at: float | None = None) -> Segment | None:
+        """What live playlists say of a segment; None if nothing. The number of one that was sent is noted."""
         (pattern, number, folder), durations = _names_of(target), self._durations()
         if 0 < (duration_s := duration_of(pattern, durations)) < ENDED:
-            return Segment(pattern, duration_s, number)
+            return Segment(
+                pattern, duration_s, number, 1 if sent_at is None else self._step(pattern, number, sent_at)
+            )
         return Segment(folder, duration_s) if 0 < (duration_s := durations.get(folder, 0)) < ENDED else None
 
     def _step(self, track: str, number: int, now: float) -> int:
         """Note a number of a track. Return the smallest difference that was seen between two."""
-        newest, step, _ = seen = self._numbers.get(track) or _Numbers(number, 0, now)
-        if number != newest:
-            seen = seen._replace(step=min(step or abs(number - newest), abs(number - newest)))
-        if number > newest or number < newest - _BEHIND_MAX * seen.step:
-            seen = _Numbers(number, seen.step, now)
-        if seen != self._numbers.get(track):
-            self._numbers.put(track, seen)
+        if (seen := self._numbers.get(track)) is None:
+            self._numbers.put(track, seen := _Numbers(number, 0, now))
+        if distance := abs(number - seen.newest):
+            seen.step = min(seen.step or distance, distance)
+            if number > seen.newest or distance > _BEHIND_MAX * seen.step:
+                seen.newest, seen.advanced_at = number, now
+                self._numbers.move_to_end(track)
         return seen.step or 1
 
     def _state(self, session: SessionHealth, now: float, *, is_stream_stuck: bool) -> State:

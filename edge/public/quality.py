@@ -12,7 +12,7 @@ from edge.config import QualityConfig
 from edge.decide.quality import BitrateCaps, CapPolicy, Place, PlaceStats
 from edge.decide.routing import Place as RoutingPlace
 from edge.gossip import GossipNode
-from edge.http.cmcd import Cmcd, of_request
+from edge.http.cmcd import FIELDS, Cmcd, parse
 from edge.http.request import Request
 from edge.model import GossipEvent
 from edge.public.geo import Locator
@@ -99,7 +99,7 @@ class QualityMonitor:
         """Evaluate the CMCD data of a request that this process has answered, if it has any."""
         headers = request.headers
         if (request.cmcd or "CMCD-Session" in headers) and self._is_sampled():
-            data = of_request(request.cmcd, headers)
+            data = parse(request.cmcd, [headers.get(name, "") for name in FIELDS])
             if sample := sample_of(data, request.address):
                 self.add(self._locator.place(request), sample)
 

@@ -21,7 +21,7 @@ from edge.cache.base import NodeCache
 from edge.cache.cache import EdgeCache
 from edge.http import cors
 from edge.http.body import Body
-from edge.http.cmcd import of_request
+from edge.http.cmcd import FIELDS
 from edge.http.keys import BadTargetError, Kind
 from edge.http.marks import ROUTE_PATH, TokenParameterError
 from edge.http.observer import NO_OBSERVER, Observer
@@ -216,7 +216,8 @@ class PublicServer:
             if done.token_id:
                 self._traffic.tokens.record(done.token_id, done.address, now)
         if health and health.on_request(viewer, done, now):
-            health.on_segment(viewer, done.target, of_request(request.cmcd, request.headers), now)
+            fields = [request.headers.get(name, "") for name in FIELDS]
+            health.on_segment(viewer, done.target, request.cmcd, fields, now)
         if segment and self.features.on_media:  # reports without media cost nothing to invent
             self.features.on_media(request)
 

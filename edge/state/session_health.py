@@ -78,6 +78,11 @@ class SessionHealth:
         self._failed_track: _Track | None = None
         self._failed_at = self._late_until = -math.inf
 
+    def is_empty(self, segment: Segment | None, now: float) -> bool:
+        """Whether the buffer for a segment has run out."""
+        track = self._tracks.get(segment.buffer) if segment else None
+        return track is not None and now > track.empty_at
+
     def on_segment(
         self, segment: Segment | None, now: float, *, buffer_s: float = 0.0, has_stalled: bool = False
     ) -> None:

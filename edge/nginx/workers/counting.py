@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from functools import lru_cache
 
-from edge.http.cmcd import NOTHING, Cmcd, parse, session_id
+from edge.http.cmcd import parse, session_id
 from edge.http.keys import Kind, kind_of, path_of
 from edge.http.request import Client, Request
 from edge.http.response import DEGRADED, Response
@@ -144,7 +144,7 @@ class LogCounter:
         if request.is_served:
             self._count_served(viewer, request, line, now)
         if self._health.on_request(viewer, request, now):
-            self._health.on_segment(viewer, request.target, _cmcd_of(line), now)
+            self._health.on_segment(viewer, request.target, *_cmcd_of(line), now)
 
     def _count_served(self, viewer: str, request: Finished, line: LogLine | None, now: float) -> None:
         report, address, size_bytes = self._report, request.address, request.size_bytes
@@ -165,14 +165,17 @@ class LogCounter:
                 clients.add(request.client)
             has_cmcd = line and (line.cmcd or line.cmcd_request or line.cmcd_session)
             is_sampled = has_cmcd and self.sampler and self.sampler.selects_next(now)
-            if is_sampled and (sample := sample_of(_cmcd_of(line), address)):
+            if is_sampled and (sample := sample_of(parse(*_cmcd_of(line)), address)):
                 report.samples.append((self._locator.place_of_address(address), sample))
 
 
-def _cmcd_of(line: LogLine | None) -> Cmcd:
-    if not (line and (line.cmcd or line.cmcd_request or line.cmcd_session)):
-        return NOTHING
-    return parse(line.cmcd, (line.cmcd_object, line.cmcd_request, line.cmcd_session, line.cmcd_status))
+def _cmcd_of(line: LogLine | None) -> tuple[str, tuple[str, ...]]:
+    """The arguments of `parse`."""
+    return (
+        (line.cmcd, (line.cmcd_object, line.cmcd_request, line.cmcd_session, line.cmcd_status))
+        if line
+        else ("", ())
+    )
 
 
 @lru_cache(maxsize=4096)
