@@ -39,7 +39,8 @@ async def cluster(running):
 def knows_all(node):
     view = node.gossip.view()
     linked = [one for one in view.nodes if one.link and one.link.clock_ahead_s]
-    return len(view.alive) == len(SKEWS_S) and len(linked) >= len(SKEWS_S) - 1
+    with_capacity = [one for one in view.alive if one.load and one.takes_viewers]
+    return len(with_capacity) == len(SKEWS_S) and len(linked) >= len(SKEWS_S) - 1
 
 
 def reports(node, words):

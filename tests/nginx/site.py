@@ -173,7 +173,7 @@ async def flags_seen():
 def viewers_of(node):
     """The names of a node's viewers, also those that its workers in this process know."""
     workers = workers_of(node) if node.serving.front else []
-    known = [node.traffic._viewers, *(one._counter.viewers for one in workers)]
+    known = [node.traffic.viewers, *(one._counter.viewers for one in workers)]
     return {name for viewers in known for name in viewers._last}
 
 
