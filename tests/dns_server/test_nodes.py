@@ -241,7 +241,7 @@ async def test_the_panels_show_the_answers(zones, http, tmp_path):
     [node] = await zones.start("delhi")
     seen = await prometheus.seen_by(http, node.member.admin)
     queries = [one for board in BOARDS for one in board.expressions() if "edge_dns_" in one]
-    values = {"cluster": seen.cluster, "zone": ".*", "__rate_interval": "15s"}
+    values = {"cluster": seen.cluster, "zone": ".*", "node": node.member.name, "__rate_interval": "15s"}
 
     async def are_shown():
         await zones.for_pune()
