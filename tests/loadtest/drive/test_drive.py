@@ -39,14 +39,27 @@ rung = [{ name = "240p", kbps = 300, share = 0.5 }, { name = "540p", kbps = 900,
 """
 
 
+def passed_run(folder, scenario, options):
+    """The report of a run that met its expectations.
+
+    On a busy machine, viewers need more than ten seconds to start. A run that failed while the load generator had too
+    little of the processor is repeated, four times as long.
+    """
+    file, out = folder / "short.toml", folder / "out"
+    file.write_text(scenario)
+    for speed in (4, 1):
+        result = CliRunner().invoke(
+            drive_command, [str(file), f"--speed={speed}", f"--out={out}", *options.split()]
+        )
+        if result.exit_code == 0 or "The load generator was too slow" not in result.output:
+            break
+    assert result.exit_code == 0, result.output
+    return json.loads((out / "report.json").read_text())
+
+
 @pytest.mark.integration
 def test_viewers_watch_real_nodes(tmp_path):
-    scenario, out = tmp_path / "short.toml", tmp_path / "out"
-    scenario.write_text(SCENARIO)
-    options = f"--local 3 --viewers 20 --speed 4 --workers 2 --out {out}"
-    result = CliRunner().invoke(drive_command, [str(scenario), *options.split()])
-    assert result.exit_code == 0, result.output
-    report = json.loads((out / "report.json").read_text())
+    report = passed_run(tmp_path, SCENARIO, "--local 3 --viewers 20 --workers 2")
     assert report["failed_outside"] == 0, report["errors"]
     assert max(report["series"]["viewers"]) == 20
     assert report["latency_ms"]["segment"]["count"] > 20
@@ -65,12 +78,10 @@ def test_viewers_watch_real_nodes(tmp_path):
 
 @pytest.mark.integration
 def test_an_overflow_cdn_gets_the_viewers_for_whom_nodes_have_no_room(tmp_path):
-    scenario, out = tmp_path / "short.toml", tmp_path / "out"
-    scenario.write_text(re.sub(r"fault = \[.*?\n\]\n", "", SCENARIO, flags=re.DOTALL))
-    options = f"--local 2 --viewers 48 --capacity 0.1 --cdn-mbps 200 --speed 4 --workers 1 --out {out}"
-    result = CliRunner().invoke(drive_command, [str(scenario), *options.split()])
-    assert result.exit_code == 0, result.output
-    report = json.loads((out / "report.json").read_text())
+    scenario = re.sub(r"fault = \[.*?\n\]\n", "", SCENARIO, flags=re.DOTALL)
+    report = passed_run(
+        tmp_path, scenario, "--local 2 --viewers 48 --capacity 0.1 --cdn-mbps 200 --workers 1"
+    )
     assert report["failed_outside"] == 0, report["errors"]
     assert max(report["series"]["viewers"]) == 48
     assert len(report["nodes"]) == 3
