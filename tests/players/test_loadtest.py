@@ -151,7 +151,8 @@ async def test_the_wheel_plays_mediamtx(installed, mediamtx, running, http, tmp_
     assert "low latency" in output
     assert report["counts"]["parts"] > report["counts"].get("segments", 0)
     page = (tmp_path / "a/build/drive/final/report.html").read_text()
-    assert page.index("verdict holds") < page.index("What viewers saw") < page.index("Expectations")
+    places = [page.index(one) for one in ("verdict holds", "time to start", "hit ratio", "Expectations")]
+    assert places == sorted(places)
     assert free.member.public + PLAYLIST in page
 
 
