@@ -8,20 +8,20 @@ from edge.model import ConfigError
 from loadtest.extra import import_command
 
 COMMANDS = {  # module of each
-    "bench": "loadtest.bench.command",
-    "compare": "loadtest.report.command",
-    "comparison": "loadtest.comparison.command",
-    "drive": "loadtest.drive.command",
-    "epidemic": "loadtest.epidemic.command",
-    "liars": "loadtest.liars.command",
-    "merge": "loadtest.drive.command",
-    "play": "loadtest.drive.play_command",
-    "record": "loadtest.traffic.recording",
-    "report": "loadtest.report.command",
-    "sim": "loadtest.match.command",
-    "soak": "loadtest.soak.command",
-    "swarm": "loadtest.swarm.command",
-    "train": "loadtest.traffic.dictionary",
+    "bench": "loadtest.checks.bench.command",
+    "compare": "loadtest.load.report.command",
+    "comparison": "loadtest.checks.comparison.command",
+    "drive": "loadtest.load.drive.command",
+    "epidemic": "loadtest.simulations.epidemic.command",
+    "liars": "loadtest.simulations.liars.command",
+    "merge": "loadtest.load.drive.command",
+    "play": "loadtest.load.drive.play_command",
+    "record": "loadtest.checks.traffic.recording",
+    "report": "loadtest.load.report.command",
+    "sim": "loadtest.simulations.match.command",
+    "soak": "loadtest.checks.soak.command",
+    "swarm": "loadtest.checks.swarm.command",
+    "train": "loadtest.checks.traffic.dictionary",
 }
 
 

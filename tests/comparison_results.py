@@ -2,8 +2,8 @@
 
 from msgspec.structs import replace
 
-from loadtest.comparison.figures import Playback, Result
-from loadtest.player.histograms import Histogram
+from loadtest.checks.comparison.figures import Playback, Result
+from loadtest.load.player.histograms import Histogram
 
 
 def result(system, stalled_s, *, waited_s=0.0, scenario="thin-link", starts_s=(0.8, 1.5), **fields):

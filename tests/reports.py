@@ -5,10 +5,10 @@ from functools import cache
 
 import orjson
 
-from loadtest.match.gossip_delays import measured_delays
-from loadtest.match.report import create_report
-from loadtest.match.run import SHORT_NODES, Run, Setting
-from loadtest.scenario.load import load
+from loadtest.load.scenario.load import load
+from loadtest.simulations.match.gossip_delays import measured_delays
+from loadtest.simulations.match.report import create_report
+from loadtest.simulations.match.run import SHORT_NODES, Run, Setting
 
 DAY = date(2026, 1, 1)
 

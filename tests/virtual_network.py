@@ -1,6 +1,6 @@
 """A small virtual network for the gossip engine: real bytes and virtual time, without sockets.
 
-`loadtest.sim` is the complete simulator.
+`loadtest.simulations.gossip` is the complete simulator.
 """
 
 import heapq

@@ -94,7 +94,7 @@ def _import_command(name: str) -> click.Command | None:
     if name == "loadtest":
         from loadtest.extra import import_command
 
-        return import_command("loadtest.drive.play_command", "play")
+        return import_command("loadtest.load.drive.play_command", "play")
     return _service_command(name) or _client_command(name) or _viewer_command(name)
 
 

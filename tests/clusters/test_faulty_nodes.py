@@ -8,7 +8,7 @@ from itertools import accumulate
 
 from clusters.routed_viewers import FIRST_WITHIN_S, RoutedViewers
 from faulty_node import FaultyNode
-from loadtest.nodes.client import http_clients
+from loadtest.load.nodes.client import http_clients
 from wait import until
 
 HEALTHY = [f"healthy-{number}" for number in range(8)]

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import atheris
 
-with atheris.instrument_imports(include=["edge", "loadtest.scenario", "m3u8"]):
+with atheris.instrument_imports(include=["edge", "loadtest.load.scenario", "m3u8"]):
     from fuzz import corpus
     from fuzz.targets import TARGETS
 

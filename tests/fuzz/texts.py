@@ -21,8 +21,8 @@ from edge.public.signing.container import ContainerError, claim_for_prefix, pars
 from edge.public.signing.keys import Key, read_keys
 from edge.public.signing.token import TokenError, create_token, verify_token
 from fuzz.target import SCRATCH, Target, check
-from loadtest.scenario.load import FOLDER
-from loadtest.scenario.load import parse as parse_scenario
+from loadtest.load.scenario.load import FOLDER
+from loadtest.load.scenario.load import parse as parse_scenario
 
 WALL_MS = 1_795_000_000_000
 _SECRET = b"k" * 32

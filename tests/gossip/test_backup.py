@@ -9,8 +9,8 @@ from edge.wire.errors import Drop
 from edge.wire.frame import Encryptor
 from edge.wire.keys import KeyRing
 from edge.wire.messages import Claim, encode, join
-from loadtest.sim.partition import two_sides
-from loadtest.sim.world import CLUSTER, SATELLITE_S, World
+from loadtest.simulations.gossip.partition import two_sides
+from loadtest.simulations.gossip.world import CLUSTER, SATELLITE_S, World
 
 pytestmark = pytest.mark.sim
 

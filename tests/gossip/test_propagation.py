@@ -3,8 +3,8 @@
 import pytest
 
 from edge.model import EventKind
-from loadtest.sim.measure import ChangingLoads, joined_cluster
-from loadtest.sim.world import World
+from loadtest.simulations.gossip.measure import ChangingLoads, joined_cluster
+from loadtest.simulations.gossip.world import World
 
 NODES = 12
 

@@ -8,7 +8,7 @@ import pytest
 from edge.cli.demo import demo_viewers
 from helm.render import MANIFESTS, NEWEST, OLDEST, ROOT, Rendered, merged, parse, render, values_of
 from helm.validate import errors, restricted_violations, schema_errors
-from loadtest.drive.play_command import play_command
+from loadtest.load.drive.play_command import play_command
 from trial.cluster import ZONE_LABEL, check_pod, missing_zones
 from trial.forwards import POD_PORTS
 from trial.image import Image

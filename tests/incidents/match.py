@@ -14,10 +14,10 @@ from cluster import reserve_address
 from edge.demo.origin import media
 from edge.demo.origin.server import Origin
 from edge.demo.reserved_ports import reserve_port
-from loadtest.player.access import Access, Ticket
-from loadtest.player.counters import Counters
-from loadtest.player.requester import RateLimit
-from loadtest.player.viewer import Viewer, ViewerProfile
+from loadtest.load.player.access import Access, Ticket
+from loadtest.load.player.counters import Counters
+from loadtest.load.player.requester import RateLimit
+from loadtest.load.player.viewer import Viewer, ViewerProfile
 
 ZONES = ("delhi", "mumbai", "pune")
 STREAM = "/live/main.m3u8"

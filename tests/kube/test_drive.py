@@ -5,8 +5,8 @@ import yaml
 
 from helm.render import MANIFESTS
 from kube.commands import get, kubectl, until
-from loadtest.drive.merge import read
-from loadtest.report.files import holds
+from loadtest.load.drive.merge import read
+from loadtest.load.report.files import holds
 
 MACHINES, VIEWERS = 3, 60
 JOB = "batch.kubernetes.io/job-name=drive"

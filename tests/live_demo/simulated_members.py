@@ -25,7 +25,7 @@ from edge.wire.messages import (
     encode,
     join,
 )
-from loadtest.sim.cities import places
+from loadtest.simulations.gossip.cities import places
 
 CLUSTER = "simulated"
 CAPACITY = 1000

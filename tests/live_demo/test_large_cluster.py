@@ -10,7 +10,7 @@ import pytest
 from live_demo.browser import block_stream, wait_for
 from live_demo.page_checks import controls_smaller_than, overflowing_elements
 from live_demo.simulated_members import CAPACITY, CLUSTER, simulated_members
-from loadtest.sim.measure import percentile
+from loadtest.simulations.gossip.measure import percentile
 from needs import CHROMIUM, needs
 from wait import until
 

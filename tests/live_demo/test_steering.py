@@ -11,7 +11,7 @@ from aiohttp.test_utils import TestServer
 
 from cluster import reserve_address
 from live_demo.browser import wait_for
-from loadtest.nodes.client import http_clients
+from loadtest.load.nodes.client import http_clients
 from needs import CHROMIUM, needs
 
 pytestmark = needs(CHROMIUM)

@@ -4,11 +4,11 @@ import pytest
 
 from edge.demo.cities import CITIES
 from edge.model import ConfigError
-from loadtest.match.fleet import create_fleet
-from loadtest.player.last_mile import LastMile
-from loadtest.scenario.audience import cities_of, city_shares, limit_bitrates
-from loadtest.scenario.load import FOLDER, load, parse
-from loadtest.scenario.schema import Network
+from loadtest.load.player.last_mile import LastMile
+from loadtest.load.scenario.audience import cities_of, city_shares, limit_bitrates
+from loadtest.load.scenario.load import FOLDER, load, parse
+from loadtest.load.scenario.schema import Network
+from loadtest.simulations.match.fleet import create_fleet
 
 FINAL = load("ipl-final-25m")
 

@@ -7,17 +7,17 @@ from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
 from edge.model import ConfigError
-from loadtest.bench import command
-from loadtest.bench.gossip_feed import GossipFeed
-from loadtest.bench.metrics import COST_MAX_MS, NODES, SIZE_MAX_KB, scrape_busy_node
-from loadtest.bench.readme import with_figures
-from loadtest.bench.records import compression_ratio, record_size
-from loadtest.bench.rows import Row, format_row
-from loadtest.bench.servers import run_server
-from loadtest.bench.servers.paced_origin import SEGMENT_S
-from loadtest.bench.summary import summary_ids
-from loadtest.bench.viewers.players import Players
-from loadtest.match.measured import measured
+from loadtest.checks.bench import command
+from loadtest.checks.bench.gossip_feed import GossipFeed
+from loadtest.checks.bench.metrics import COST_MAX_MS, NODES, SIZE_MAX_KB, scrape_busy_node
+from loadtest.checks.bench.readme import with_figures
+from loadtest.checks.bench.records import compression_ratio, record_size
+from loadtest.checks.bench.rows import Row, format_row
+from loadtest.checks.bench.servers import run_server
+from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
+from loadtest.checks.bench.summary import summary_ids
+from loadtest.checks.bench.viewers.players import Players
+from loadtest.simulations.match.measured import measured
 from wait import until
 
 

@@ -3,10 +3,10 @@
 import pytest
 
 from edge.model import ConfigError
-from loadtest.drive.arrivals import create_demand, create_sessions
-from loadtest.scenario import cells
-from loadtest.scenario.curve import ViewerCurve
-from loadtest.scenario.load import load, steady
+from loadtest.load.drive.arrivals import create_demand, create_sessions
+from loadtest.load.scenario import cells
+from loadtest.load.scenario.curve import ViewerCurve
+from loadtest.load.scenario.load import load, steady
 
 POINTS = [(0, 800), (60, 1200), (180, 25_300)]
 PLAIN = "time,viewers\n21:00,800\n21:01,1200\n21:03,25300\n"

@@ -7,8 +7,8 @@ from msgspec import structs
 
 from edge.demo.match.events import Crowd, Drinks, Innings, Rain, Wicket
 from edge.model import ConfigError
-from loadtest.scenario.curve import PUBLISHED_TOLERANCE, ViewerCurve, value_of
-from loadtest.scenario.load import load, names, parse
+from loadtest.load.scenario.curve import PUBLISHED_TOLERANCE, ViewerCurve, value_of
+from loadtest.load.scenario.load import load, names, parse
 
 SMALL = """\
 title = "small"

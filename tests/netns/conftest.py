@@ -2,7 +2,7 @@ import time
 
 import pytest
 
-from loadtest.nodes.network import run_network
+from loadtest.load.nodes.network import run_network
 from netns.cluster import ADMIN_PORT, PUBLIC_PORT, HostCluster
 from netns.hosts import HOSTS, ORIGIN, VIEWER_HOSTS
 

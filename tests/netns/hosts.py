@@ -1,6 +1,6 @@
 """Nine hosts with nodes in three cities, one host per city for viewers, and one for the origin."""
 
-from loadtest.nodes.network import Host
+from loadtest.load.nodes.network import Host
 
 _REGIONS = {"mumbai": "west", "pune": "west", "delhi": "north"}
 _ISPS = ("jio", "jio", "airtel")

@@ -4,7 +4,7 @@ import logging
 
 import pytest
 
-from loadtest.nodes.network import ALL, PROGRAMS
+from loadtest.load.nodes.network import ALL, PROGRAMS
 from needs import needs
 from netns.hosts import HOSTS, MUMBAI, OUTSIDE_MUMBAI
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from loadtest.nodes.network import PROGRAMS
+from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from netns.cluster import PUBLIC_PORT
 from netns.hosts import HOSTS, ORIGIN

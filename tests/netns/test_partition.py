@@ -5,7 +5,7 @@ import logging
 import time
 from functools import partial
 
-from loadtest.nodes.network import PROGRAMS
+from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from netns.hosts import DELHI, HOSTS, MUMBAI, OUTSIDE_MUMBAI, PUNE, other_hosts
 from netns.partitions import DETECTED, ENDED, wait_for_event, wait_until_over, wait_until_reported

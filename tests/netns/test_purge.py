@@ -3,7 +3,7 @@
 import asyncio
 import time
 
-from loadtest.nodes.network import PROGRAMS
+from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from netns.hosts import HOSTS, MUMBAI, OUTSIDE_MUMBAI
 

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import pytest
 
-from loadtest.nodes.network import PROGRAMS, Host
+from loadtest.load.nodes.network import PROGRAMS, Host
 from needs import needs
 from netns.hosts import DELHI, HOSTS, MUMBAI, ORIGIN, PUNE
 from netns.test_viewers import FAULT_S, viewers  # noqa: F401  (a fixture)

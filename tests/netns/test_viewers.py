@@ -8,7 +8,7 @@ from itertools import groupby
 
 import pytest
 
-from loadtest.nodes.network import PROGRAMS
+from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from netns.hosts import HOSTS, MUMBAI, ORIGIN, OUTSIDE_MUMBAI, VIEWER_HOSTS
 from netns.viewers import Viewers, avoidable_failures, longest_pause_s, wrong_headers

@@ -2,7 +2,7 @@
 
 import logging
 
-from loadtest.nodes.network import PROGRAMS
+from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from netns.hosts import HOSTS, PUNE, other_hosts
 

@@ -17,7 +17,7 @@ from hatchling.builders.wheel import WheelBuilder
 
 from conformance.zone import started_zone
 from live_demo.browser import wait_for
-from loadtest.player import load_policy
+from loadtest.load.player import load_policy
 from needs import CHROMIUM, needs
 from players import streams
 from players.browser import start_player

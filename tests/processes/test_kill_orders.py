@@ -18,8 +18,8 @@ import pytest
 
 from edge.demo.reserved_ports import reserve_port
 from http_client import fetch
-from loadtest.nodes.client import wait_until_joined
-from loadtest.nodes.cluster import run_nodes, zoned_settings
+from loadtest.load.nodes.client import wait_until_joined
+from loadtest.load.nodes.cluster import run_nodes, zoned_settings
 from needs import needs
 from wait import until
 

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from loadtest.bench.sockets import SocketRun, run
+from loadtest.checks.bench.sockets import SocketRun, run
 from needs import needs
 from programs import Process, has_ended
 from wait import PATIENCE_S, until
@@ -24,7 +24,9 @@ def test_figures_are_plausible(speed_limit):
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 async def test_all_processes_end_with_the_first(number, tmp_path):
-    benchmark = "from loadtest.bench.sockets import *; run(SocketRun(nodes=4, processes=2, seconds=600))"
+    benchmark = (
+        "from loadtest.checks.bench.sockets import *; run(SocketRun(nodes=4, processes=2, seconds=600))"
+    )
     process = Process("benchmark", tmp_path, sys.executable, "-c", benchmark)
     try:  # unshare, the process that measures, and two with nodes
         await until(lambda: len(process.popen.children(recursive=True)) >= 4)

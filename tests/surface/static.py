@@ -17,8 +17,8 @@ from edge.config import Config
 from edge.config.cdns import Cdn
 from edge.config.services import Service
 from helm.render import render
-from loadtest.scenario.load import load as read_scenario
-from loadtest.scenario.schema import Scenario
+from loadtest.load.scenario.load import load as read_scenario
+from loadtest.load.scenario.schema import Scenario
 from surface.facts import of_schema
 
 __all__ = ["command_of", "facts", "read_scenario"]

@@ -36,7 +36,7 @@ PURGES = (
     {"urls": ["/vod/batch-1.mp4", "/vod/batch-2.mp4"]},
 )
 READ_SCENARIO = """import msgspec, sys
-from loadtest.scenario.load import load
+from loadtest.load.scenario.load import load
 sys.stdout.buffer.write(msgspec.json.encode(load(sys.argv[1])))"""
 
 

@@ -6,11 +6,11 @@ import pytest
 
 from edge.gossip.events import Events
 from edge.model import EventKind
-from loadtest.swarm.command import Run
-from loadtest.swarm.expected_events import SPREAD_S
-from loadtest.swarm.generate import FULL, SMALL, random_scenario
-from loadtest.swarm.mutants import MUTANTS
-from loadtest.swarm.scenario import Crash, CreateEvents, Join, Leave, Partition, Pause, Scenario, Skew
+from loadtest.checks.swarm.command import Run
+from loadtest.checks.swarm.expected_events import SPREAD_S
+from loadtest.checks.swarm.generate import FULL, SMALL, random_scenario
+from loadtest.checks.swarm.mutants import MUTANTS
+from loadtest.checks.swarm.scenario import Crash, CreateEvents, Join, Leave, Partition, Pause, Scenario, Skew
 
 LAST_ALONE = (4,), (0, 1, 2, 3)
 

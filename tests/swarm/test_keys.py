@@ -2,9 +2,9 @@
 
 from edge.wire.errors import Drop
 from edge.wire.keys import KEY_BYTES, KeyRing
-from loadtest.sim.measure import ChangingLoads
-from loadtest.sim.network import LinkQuality
-from loadtest.sim.world import World
+from loadtest.simulations.gossip.measure import ChangingLoads
+from loadtest.simulations.gossip.network import LinkQuality
+from loadtest.simulations.gossip.world import World
 
 OLD, NEW = (bytes([number]) * KEY_BYTES for number in (1, 2))
 HOSTS = 9

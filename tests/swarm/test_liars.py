@@ -4,10 +4,19 @@ import pytest
 
 from edge.gossip.trust.peer_monitor import PeerMonitor
 from edge.gossip.trust.reputation import Fault
-from loadtest.liars.forgeries import FORGERIES
-from loadtest.liars.lies import AFTER_S, HARMLESS, LIE_S, LIES, NODES, LieRun, measure_lie, start_run
-from loadtest.sim.identities import all_sign
-from loadtest.sim.world import World
+from loadtest.simulations.gossip.identities import all_sign
+from loadtest.simulations.gossip.world import World
+from loadtest.simulations.liars.forgeries import FORGERIES
+from loadtest.simulations.liars.lies import (
+    AFTER_S,
+    HARMLESS,
+    LIE_S,
+    LIES,
+    NODES,
+    LieRun,
+    measure_lie,
+    start_run,
+)
 
 LIAR = f"edge-{NODES - 1}"
 

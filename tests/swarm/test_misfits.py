@@ -4,10 +4,10 @@ import pytest
 
 from edge.wire.errors import DecodeError, Drop
 from edge.wire.messages import decode, encode_record, join
-from loadtest.sim.measure import joined_cluster
-from loadtest.swarm.command import Run
-from loadtest.swarm.misfits import malformed_record
-from loadtest.swarm.scenario import CopyName, Scenario, SendMalformed
+from loadtest.checks.swarm.command import Run
+from loadtest.checks.swarm.misfits import malformed_record
+from loadtest.checks.swarm.scenario import CopyName, Scenario, SendMalformed
+from loadtest.simulations.gossip.measure import joined_cluster
 
 
 def test_no_damaged_record_can_be_decoded():

@@ -8,10 +8,9 @@ from edge.gossip.joiner import Joiner
 from edge.gossip.purges import PENDING_MAX, Order
 from edge.model import HARD, PROTOCOL_TAG
 from edge.state.purges import SavedPurges
-from loadtest.sim.world import World
-from loadtest.swarm.command import Run
-from loadtest.swarm.generate import random_scenario
-from loadtest.swarm.scenario import (
+from loadtest.checks.swarm.command import Run
+from loadtest.checks.swarm.generate import random_scenario
+from loadtest.checks.swarm.scenario import (
     RECORDS_MAX,
     Crash,
     CreateEvents,
@@ -23,6 +22,7 @@ from loadtest.swarm.scenario import (
     Scenario,
     StepClock,
 )
+from loadtest.simulations.gossip.world import World
 
 
 class Played:

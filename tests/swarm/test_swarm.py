@@ -14,13 +14,11 @@ from click.testing import CliRunner
 
 from edge.model import Status
 from edge.wire.messages import Claim
-from loadtest.sim.internals import core_of
-from loadtest.sim.measure import joined_cluster
-from loadtest.swarm import scenario as classes
-from loadtest.swarm.command import Run, run_seed, swarm_command
-from loadtest.swarm.generate import FULL, SMALL, random_scenario
-from loadtest.swarm.mutants import MUTANTS
-from loadtest.swarm.scenario import (
+from loadtest.checks.swarm import scenario as classes
+from loadtest.checks.swarm.command import Run, run_seed, swarm_command
+from loadtest.checks.swarm.generate import FULL, SMALL, random_scenario
+from loadtest.checks.swarm.mutants import MUTANTS
+from loadtest.checks.swarm.scenario import (
     CopyName,
     Crash,
     CreateEvents,
@@ -32,6 +30,8 @@ from loadtest.swarm.scenario import (
     SendMalformed,
     Skew,
 )
+from loadtest.simulations.gossip.internals import core_of
+from loadtest.simulations.gossip.measure import joined_cluster
 
 pytestmark = pytest.mark.timeout(
     900
@@ -55,8 +55,8 @@ FIRST_SEEDS = {  # that notice a mutant, if it takes long to find them
 }
 PRINT_RUNS = """
 import json
-from loadtest.swarm.command import run_seed
-from loadtest.swarm.generate import SMALL
+from loadtest.checks.swarm.command import run_seed
+from loadtest.checks.swarm.generate import SMALL
 for seed in range(1, 5):
     outcome = run_seed(seed, SMALL._replace(disk_chance=seed % 2))
     print(json.dumps([seed, outcome.trace_hash, outcome.steps, [str(one) for one in outcome.violations]]))

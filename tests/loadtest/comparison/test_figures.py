@@ -5,16 +5,16 @@ from msgspec.structs import replace
 
 from comparison_results import result
 from edge.model import ConfigError
-from loadtest.comparison.command import PAGE
-from loadtest.comparison.figures import add_playback, add_seeds
-from loadtest.comparison.plain_cache import redundant_playlist
-from loadtest.comparison.plot import draw
-from loadtest.comparison.processors import Ticks, busiest_share
-from loadtest.comparison.run import Run, plan_rounds
-from loadtest.comparison.scenarios import NO_WORSE, SCENARIOS, TENTH, Parameters
-from loadtest.comparison.systems import DEFAULT_SYSTEMS, SYSTEMS
-from loadtest.comparison.table import format_table, with_results
-from loadtest.comparison.topology import (
+from loadtest.checks.comparison.command import PAGE
+from loadtest.checks.comparison.figures import add_playback, add_seeds
+from loadtest.checks.comparison.plain_cache import redundant_playlist
+from loadtest.checks.comparison.plot import draw
+from loadtest.checks.comparison.processors import Ticks, busiest_share
+from loadtest.checks.comparison.run import Run, plan_rounds
+from loadtest.checks.comparison.scenarios import NO_WORSE, SCENARIOS, TENTH, Parameters
+from loadtest.checks.comparison.systems import DEFAULT_SYSTEMS, SYSTEMS
+from loadtest.checks.comparison.table import format_table, with_results
+from loadtest.checks.comparison.topology import (
     ORIGIN,
     TROUBLED,
     ZONES,
@@ -23,9 +23,9 @@ from loadtest.comparison.topology import (
     zone_kbps,
     zone_url,
 )
-from loadtest.comparison.verdicts import Verdict, judge, judge_all, judge_monsoon
-from loadtest.player.histograms import Histogram
-from loadtest.player.hls_playlists import parse_multivariant
+from loadtest.checks.comparison.verdicts import Verdict, judge, judge_all, judge_monsoon
+from loadtest.load.player.histograms import Histogram
+from loadtest.load.player.hls_playlists import parse_multivariant
 
 
 def report(watched_s, stalled_s, waited_s, kbps, starts_s):

@@ -5,8 +5,8 @@ import time
 
 from aiohttp.test_utils import TestServer
 
-from loadtest.comparison.low_latency_origin import LowLatencyOrigin
-from loadtest.comparison.topology import STREAM_PATH
+from loadtest.checks.comparison.low_latency_origin import LowLatencyOrigin
+from loadtest.checks.comparison.topology import STREAM_PATH
 from viewers import watching
 
 

@@ -14,11 +14,11 @@ import pytest
 from click.testing import CliRunner
 
 from comparison_results import result
-from loadtest.comparison.command import comparison_command
-from loadtest.comparison.deployment import PROGRAMS, deploy
-from loadtest.comparison.scenarios import SCENARIOS, Parameters
-from loadtest.comparison.systems import BASELINE
-from loadtest.comparison.topology import (
+from loadtest.checks.comparison.command import comparison_command
+from loadtest.checks.comparison.deployment import PROGRAMS, deploy
+from loadtest.checks.comparison.scenarios import SCENARIOS, Parameters
+from loadtest.checks.comparison.systems import BASELINE
+from loadtest.checks.comparison.topology import (
     BACKUP_ORIGIN,
     CACHES,
     ORIGIN,
@@ -188,7 +188,7 @@ def test_resume_keeps_the_runs_that_can_be_judged(tmp_path, monkeypatch):
         )
 
     started = []
-    monkeypatch.setattr("loadtest.comparison.command.run_together", run_together)
+    monkeypatch.setattr("loadtest.checks.comparison.command.run_together", run_together)
     monkeypatch.setattr("signal.signal", lambda *_: None)
     assert "cannot read" in str(invoke("--resume").exception)
     assert "too slow" in invoke().stdout

@@ -5,8 +5,8 @@ import statistics
 
 import pytest
 
-from loadtest.drive.arrivals import Demand, create_demand, create_sessions, places_of
-from loadtest.scenario.load import load
+from loadtest.load.drive.arrivals import Demand, create_demand, create_sessions, places_of
+from loadtest.load.scenario.load import load
 
 VIEWERS = 400
 DEMAND = create_demand(load("toss-to-toss"), VIEWERS, 6.0)

@@ -9,14 +9,14 @@ import pytest
 from click.testing import CliRunner
 
 from edge.cli import main
-from loadtest.drive.arrivals import create_demand
-from loadtest.drive.capacity import CapacitySearch
-from loadtest.drive.limits import find_limit
-from loadtest.drive.run import Setting
-from loadtest.drive.series import Second
-from loadtest.nodes.client import wait_until_served
-from loadtest.nodes.cluster import run_nodes, run_origin
-from loadtest.scenario.load import steady
+from loadtest.load.drive.arrivals import create_demand
+from loadtest.load.drive.capacity import CapacitySearch
+from loadtest.load.drive.limits import find_limit
+from loadtest.load.drive.run import Setting
+from loadtest.load.drive.series import Second
+from loadtest.load.nodes.client import wait_until_served
+from loadtest.load.nodes.cluster import run_nodes, run_origin
+from loadtest.load.scenario.load import steady
 
 
 def second(errors=(), lateness_ms=0.0, processor=0.1, **sums):

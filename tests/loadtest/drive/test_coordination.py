@@ -7,7 +7,7 @@ import pytest
 
 from edge.demo.reserved_ports import reserve_port
 from edge.model import ConfigError
-from loadtest.drive.coordination import Coordinator, Machine, Participant
+from loadtest.load.drive.coordination import Coordinator, Machine, Participant
 
 
 @pytest.fixture

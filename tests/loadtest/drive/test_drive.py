@@ -12,11 +12,11 @@ import pytest
 from click.testing import CliRunner
 
 from edge.model import ConfigError
-from loadtest.drive.command import drive_command
-from loadtest.drive.coordination import Start
-from loadtest.drive.faults import skipped_faults
-from loadtest.drive.run import Setting, drive
-from loadtest.scenario.load import load, steady
+from loadtest.load.drive.command import drive_command
+from loadtest.load.drive.coordination import Start
+from loadtest.load.drive.faults import skipped_faults
+from loadtest.load.drive.run import Setting, drive
+from loadtest.load.scenario.load import load, steady
 from wait import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -129,7 +129,7 @@ LOADED_PACKAGES = """
 import sys
 from importlib.metadata import packages_distributions
 at_start = set(sys.modules)  # .pth files load some
-import loadtest.drive.command, loadtest.drive.play_command
+import loadtest.load.drive.command, loadtest.load.drive.play_command
 known = packages_distributions()
 print(*sorted({one for name in sys.modules.keys() - at_start for one in known.get(name.partition(".")[0], ())}))
 """

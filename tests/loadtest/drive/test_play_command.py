@@ -7,11 +7,11 @@ import pytest
 from click.testing import CliRunner
 
 from edge.cli import main
-from loadtest.drive.report import add_results, complete
-from loadtest.drive.verdicts import scenario_expectations
-from loadtest.player.counters import Counters
-from loadtest.report.files import holds
-from loadtest.scenario.load import parse
+from loadtest.load.drive.report import add_results, complete
+from loadtest.load.drive.verdicts import scenario_expectations
+from loadtest.load.player.counters import Counters
+from loadtest.load.report.files import holds
+from loadtest.load.scenario.load import parse
 from wait import PATIENCE_S
 
 URL = "http://127.0.0.1:9/a.m3u8"

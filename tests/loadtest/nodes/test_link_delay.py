@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from loadtest.nodes.network import PROGRAMS, Host, run_network
-from loadtest.nodes.program import Program
+from loadtest.load.nodes.network import PROGRAMS, Host, run_network
+from loadtest.load.nodes.program import Program
 from needs import needs
 from wait import PATIENCE_S
 

@@ -10,10 +10,10 @@ from datetime import UTC, datetime
 import pytest
 
 from edge.demo.player import PlaybackError
-from loadtest.player.dash import DashStream
-from loadtest.player.hls import open_hls
-from loadtest.player.requester import Response
-from loadtest.player.stream import Track
+from loadtest.load.player.dash import DashStream
+from loadtest.load.player.hls import open_hls
+from loadtest.load.player.requester import Response
+from loadtest.load.player.stream import Track
 
 MAIN = b"""#EXTM3U
 #EXT-X-DEFINE:NAME="a",VALUE="b"

@@ -3,7 +3,7 @@ import random
 
 import pytest
 
-from loadtest.player.histograms import Histogram, merge_histograms
+from loadtest.load.player.histograms import Histogram, merge_histograms
 
 
 def encoded(seconds):

@@ -6,9 +6,9 @@ from email.utils import formatdate
 
 import pytest
 
-from loadtest.player.dash import clock_offset_s
-from loadtest.player.mpd import parse_mpd
-from loadtest.player.stream import InvalidStreamError, Resource
+from loadtest.load.player.dash import clock_offset_s
+from loadtest.load.player.mpd import parse_mpd
+from loadtest.load.player.stream import InvalidStreamError, Resource
 
 
 def mpd(segments, root='type="static" mediaPresentationDuration="PT1M"'):

@@ -7,11 +7,11 @@ from aiohttp import web
 
 from edge.demo.cmcd import PlayerState
 from edge.demo.player import PlaybackError
-from loadtest.player.access import Access, Ticket
-from loadtest.player.cache_status import cache_result
-from loadtest.player.counters import Counters, Failure
-from loadtest.player.requester import RateLimit, Request, Requester
-from loadtest.player.stream import Resource
+from loadtest.load.player.access import Access, Ticket
+from loadtest.load.player.cache_status import cache_result
+from loadtest.load.player.counters import Counters, Failure
+from loadtest.load.player.requester import RateLimit, Request, Requester
+from loadtest.load.player.stream import Resource
 
 CMCD = "CMCD=ot%3Dm%2Csf%3Dh%2Csid%3D%22a%22%2Cst%3Dl"
 

@@ -11,10 +11,10 @@ from aiohttp import web
 from certificates import Authority
 from edge.model import ConfigError
 from live_origin import MAIN, LiveOrigin
-from loadtest.drive.run import Setting
-from loadtest.drive.trial import Trial, try_streams, wait_for_recovery
-from loadtest.player.access import Access
-from loadtest.scenario.load import steady
+from loadtest.load.drive.run import Setting
+from loadtest.load.drive.trial import Trial, try_streams, wait_for_recovery
+from loadtest.load.player.access import Access
+from loadtest.load.scenario.load import steady
 from viewers import watching
 from wait import until
 

@@ -6,13 +6,13 @@ import re
 import pytest
 from rich.console import Console
 
-from loadtest.drive.report import add_results, complete
-from loadtest.drive.terminal import finish
-from loadtest.drive.verdicts import _figures
-from loadtest.player.counters import Counters
-from loadtest.report import wording
-from loadtest.report.experience import findings
-from loadtest.report.reported_run import ReportedRun
+from loadtest.load.drive.report import add_results, complete
+from loadtest.load.drive.terminal import finish
+from loadtest.load.drive.verdicts import _figures
+from loadtest.load.player.counters import Counters
+from loadtest.load.report import wording
+from loadtest.load.report.experience import findings
+from loadtest.load.report.reported_run import ReportedRun
 
 VERDICT = (
     "Failed: playback stalled for 3.3% of the time (expected: at most 0.5%); 1 request failed (expected: 0)."

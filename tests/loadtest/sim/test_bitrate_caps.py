@@ -6,7 +6,7 @@ import pytest
 
 from edge.decide.quality import BitrateCaps, CapPolicy
 from edge.state.quality import QualityMeter, Sample
-from loadtest.sim.measure import ChangingLoads, joined_cluster, percentile
+from loadtest.simulations.gossip.measure import ChangingLoads, joined_cluster, percentile
 
 BITRATES = (300, 700, 1500, 3000, 6000, 16000)
 POLICY = CapPolicy(ladder_kbps=BITRATES, stalls_high=0.03, stalls_low=0.01, hold_s=30)

@@ -4,11 +4,11 @@ import numpy as np
 import pytest
 from msgspec.structs import replace
 
-from loadtest.match.cdn import OverflowCdn
-from loadtest.match.fleet import create_fleet
-from loadtest.match.gossip_delays import measured_delays
-from loadtest.match.run import Run, Setting
-from loadtest.scenario.load import load
+from loadtest.load.scenario.load import load
+from loadtest.simulations.match.cdn import OverflowCdn
+from loadtest.simulations.match.fleet import create_fleet
+from loadtest.simulations.match.gossip_delays import measured_delays
+from loadtest.simulations.match.run import Run, Setting
 
 
 def figures(cdn_gbps):

@@ -6,7 +6,7 @@ from statistics import median
 from edge.decide.announced import cluster_clock_offset_s
 from edge.decide.scheduled import ScheduledEvent
 from edge.model import EventKind
-from loadtest.sim.world import EPOCH_S, World
+from loadtest.simulations.gossip.world import EPOCH_S, World
 
 NODES = 100
 

@@ -8,9 +8,9 @@ import pytest
 from click.testing import CliRunner
 
 from edge.model import ConfigError
-from loadtest.epidemic.command import compare, epidemic_command
-from loadtest.epidemic.simulation import Setting, simulate
-from loadtest.epidemic.theory import STEP_S, Model, expected_spread, model_of
+from loadtest.simulations.epidemic.command import compare, epidemic_command
+from loadtest.simulations.epidemic.simulation import Setting, simulate
+from loadtest.simulations.epidemic.theory import STEP_S, Model, expected_spread, model_of
 
 NO_DELAY = ((0.0, 1.0),)  # becomes one step
 PUSH = Model(nodes=300, push_per_s=50, pull_per_s=0, burst=0, send_limit=1_000_000, loss=0, delays=NO_DELAY)

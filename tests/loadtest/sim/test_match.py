@@ -15,17 +15,17 @@ from edge.demo.cities import CITIES
 from edge.model import Load, Status
 from edge.state.reports import Report
 from edge.state.view import ClusterView, NodeView
-from loadtest.bench import match as rows
-from loadtest.match.command import sim_command
-from loadtest.match.fleet import create_fleet
-from loadtest.match.gossip_delays import measured_delays
-from loadtest.match.recorder import thin
-from loadtest.match.report import create_report, round_value
-from loadtest.match.routing import ProductionRouter
-from loadtest.match.run import SHORT_NODES, Run, Setting
-from loadtest.match.views import RouterView
-from loadtest.report.files import holds
-from loadtest.scenario.load import FOLDER, load, names
+from loadtest.checks.bench import match as rows
+from loadtest.load.report.files import holds
+from loadtest.load.scenario.load import FOLDER, load, names
+from loadtest.simulations.match.command import sim_command
+from loadtest.simulations.match.fleet import create_fleet
+from loadtest.simulations.match.gossip_delays import measured_delays
+from loadtest.simulations.match.recorder import thin
+from loadtest.simulations.match.report import create_report, round_value
+from loadtest.simulations.match.routing import ProductionRouter
+from loadtest.simulations.match.run import SHORT_NODES, Run, Setting
+from loadtest.simulations.match.views import RouterView
 
 ZONES = [one.name for one in CITIES]
 DAY = date(2026, 1, 1)

@@ -2,11 +2,11 @@
 
 import pytest
 
-from loadtest.sim.cities import one_way_delay_s, places
-from loadtest.sim.event_spread import measure_event_spread
-from loadtest.sim.false_alarms import with_loss, with_pauses
-from loadtest.sim.measure import measure_crashes, measure_load_age, measure_quiet, percentile
-from loadtest.sim.regions import measure_cut_off, measure_regions
+from loadtest.simulations.gossip.cities import one_way_delay_s, places
+from loadtest.simulations.gossip.event_spread import measure_event_spread
+from loadtest.simulations.gossip.false_alarms import with_loss, with_pauses
+from loadtest.simulations.gossip.measure import measure_crashes, measure_load_age, measure_quiet, percentile
+from loadtest.simulations.gossip.regions import measure_cut_off, measure_regions
 
 
 def test_cities_have_nodes_by_their_share_and_delays_by_distance():

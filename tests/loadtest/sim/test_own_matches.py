@@ -8,12 +8,12 @@ from click.testing import CliRunner
 from rich.console import Console
 
 from edge.model import ConfigError
-from loadtest.match import capacity
-from loadtest.match.command import create_setting, sim_command, simulate
-from loadtest.match.packet_windows import measure_window
-from loadtest.match.report import create_report
-from loadtest.scenario.audience import cities_of, city_shares
-from loadtest.scenario.load import parse
+from loadtest.load.scenario.audience import cities_of, city_shares
+from loadtest.load.scenario.load import parse
+from loadtest.simulations.match import capacity
+from loadtest.simulations.match.command import create_setting, sim_command, simulate
+from loadtest.simulations.match.packet_windows import measure_window
+from loadtest.simulations.match.report import create_report
 
 DERBY = """\
 for_s = 60

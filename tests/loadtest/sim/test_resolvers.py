@@ -1,8 +1,8 @@
 """A match with routing by DNS. `make bench ROWS=dns.final` plays the whole final."""
 
-from loadtest.match.command import create_setting
-from loadtest.match.resolvers import play_with_dns
-from loadtest.scenario.load import load
+from loadtest.load.scenario.load import load
+from loadtest.simulations.match.command import create_setting
+from loadtest.simulations.match.resolvers import play_with_dns
 
 MATCH = """
 curve = "viewers.csv"

@@ -7,11 +7,11 @@ import pytest
 from decide.views import node, view
 from edge.decide.routing import RouteQuery
 from edge.model import Status
-from loadtest.match.command import create_setting
-from loadtest.match.round_robin import RoundRobin
-from loadtest.match.run import Run
-from loadtest.match.views import RouterView
-from loadtest.scenario.load import load
+from loadtest.load.scenario.load import load
+from loadtest.simulations.match.command import create_setting
+from loadtest.simulations.match.round_robin import RoundRobin
+from loadtest.simulations.match.run import Run
+from loadtest.simulations.match.views import RouterView
 
 
 def peak_loads(name, router=None):

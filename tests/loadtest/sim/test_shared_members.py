@@ -1,8 +1,8 @@
 import pytest
 
 from edge.wire.messages import BUCKETS
-from loadtest.sim.internals import core_of
-from loadtest.sim.world import World
+from loadtest.simulations.gossip.internals import core_of
+from loadtest.simulations.gossip.world import World
 
 NODES = 12
 

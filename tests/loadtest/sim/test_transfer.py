@@ -7,8 +7,8 @@ import pytest
 from edge.config import GossipConfig
 from edge.gossip.bulk import IDLE_S
 from edge.model import Durable, EventKind
-from loadtest.sim.network import LinkQuality
-from loadtest.sim.world import EPOCH_S, World
+from loadtest.simulations.gossip.network import LinkQuality
+from loadtest.simulations.gossip.world import EPOCH_S, World
 
 EVENTS = 5000
 

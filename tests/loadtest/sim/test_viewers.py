@@ -1,8 +1,8 @@
 """Small versions of the benchmark rows about routing."""
 
 from edge.decide.routing import RoutingPolicy, tiers
-from loadtest.match.balance import measure_fluid_balance
-from loadtest.sim.viewers import measure_balance, measure_dead_nodes
+from loadtest.simulations.gossip.viewers import measure_balance, measure_dead_nodes
+from loadtest.simulations.match.balance import measure_fluid_balance
 
 
 def test_event_overloads_no_node():

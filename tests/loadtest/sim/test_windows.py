@@ -8,8 +8,9 @@ from pathlib import Path
 import psutil
 import pytest
 
-from loadtest.match.gossip_delays import measured_delays
-from loadtest.match.packet_windows import (
+from loadtest.load.scenario.load import load
+from loadtest.simulations.match.gossip_delays import measured_delays
+from loadtest.simulations.match.packet_windows import (
     LENGTH_S,
     Window,
     WindowFigures,
@@ -17,9 +18,8 @@ from loadtest.match.packet_windows import (
     measure_window,
     simulate_in_background,
 )
-from loadtest.match.periods import Period, complete, with_windows
-from loadtest.match.run import SHORT_NODES, Run, Setting
-from loadtest.scenario.load import load
+from loadtest.simulations.match.periods import Period, complete, with_windows
+from loadtest.simulations.match.run import SHORT_NODES, Run, Setting
 from wait import PATIENCE_S
 
 NODES = 8

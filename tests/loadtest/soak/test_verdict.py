@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from loadtest.soak.verdict import HOUR_S, RISE_BYTES_MAX, WARM_UP_S, Sample, judge, warm_up_s
+from loadtest.checks.soak.verdict import HOUR_S, RISE_BYTES_MAX, WARM_UP_S, Sample, judge, warm_up_s
 
 MB = 1e6
 

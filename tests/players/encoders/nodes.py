@@ -10,7 +10,7 @@ from functools import partial
 from cluster import Cluster, reserve_address
 from edge.config.cache import DEFAULT_ORIGIN
 from http_client import fetch
-from loadtest.nodes.program import Program
+from loadtest.load.nodes.program import Program
 from needs import CHROMIUM
 from players.failover.viewers import open_browser
 from wait import until

@@ -5,7 +5,7 @@ import re
 from functools import partial
 
 from edge.demo.reserved_ports import reserve_port
-from loadtest.nodes.program import Program
+from loadtest.load.nodes.program import Program
 from players.encoder import SEGMENT_S
 from players.encoders.new_viewer import StartError, load, newest_media
 from players.mediamtx import SETTINGS

@@ -12,8 +12,8 @@ import aiohttp
 from aiohttp import web
 
 from certificates import Authority
-from loadtest.nodes.network import Host, run_network
-from loadtest.nodes.program import Program
+from loadtest.load.nodes.network import Host, run_network
+from loadtest.load.nodes.program import Program
 from players.failover.origin import LiveOrigin
 from programs import output_of, run_edge
 from wait import PATIENCE_S, until

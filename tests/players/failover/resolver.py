@@ -1,7 +1,7 @@
 """Two Unbounds: one has the root zone, which delegates cdn.test; the other is the resolver of all machines."""
 
 from edge.config import DnsConfig
-from loadtest.nodes.network import Host
+from loadtest.load.nodes.network import Host
 
 DOMAIN = "cdn.test"
 ROOT_SERVER = Host("root-server", "", "", "", "10.77.20.1")

@@ -10,7 +10,7 @@ import sys
 import time
 from contextlib import asynccontextmanager, nullcontext
 
-from loadtest.nodes.network import PROGRAMS, Host
+from loadtest.load.nodes.network import PROGRAMS, Host
 from needs import CHROMIUM, needs
 from players.failover import watching
 from players.failover.machines import ADMIN_PORT, VIEWERS, host, run_data_centre

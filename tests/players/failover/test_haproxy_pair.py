@@ -3,7 +3,7 @@
 import sys
 from functools import partial
 
-from loadtest.nodes.network import PROGRAMS
+from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from players.failover.machines import PUBLIC_PORT, VIEWERS, host, run_data_centre
 from programs import Process

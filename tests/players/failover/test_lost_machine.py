@@ -9,7 +9,7 @@ import csv
 
 import pytest
 
-from loadtest.nodes.network import PROGRAMS
+from loadtest.load.nodes.network import PROGRAMS
 from needs import CHROMIUM, needs
 from players.failover import watching
 from players.failover.machines import host, run_data_centre, zone_url

@@ -6,7 +6,7 @@ from statistics import median
 
 import pytest
 
-from loadtest.nodes.network import PROGRAMS
+from loadtest.load.nodes.network import PROGRAMS
 from needs import CHROMIUM, needs
 from players.failover.machines import ORIGIN, ROUND_TRIP_S, host, run_data_centre, zone_url
 from players.failover.viewers import run_browser

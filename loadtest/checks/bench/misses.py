@@ -1,0 +1,154 @@
+"""What a miss costs a node with nginx and two workers, and how such a node carries many live renditions."""
+
+import asyncio
+import itertools
+import os
+import re
+import statistics
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, aclosing
+from pathlib import Path
+from typing import Any
+
+import uvloop
+
+from edge.net.machine import allow_open_files
+from loadtest.checks.bench.http_load import run_wrk
+from loadtest.checks.bench.rows import Row, rows_about
+from loadtest.checks.bench.servers.nginx import cache_for_misses, same_file_everywhere
+from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
+from loadtest.checks.bench.servers.varnish import varnish_cache
+from loadtest.checks.bench.viewers.costs import Server, processes_of, used_us
+from loadtest.checks.bench.viewers.nodes import NODE, metric, paced_origin, server_of
+from loadtest.checks.bench.viewers.players import Players
+from loadtest.load.nodes.client import fetch, wait_until_served
+from loadtest.load.nodes.cluster import Node, run_nodes
+
+# Like the other caches, nginx is to store all that it gets.
+_SETTINGS = {"node.workers": "2", "nginx.max_bytes": "1GiB", "nginx.fill_bytes_s": "4GiB"}
+_ROUNDS, _ROUND_S, _FOLDERS = 7, 3, 500
+_NEW_OBJECTS = """n = 0
+request = function() n = n + 1; return wrk.format("GET", "/vod/" .. n %% %d .. "/%d-" .. n .. ".m4s") end
+"""
+_RENDITIONS, _KBPS, _VIEWERS_EACH = 300, 500, 2
+_MINUTES, _WARM_MINUTES = 10, 2
+_SUSPICIONS = "edge_gossip_refutations_total"  # a node that runs refutes each
+
+
+def cost() -> Iterator[Row]:
+    """`serve.misses.cost`: objects that nobody has asked for before, beside plain nginx and Varnish."""
+    for name, size, kib, ratio_max, main_max in (
+        ("small", "128 KiB", 128, 6, 260),
+        ("large", "1 MiB", 1024, 3, 480),
+    ):
+        nginx, varnish, node = zip(*_rounds(kib), strict=True)
+        ratio = statistics.median(sum(ours) / sum(plain) for ours, plain in zip(node, nginx, strict=True))
+        _, main, *workers = map(statistics.median, zip(*node, strict=True))
+        yield from rows_about(
+            f"A miss of {size}",
+            f"serve.misses.cost.{name}",
+            ("nginx", "time of plain nginx", statistics.median(map(sum, nginx)), "µs"),
+            ("varnish", "time of Varnish", statistics.median(map(sum, varnish)), "µs"),
+            ("time", "time of all processes", statistics.median(map(sum, node)), "µs"),
+            ("ratio", "time of all processes over that of plain nginx", ratio, "times", ratio_max),
+            ("main", "time of the main process", main, "µs", main_max),
+            ("workers", "time of the workers", sum(workers), "µs"),
+            ("share", "share of the busier one of two workers", 100 * max(workers) / sum(workers), "%", 60),
+        )
+
+
+def renditions() -> Iterator[Row]:
+    """`serve.misses.renditions`: ten minutes of many live renditions, and then the death of a worker."""
+    allow_open_files()
+    witness = {"node.name": "witness", "node.zone": "elsewhere", "node.capacity": "0"}
+    # The node waits for cores that origin and players use. If it then refused viewers, fewer renditions would play.
+    measured = NODE | _SETTINGS | {"admission.enabled": "false"}
+    with paced_origin(_KBPS) as origin, run_nodes(origin, [measured, witness]) as nodes:
+        wait_until_served(f"{nodes[0].public_url}/live/ready/main.m3u8")
+        figures = uvloop.run(_watch(*nodes))
+    subject = f"{_RENDITIONS} watched renditions of {_KBPS} kb/s for {_MINUTES} minutes"
+    yield from rows_about(subject, "serve.misses.renditions", *figures)
+
+
+def _rounds(kib: int) -> list[list[list[float]]]:
+    """For each round and each server, the microseconds of `_used_us` for one miss."""
+    with tempfile.TemporaryDirectory() as name, ExitStack() as stack:
+        folder = Path(name)
+        origin = stack.enter_context(same_file_everywhere(os.urandom(kib * 1024), folder / "origin")).url
+        caches = (cache_for_misses(origin, folder / "nginx"), varnish_cache(origin, folder / "varnish"))
+        servers = [Server(url, program.pid) for url, program in (stack.enter_context(one) for one in caches)]
+        (node,) = stack.enter_context(run_nodes(origin, [NODE | _SETTINGS]))
+        servers.append(server_of(node))
+        for server in servers:
+            wait_until_served(f"{server.url}/vod/first.m4s")
+        script, rounds = folder / "new.lua", []
+        for number in range(_ROUNDS + 2):
+            script.write_text(_NEW_OBJECTS % (_FOLDERS, number))
+            rounds.append([_measure(server, script) for server in servers])
+        return rounds[2:]  # until then the caches grow
+
+
+def _measure(server: Server, script: Path) -> list[float]:
+    before = _used_us(server)
+    output = run_wrk(server.url, "-c16", f"-d{_ROUND_S}s", "--timeout=10s", f"-s{script}", server.url)
+    misses = int(re.findall(r"(\d+) requests in", output)[0])
+    return [(end - start) / misses for start, end in zip(before, _used_us(server), strict=True)]
+
+
+def _used_us(server: Server) -> list[float]:
+    """Of nginx or Varnish, then of the main process and each worker."""
+    return [
+        used_us(processes_of(server.cache_pid)),
+        *(used_us([one]) for one in processes_of(server.node_pid)),
+    ]
+
+
+async def _watch(node: Node, witness: Node) -> list[tuple[Any, ...]]:
+    server, numbers = server_of(node), itertools.cycle(range(_RENDITIONS))
+    players = Players(lambda: f"{server.url}/live/{next(numbers)}/main.m3u8", tracks="v")
+    results, memory = players.results, []
+    async with aclosing(players):
+        await players.add(_VIEWERS_EACH * _RENDITIONS, 10.5 * SEGMENT_S)
+        before, began = _used_us(server), time.monotonic()
+        for _ in range(_MINUTES):
+            await asyncio.sleep(60)
+            memory.append(sum(one.memory_info().rss for one in processes_of(server.node_pid)))
+        units = _RENDITIONS * (time.monotonic() - began)
+        _, main, *workers = (
+            (end - start) / units for start, end in zip(before, _used_us(server), strict=True)
+        )
+        stalls, failures = results.stalls, results.failures.total()
+        suspicions = sum([await asyncio.to_thread(metric, one, _SUSPICIONS) for one in (node, witness)])
+        gap_s = await _kill_worker(server)
+        await asyncio.sleep(5 * SEGMENT_S)
+    growth = max(memory[_WARM_MINUTES:]) / memory[_WARM_MINUTES - 1] - 1
+    return [
+        ("stalls", "segments that came too late", stalls, "segments", 0),
+        ("failed", "requests that failed or were refused", failures + results.refused.total(), "requests", 0),
+        ("suspicions", "suspicions between the node and another one", suspicions, "suspicions", 0),
+        ("memory", "memory of the node's processes at the end", memory[-1] / 1e6, "MB"),
+        ("growth", f"growth of that memory after minute {_WARM_MINUTES}", 100 * growth, "%", 5),
+        ("main", "time of the main process for each", main, "µs/s"),
+        ("workers", "time of the workers for each", sum(workers), "µs/s"),
+        ("share", "share of the busier one of two workers", 100 * max(workers) / sum(workers), "%", 60),
+        ("kill.gap", "time without fills after a worker is killed", gap_s, "s", SEGMENT_S),
+        (
+            "kill.failed",
+            "requests that failed then",
+            results.failures.total() - failures,
+            "requests",
+        ),
+        ("kill.stalls", "segments that came too late after that", results.stalls - stalls, "segments", 0),
+    ]
+
+
+async def _kill_worker(server: Server) -> float:
+    """The seconds from the death of a worker until misses in new folders are answered, some of which it owns."""
+    worker, began = processes_of(server.node_pid)[1], time.monotonic()
+    worker.kill()
+    await asyncio.to_thread(worker.wait, SEGMENT_S)
+    urls = [f"{server.url}/live/new-{number}/video/init.mp4" for number in range(6)]
+    await asyncio.gather(*(asyncio.to_thread(fetch, url) for url in urls))
+    return time.monotonic() - began

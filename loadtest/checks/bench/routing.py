@@ -1,0 +1,146 @@
+"""Routing decisions, redirects over HTTP, even loads, and viewers who are sent to dead nodes."""
+
+import signal
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+from edge.decide.routing import RouteQuery, Router
+from loadtest.checks.bench.gossip_feed import GossipFeed
+from loadtest.checks.bench.http_load import compare_rates, latency_s
+from loadtest.checks.bench.routing_processes import measure_balance, measure_dead_nodes
+from loadtest.checks.bench.rows import Row, rows_about
+from loadtest.checks.bench.servers import run_server
+from loadtest.simulations.gossip import viewers as simulated
+from loadtest.simulations.match.balance import measure_fluid_balance
+
+NODES = 300
+_PATHS = 1000
+_LOADS_PER_S = 3000.0
+_CRASH_MAX_S, _DRAIN_MAX_S = 1.5, 0.3  # after these no viewer may be sent to the node
+_SECONDS, _STEP_S = 10.0, 0.005  # virtual time of the decisions
+_DECISIONS_PER_STEP = 50
+_CAPACITY = 400  # of a simulated node; with 100, chance alone would be a tenth of its load
+_RAMP_S = 30  # a faster one would fill a zone's first node before any load report arrives
+_LOAD_AGE_S = 0.35  # as `gossip.regions` measures within a region
+_PLACEHOLDER = "NUMBER"
+_SCRIPT = f"""
+local requests, at = {{}}, 0
+init = function()
+  for number = 1, {_PATHS} do
+    requests[number] = wrk.format("GET", (wrk.path:gsub("{_PLACEHOLDER}", number)))
+  end
+end
+request = function()
+  at = at % {_PATHS} + 1
+  return requests[at]
+end
+"""
+
+
+def decisions() -> Iterator[Row]:
+    """`serve.decision`: processor time of a routing decision while load reports arrive."""
+    feed = GossipFeed(NODES, _LOADS_PER_S, 0.0)
+    router = Router(feed.node.view)
+    # No zone: all nodes compete.
+    queries = [RouteQuery(f"/live/{number}/main.m3u8") for number in range(_PATHS)]
+    steps = round(_SECONDS / _STEP_S)
+    new_paths_s = known_paths_s = views_s = 0.0
+    for step in range(steps):
+        now, first = step * _STEP_S, step * _DECISIONS_PER_STEP
+        feed.send_until(now)
+        start = time.thread_time()
+        router.table(now)
+        created = time.thread_time()
+        for number in range(first, first + _DECISIONS_PER_STEP):
+            router.route(queries[number % _PATHS], now)
+        end = time.thread_time()
+        views_s += created - start
+        if first < _PATHS:
+            new_paths_s += end - created
+        else:
+            known_paths_s += end - created
+    table_ms = 1000 * views_s / router.tables_built
+    known_us = 1e6 * known_paths_s / (steps * _DECISIONS_PER_STEP - _PATHS)
+    yield from rows_about(
+        f"routing decisions, N={NODES}, {_PATHS:,} paths, {_LOADS_PER_S:,.0f} load reports a second",
+        "serve.decision",
+        ("memoised", "processor time for a known path", known_us, "µs", 10.0),
+        ("cold", "processor time for a new path", 1e6 * new_paths_s / _PATHS, "µs", 150.0),
+        ("views", "new routing tables", router.tables_built / _SECONDS, "/s", 20.0),
+        ("view", "processor time for a new table and its cluster view", table_ms, "ms"),
+        ("loads", "load reports applied", feed.applied / _SECONDS, "/s", _LOADS_PER_S * 0.99, False),
+    )
+
+
+def redirects() -> Iterator[Row]:
+    """`serve.redirect`: redirects of one process beside a fixed redirect, and its latency at half of its full rate."""
+    query = f"path=/live/{_PLACEHOLDER}/main.m3u8&zone=mumbai"
+    with (
+        run_server("plain_aiohttp") as baseline,
+        run_server("router", str(NODES), str(_LOADS_PER_S)) as router,
+        tempfile.TemporaryDirectory() as folder,
+    ):
+        script = Path(folder) / "paths.lua"
+        script.write_text(_SCRIPT)
+        url = f"{router}/v1/route?{query}"
+        ratio, rate = compare_rates(url, f"{baseline}/redirect?{query}", script)
+        urls = [url.replace(_PLACEHOLDER, str(number)) for number in range(_PATHS)]
+        p99_s = latency_s(urls, rate / 2, 10)
+    yield from rows_about(
+        f"redirects by one process, N={NODES}, {_LOADS_PER_S:,.0f} load reports a second",
+        "serve.redirect",
+        ("ratio", "rate over that of a fixed 302 by plain aiohttp", ratio, "times", 0.5, False),
+        ("rate", "rate", rate, "/s", 8000.0, False),
+        ("p99", "p99 of the latency at half of that rate, open loop", 1000 * p99_s, "ms", 5.0),
+    )
+
+
+def balance() -> Iterator[Row]:
+    """`serve.balance`: one event takes 40% of the traffic."""
+    text = "load of the fullest node over the mean, an event takes 40% of the traffic"
+    for name, where, imbalance in (
+        ("real", "within 10 s, N=8 processes", measure_balance()),
+        (
+            "sim",
+            f"within {_RAMP_S} s, N={NODES}, sim",
+            simulated.measure_balance(NODES, _CAPACITY, 8, ramp_s=_RAMP_S),
+        ),
+        (
+            "sim.5000",
+            f"within {_RAMP_S} s, N=5,000, known loads up to {_LOAD_AGE_S} s old",
+            measure_fluid_balance(5000, _CAPACITY, 8, ramp_s=_RAMP_S, age_s=_LOAD_AGE_S),
+        ),
+    ):
+        steady, ramp = max(imbalance.steady), max(imbalance.ramp)
+        yield Row(f"serve.balance.{name}", f"{text} {where}: afterwards", steady, "times", 1.25)
+        yield Row(f"serve.balance.{name}.ramp", f"{text} {where}: while it grows", ramp, "times")
+
+
+def simulated_dead_nodes() -> Iterator[Row]:
+    """`serve.dead.sim`: new viewers sent to a node after it died, or while it drains."""
+    routing = simulated.measure_dead_nodes(NODES, 20, 100.0)
+    crashed_s, drained_s = max(routing.crashed_s), max(routing.drained_s)
+    yield from rows_about(
+        f"20 crashed and 20 draining nodes, N={NODES}, sim",
+        "serve.dead.sim",
+        ("crash", "longest time until a crashed one gets no viewers", crashed_s, "s", _CRASH_MAX_S),
+        ("drain", "longest time until a draining one gets no viewers", drained_s, "s", _DRAIN_MAX_S),
+        ("late", f"viewers sent to one later than that, of {routing.viewers:,}", routing.late, "viewers", 0),
+    )
+
+
+def dead_nodes() -> Iterator[Row]:
+    """`serve.dead.real`: the same with real processes."""
+    for name, how, signal_number, after_s in (
+        ("crash", "kill -9", signal.SIGKILL, _CRASH_MAX_S),
+        ("drain", "SIGTERM", signal.SIGTERM, _DRAIN_MAX_S),
+    ):
+        requests = measure_dead_nodes(signal_number)
+        late = sum(one.to_dead_node and one.after_s > after_s for one in requests)
+        last_s = max((one.after_s for one in requests if one.to_dead_node), default=0.0)
+        text = f"{how}, N=8 processes: viewers sent to the node more than {after_s:g} s later, of {len(requests):,}"
+        yield Row(f"serve.dead.real.{name}", text, late, "viewers", 0)
+        text = f"{how}, N=8 processes: time until the last viewer was sent to the node"
+        yield Row(f"serve.dead.real.{name}.last", text, last_s, "s")

@@ -1,0 +1,182 @@
+"""`python -m loadtest comparison`: what viewers see with `edge`, and with plain nginx caches."""
+
+import os
+import shutil
+import signal
+import time
+from collections.abc import Sequence
+from dataclasses import asdict, replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import click
+import msgspec
+
+from edge.model import ConfigError
+from loadtest.checks.comparison.deployment import PROGRAMS
+from loadtest.checks.comparison.figures import Result
+from loadtest.checks.comparison.run import Run, plan_rounds, run_together
+from loadtest.checks.comparison.scenarios import SCENARIOS, Parameters
+from loadtest.checks.comparison.systems import DEFAULT_SYSTEMS, SYSTEMS
+from loadtest.checks.comparison.table import format_table, with_results
+from loadtest.checks.comparison.verdicts import judge_all, judge_all_monsoon, judge_all_no_worse
+from loadtest.load.report.files import write_report
+
+PAGE = Path(__file__).resolve().parents[3] / "docs/comparison.md"
+_DEFAULT = Parameters()
+_PACKAGES = "haproxy keepalived curl nginx-light iproute2 nftables mount util-linux"
+
+
+class _Report(msgspec.Struct):
+    """What `--resume` reads of report.json."""
+
+    parameters: Parameters
+    runs: list[Result]
+
+
+@click.command("comparison", context_settings={"show_default": True})
+@click.argument("scenarios", metavar="[SCENARIO]...", nargs=-1, type=click.Choice(list(SCENARIOS)))
+@click.option(
+    "--system",
+    "systems",
+    multiple=True,
+    type=click.Choice(list(SYSTEMS)),
+    help="Only this one; may be repeated.  [default: baseline, edge]",
+)
+@click.option("--seconds", type=click.IntRange(4, 3600), default=_DEFAULT.seconds, help="Length of each run.")
+@click.option(
+    "--seed", type=click.IntRange(0), default=_DEFAULT.seed, help="The first, of the viewers' sessions."
+)
+@click.option(
+    "--seeds",
+    type=click.IntRange(1, 100),
+    default=_DEFAULT.seeds,
+    help="Runs of each scenario, judged together.",
+)
+@click.option(
+    "--demand",
+    type=click.FloatRange(0.1, 10),
+    default=_DEFAULT.demand,
+    help="In zone-overload: demand over the zone's bandwidth.",
+)
+@click.option(
+    "--origin-link",
+    type=click.FloatRange(0.01, 100),
+    default=_DEFAULT.origin_link,
+    help="In thin-link and thin-uplink: bandwidth over the sum of all renditions.",
+)
+@click.option(
+    "--cores", type=click.IntRange(1), help="Run as much side by side as fits so many.  [default: all]"
+)
+@click.option("--out", type=click.Path(path_type=Path, file_okay=False), default=Path("build/comparison"))
+@click.option(
+    "--resume", is_flag=True, help="Keep the runs in --out, except those for which the machine was too slow."
+)
+@click.option(
+    "--write", is_flag=True, help="Put the table into docs/comparison.md, and draw docs/comparison.svg."
+)
+def comparison_command(
+    scenarios: tuple[str, ...],
+    systems: tuple[str, ...],
+    cores: int | None,
+    out: Path,
+    *,
+    resume: bool,
+    write: bool,
+    **options: Any,
+) -> None:
+    """Compare edge with nginx caches behind HAProxy, with the same viewers and faults. Needs root.
+
+    SCENARIO is flash-crowd, node-lost, zone-overload, origin-cut, thin-link, thin-uplink, low-latency,
+    balancer-lost, zone-lost or frozen-origin; without one, all are run.
+    """
+    parameters, own_cores = Parameters(**options), len(os.sched_getaffinity(0))
+    runs = [
+        Run(scenario, system, seed)
+        for system in SYSTEMS.values()  # first, so that the small runs of the baseline share rounds
+        for scenario in SCENARIOS.values()
+        for seed in range(parameters.seed, parameters.seed + parameters.seeds)
+        if scenario.name in (scenarios or SCENARIOS) and system.name in (systems or DEFAULT_SYSTEMS)
+    ]
+    if write:
+        _check_page(
+            is_standard=replace(parameters, seconds=_DEFAULT.seconds) == _DEFAULT
+            and not scenarios
+            and not systems
+        )
+    _check_machine()
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) is signal.SIG_DFL:
+            signal.signal(number, signal.default_int_handler)  # clean up as after Ctrl-C
+    began, results = time.monotonic(), _read_results(parameters, out) if resume else []
+    done = {(one.scenario, one.system, *one.seeds) for one in results}
+    runs = [run for run in runs if (run.scenario.name, run.system.name, run.seed) not in done]
+    rounds = plan_rounds(runs, cores or own_cores)
+    for index, together in enumerate(rounds):
+        now = " and ".join(f"{run.scenario.name} with {run.system.name}, seed {run.seed}" for run in together)
+        click.echo(
+            f"{index} of {len(rounds)} rounds done after {time.monotonic() - began:.0f} s; now {now}",
+            err=True,
+        )
+        results += run_together(together, parameters, out)
+        results.sort(key=lambda one: (list(SCENARIOS).index(one.scenario), list(SYSTEMS).index(one.system)))
+        _write_report(results, parameters, out)  # what is done outlasts an interruption
+    table = format_table(results)
+    click.echo(table, nl=False)
+    click.echo(f"Figures and logs are in {out}.", err=True)
+    if write:
+        runs_of = f"{parameters.seeds} runs of {parameters.seconds} s for each row"
+        note = f"Measured on {datetime.now(UTC).date()}, on {own_cores} cores, with {runs_of}.\n"
+        PAGE.write_text(with_results(PAGE.read_text("utf-8"), f"{table}\n{note}"), "utf-8")
+        from loadtest.checks.comparison import plot  # noqa: PLC0415  # matplotlib takes a second to import
+
+        plot.write(results, PAGE.with_suffix(".svg"))
+
+
+def _check_page(*, is_standard: bool) -> None:
+    if not is_standard:
+        hint = "leave out scenarios, --system, --seed, --seeds, --demand and --origin-link"
+        raise ConfigError("--write", "the page shows all runs with the default parameters", hint)
+    if not PAGE.is_file():
+        raise ConfigError("--write", f"there is no {PAGE}", "run it in a checkout")
+    with_results(PAGE.read_text("utf-8"), "")
+
+
+def _check_machine() -> None:
+    if os.geteuid():
+        raise ConfigError("comparison", "needs root for its network namespaces", "run it with sudo")
+    if missing := [program for program in PROGRAMS if shutil.which(program) is None]:
+        raise ConfigError(
+            "comparison", f"needs {', '.join(missing)}", f"on Debian: apt-get install {_PACKAGES}"
+        )
+
+
+def _read_results(parameters: Parameters, out: Path) -> list[Result]:
+    """The runs of the report in `out` that can be judged; raises ConfigError if it is of another comparison."""
+    file = out / "report.json"
+    try:
+        report = msgspec.json.decode(file.read_bytes(), type=_Report)
+    except (OSError, msgspec.DecodeError) as error:
+        raise ConfigError("--resume", f"cannot read {file}: {error}", "leave it out, to begin anew") from None
+    if report.parameters != parameters:
+        raise ConfigError(
+            "--resume", f"{file} has other parameters", f"use the same: {asdict(report.parameters)}"
+        )
+    return [one for one in report.runs if not one.is_too_slow]
+
+
+def _write_report(results: Sequence[Result], parameters: Parameters, out: Path) -> None:
+    runs = [
+        msgspec.to_builtins(one) | {"stalled_share": one.everyone.stalled_share, "too_slow": one.is_too_slow}
+        for one in results
+    ]
+    report = {
+        "kind": "comparison",
+        "parameters": asdict(parameters),
+        "runs": runs,
+        "aims": judge_all(results),
+        "is_no_worse": judge_all_no_worse(results),
+        "monsoon_is_no_worse": judge_all_monsoon(results),
+    }
+    write_report(report, out)

@@ -1,0 +1,269 @@
+"""One system on a network of its own: origin, caches and load balancers."""
+
+import csv
+import http.client
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+import orjson
+
+from edge.config import Source, load
+from edge.demo.origin.server import FAULT_MAX_S
+from edge.model import ConfigError
+from edge.nginx.config import render
+from loadtest.checks.comparison.balancer import balancer_config, floating_config
+from loadtest.checks.comparison.certificate import write_certificate
+from loadtest.checks.comparison.edge_settings import node_settings, write_cluster_files
+from loadtest.checks.comparison.plain_cache import plain_cache_config
+from loadtest.checks.comparison.scenarios import Trouble
+from loadtest.checks.comparison.systems import System
+from loadtest.checks.comparison.topology import (
+    ADDRESSES,
+    ADMIN_PORT,
+    CACHES,
+    ORIGIN,
+    PUBLIC_PORT,
+    STREAM_PATH,
+    VIEWERS,
+    ZONES,
+    Zone,
+    read_ladder,
+    round_trips,
+    url_of,
+    zone_kbps,
+)
+from loadtest.load.nodes import network
+from loadtest.load.nodes.network import Host, Network, run_network
+from loadtest.load.nodes.program import Program
+
+PROGRAMS = (*network.PROGRAMS, "curl", "haproxy", "keepalived", "nginx")
+_WAIT_S, _REQUEST_S = 120.0, 20.0
+_TUNE_TCP = """
+cd /proc/sys/net/ipv4
+echo 0 > tcp_slow_start_after_idle  # as operators of video do: a connection is idle between two segments
+echo 24 > tcp_min_tso_segs  # on a long link TCP would send pairs of packets, which cost more processor time
+"""
+
+
+@contextmanager
+def deploy(system: System, trouble: Trouble, out: Path) -> Iterator["Deployment"]:
+    """Start a system without waiting for it. The folder `out` is emptied, and gets configurations and logs."""
+    shutil.rmtree(out, ignore_errors=True)
+    out.mkdir(parents=True)
+    balancers = [host for zone in ZONES for host in trouble.balancers(zone)]
+    with (
+        tempfile.TemporaryDirectory(prefix="comparison-") as folder,
+        run_network((*trouble.origins, *balancers, *CACHES, *VIEWERS), (PUBLIC_PORT, ADMIN_PORT)) as hosts,
+        ExitStack() as stack,
+    ):
+        yield Deployment(system, trouble, hosts, Path(folder), out.resolve(), stack=stack)
+
+
+class Deployment:
+    """The programs of a system; `deploy` creates it."""
+
+    def __init__(
+        self, system: System, trouble: Trouble, hosts: Network, folder: Path, out: Path, *, stack: ExitStack
+    ) -> None:
+        self.trouble, self.network, self.out = trouble, hosts, out
+        self.certificate = write_certificate(folder)
+        self._system, self._folder, self._stack = system, folder, stack
+        self._programs: list[tuple[Host, Program, Path]] = []  # with their logs
+        self._ladder = read_ladder()
+        self._token = write_cluster_files(folder)
+        self._balancers = [host for zone in ZONES for host in trouble.balancers(zone)]
+        for near, far, rtt_ms in round_trips(trouble.origins):
+            hosts.delay(near, far, rtt_ms / 2)
+            hosts.delay(far, near, rtt_ms / 2)
+        for host in (*trouble.origins, *self._balancers, *CACHES):
+            subprocess.run(
+                [*hosts.command_prefix(host), "sh", "-ec", _TUNE_TCP], timeout=_REQUEST_S, check=True
+            )
+        if trouble.is_low_latency:
+            self.start(
+                ORIGIN, "origin", sys.executable, "-m", "loadtest.checks.comparison.low_latency_origin"
+            )
+        else:
+            for host in trouble.origins:
+                self._start_edge(host, "origin", f"--bind={host.address}:{PUBLIC_PORT}")
+        for zone in ZONES:
+            hosts.limit(zone.servers, VIEWERS, zone_kbps(self._ladder))
+            for host in zone.caches:
+                self._start_cache(host, zone)
+            self._start_balancers(zone)
+
+    @property
+    def path(self) -> str:
+        """What players request at a load balancer."""
+        return STREAM_PATH if self._system.edge_settings is None else f"/v1/route{STREAM_PATH}"
+
+    def start(self, host: Host, name: str, *command: str) -> None:
+        """Start a program on a host, with the log `HOST.NAME.log`."""
+        log = self.out / f"{host.name}.{name}.log"
+        prefix = self.network.command_prefix(host, "TERM")  # after KILL, the workers of nginx would go on
+        self._programs.append((host, self._stack.enter_context(Program(*prefix, *command, log=log)), log))
+
+    def wait_until(self, condition: Callable[[], bool], what: str) -> None:
+        """Raises ConfigError if a program has ended, or after two minutes."""
+        deadline = time.monotonic() + _WAIT_S
+        while True:
+            self.check_programs()
+            if condition():
+                return
+            if time.monotonic() > deadline:
+                problem = f"waited {_WAIT_S:.0f} s for {what}"
+                raise ConfigError(self._system.name, problem, f"see the logs in {self.out}")
+            time.sleep(0.2)
+
+    def check_programs(self) -> None:
+        """Raises ConfigError if a program has ended that no fault has killed."""
+        for host, program, log in self._programs:
+            if not program.running:
+                raise ConfigError(self._system.name, f"a program on {host.name} has ended", f"see {log}")
+
+    def wait_until_ready(self) -> None:
+        """Wait until the origin answers, nodes know each other, and load balancers use all caches and zones."""
+        self.wait_until(lambda: all(self._origin_counts()), "the origin")
+        if self._system.edge_settings is not None:
+            self.wait_until(lambda: all(map(self._knows_all_nodes, CACHES)), "the nodes to join")
+        self.wait_until(lambda: all(map(self._uses_all_servers, self._balancers)), "the health checks")
+        self.wait_until(lambda: all(map(self._first_has_address, ZONES)), "keepalived")
+
+    def is_down(self, balancer: Host, cache: Host) -> bool:
+        """Whether the health checks of a load balancer have given up a cache."""
+        name = f"{cache.address}:{PUBLIC_PORT}"
+        return any(row["svname"] == name and row["status"] == "DOWN" for row in self._statistics(balancer))
+
+    def cause_trouble(self) -> None:
+        """Begin the faults of the scenario."""
+        trouble = self.trouble
+        if trouble.cut:
+            self.network.disconnect(*trouble.cut)
+        if any(trouble.killed == zone.balancer_pair[:1] for zone in ZONES):
+            self.network.set_cable(trouble.killed[0], plugged=False)  # its address must stay reachable
+        elif trouble.killed:
+            self.network.disconnect(trouble.killed, ADDRESSES)
+        for host, program, _ in self._programs:
+            if host in trouble.killed:
+                program.kill()
+        self._programs = [one for one in self._programs if one[0] not in trouble.killed]
+        if trouble.is_encoder_frozen:
+            self._freeze_encoder()
+        if trouble.origin_link is not None:
+            self.network.limit(*trouble.link_ends, trouble.origin_link * self._ladder.sum_kbps)
+
+    def origin_requests(self) -> int:
+        """The requests for the stream that have reached the origins."""
+        return sum(int(orjson.loads(one)["total"]) for one in self._origin_counts())
+
+    def save_statistics(self) -> None:
+        """Write the statistics of load balancers and the metrics of nodes beside the logs."""
+        for host in self._balancers:
+            (self.out / f"{host.name}.csv").write_bytes(self._get(host, ADMIN_PORT, "/stats;csv"))
+        for host in CACHES if self._system.edge_settings is not None else ():
+            (self.out / f"{host.name}.metrics").write_bytes(self._get(host, ADMIN_PORT, "/metrics"))
+
+    def _origin_counts(self) -> list[bytes]:
+        return [self._get(host, PUBLIC_PORT, "/_origin/requests") for host in self.trouble.origins]
+
+    def _freeze_encoder(self) -> None:
+        """The origin accepts faults only from loopback, so the request is sent on its own host."""
+        fault = orjson.dumps({"mode": "frozen", "for_s": FAULT_MAX_S}).decode()
+        curl = ["curl", "--silent", "--fail", "--noproxy", "*", "--interface", "127.0.0.1"]
+        curl += ["--header", "Content-Type: application/json", "--data", fault]
+        command = [*self.network.command_prefix(ORIGIN), *curl, f"{url_of(ORIGIN)}/_origin/fault"]
+        subprocess.run(command, capture_output=True, timeout=_REQUEST_S, check=True)
+
+    def _start_balancers(self, zone: Zone) -> None:
+        hosts, is_plain = self.trouble.balancers(zone), self._system.edge_settings is None
+        config = balancer_config(zone, self.certificate, has_plain_caches=is_plain)
+        for host in hosts:
+            self.start(
+                host, "haproxy", "haproxy", "-db", "-f", self._write(f"{host.name}.haproxy.cfg", config)
+            )
+        if hosts == zone.balancer_pair:
+            self.network.join_segment(hosts, (zone.balancer,))
+            for host in hosts:
+                file, pid = (
+                    self._write(f"{host.name}.keepalived.conf", floating_config(zone, host)),
+                    self._folder / host.name,
+                )
+                options = "--dont-fork", "--log-console", "--no-syslog", "--vrrp", f"--use-file={file}"
+                self.start(
+                    host, "keepalived", "keepalived", *options, f"--pid={pid}.pid", f"--vrrp_pid={pid}.vrrp"
+                )
+
+    def _start_cache(self, host: Host, zone: Zone) -> None:
+        folder = self._folder / host.name
+        folder.mkdir()
+        if self._system.edge_settings is None:
+            config = plain_cache_config(host, zone, folder, self.trouble.origins)
+        else:
+            settings = node_settings(host, zone, self._ladder, self._folder, self.trouble.origins)
+            settings |= self._system.edge_settings
+            config = render(load(Source.flags(settings)))
+            self._start_edge(host, "run", *_flags(settings))
+        file = self._write(f"{host.name}.nginx.conf", config)
+        self.start(host, "nginx", "nginx", "-e", "stderr", "-p", str(folder), "-c", file)
+
+    def _start_edge(self, host: Host, *arguments: str) -> None:
+        self.start(host, "edge", sys.executable, "-m", "edge", *arguments, "--exit-with-parent")
+
+    def _write(self, name: str, text: str) -> str:
+        (self.out / name).write_text(text)
+        return str(self.out / name)
+
+    def _knows_all_nodes(self, host: Host) -> bool:
+        members = orjson.loads(self._get(host, ADMIN_PORT, "/v1/members") or b"{}").get("members", ())
+        usable = [one for one in members if one["status"] == "alive" and one["load"]]
+        return len(usable) == len(CACHES)
+
+    def _uses_all_servers(self, balancer: Host) -> bool:
+        checked = [row for row in self._statistics(balancer) if row["check_status"]]
+        return bool(checked) and all(
+            row["status"] == "UP" and row["check_status"].endswith("L7OK") for row in checked
+        )
+
+    def _first_has_address(self, zone: Zone) -> bool:
+        """Whether the load balancer that will fail is the only one with the zone's address."""
+
+        def has_address(host: Host) -> bool:
+            command = [
+                *self.network.command_prefix(host),
+                "ip",
+                "address",
+                "show",
+                "to",
+                zone.balancer.address,
+            ]
+            return bool(subprocess.run(command, capture_output=True, timeout=_REQUEST_S, check=True).stdout)
+
+        first, *others = self.trouble.balancers(zone)
+        return not others or (has_address(first) and not any(map(has_address, others)))
+
+    def _statistics(self, balancer: Host) -> Iterator[dict[str, str]]:
+        return csv.DictReader(self._get(balancer, ADMIN_PORT, "/stats;csv").decode().splitlines())
+
+    def _get(self, host: Host, port: int, path: str) -> bytes:
+        """The body of a response, past all faults; empty if the request fails."""
+        connection = http.client.HTTPConnection(host.address, port)
+        with socket.socket(socket.AF_UNIX) as connection.sock:
+            try:
+                connection.sock.settimeout(_REQUEST_S)
+                connection.sock.connect(self.network.unix_socket(host, port))
+                connection.request("GET", path, headers={"Authorization": f"Bearer {self._token}"})
+                with connection.getresponse() as response:
+                    return response.read() if response.status == 200 else b""
+            except (OSError, http.client.HTTPException):
+                return b""
+
+
+def _flags(settings: Mapping[str, str]) -> list[str]:
+    return [f"--{name.replace('.', '-').replace('_', '-')}={value}" for name, value in settings.items()]

@@ -1,0 +1,126 @@
+"""Runs scenarios with systems side by side. All start first and then begin together, so no start delays viewers."""
+
+import math
+import sys
+import time
+from collections.abc import Sequence
+from contextlib import ExitStack
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from loadtest.checks.comparison.deployment import Deployment, deploy
+from loadtest.checks.comparison.figures import Result, add_playback
+from loadtest.checks.comparison.processors import busiest_share, read_ticks
+from loadtest.checks.comparison.scenarios import Parameters, Scenario
+from loadtest.checks.comparison.systems import System
+from loadtest.checks.comparison.topology import CACHES, TROUBLED, ZONES, Zone, other_zones, zone_url
+from loadtest.checks.comparison.viewers import Audience, Files, files_of, write_whole
+
+_LEAD_S = 0.5  # for the viewers to learn when the run begins
+_SEGMENT_S = 2  # runs begin with a segment, so that faults always hit the stream at the same point
+
+
+class Run(NamedTuple):
+    """One scenario with one system and one seed."""
+
+    scenario: Scenario
+    system: System
+    seed: int
+
+
+def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
+    """The runs in their order, in groups that fit the cores; a run that does not fit is alone."""
+    rounds: list[list[Run]] = []
+    for run in runs:
+        if not rounds or sum(one.system.cores for one in (*rounds[-1], run)) > cores:
+            rounds.append([])
+        rounds[-1].append(run)
+    return rounds
+
+
+def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list[Result]:
+    """Run all at the same time, with logs in `out`/SCENARIO/SYSTEM/SEED; raises ConfigError if a program fails."""
+    with ExitStack() as stack:
+        started = []
+        for run in runs:
+            folder = out / run.scenario.name / run.system.name / str(run.seed)
+            deployment = stack.enter_context(deploy(run.system, run.scenario.trouble(parameters), folder))
+            started.append(_StartedRun(run, parameters, deployment))
+        for one in started:
+            one.wait_until_ready()
+        begin_s = _SEGMENT_S * math.ceil((time.time() + _LEAD_S) / _SEGMENT_S)
+        for one in started:
+            one.begin(begin_s)
+        samples = []
+        for second in range(parameters.seconds + 1):
+            time.sleep(max(0.0, begin_s + second - time.time()))
+            samples.append(read_ticks())
+            for one in started:
+                one.deployment.check_programs()
+                if second == parameters.trouble_at_s:
+                    one.deployment.cause_trouble()
+        for one in started:
+            one.count_origin()  # before anything waits, since caches go on fetching
+        return [one.result(busiest_share(samples)) for one in started]
+
+
+class _StartedRun:
+    def __init__(self, run: Run, parameters: Parameters, deployment: Deployment) -> None:
+        self.deployment = deployment
+        self._run, self._parameters = run, parameters
+        self._files = {zone: self._start_viewers(zone) for zone in ZONES}
+        self._origin_requests = self._origin_bytes = 0
+
+    def wait_until_ready(self) -> None:
+        self.deployment.wait_until_ready()
+        self.deployment.wait_until(
+            lambda: all(one.ready.exists() for one in self._files.values()), "the viewers"
+        )
+
+    def begin(self, begin_s: float) -> None:
+        self.deployment.network.count_bytes((self.deployment.trouble.origins, CACHES))
+        for one in self._files.values():
+            write_whole(one.start, str(begin_s).encode())
+
+    def count_origin(self) -> None:
+        self._origin_requests = self.deployment.origin_requests()
+        [self._origin_bytes] = self.deployment.network.counted_bytes()
+
+    def result(self, busy_share: float) -> Result:
+        files = self._files
+        self.deployment.wait_until(lambda: all(one.report.exists() for one in files.values()), "the reports")
+        self.deployment.save_statistics()
+        reports = {zone: msgspec.json.decode(one.report.read_bytes()) for zone, one in files.items()}
+        return Result(
+            scenario=self._run.scenario.name,
+            system=self._run.system.name,
+            seeds=(self._run.seed,),
+            everyone=add_playback(list(reports.values())),
+            troubled=add_playback([reports[TROUBLED]]),
+            elsewhere=add_playback([reports[zone] for zone in other_zones(TROUBLED)]),
+            origin_requests=self._origin_requests,
+            origin_bytes=self._origin_bytes,
+            lateness_p99_ms=max(one["lateness_ms"]["p99"] for one in reports.values()),
+            busy_share=busy_share,
+        )
+
+    def _start_viewers(self, zone: Zone) -> Files:
+        before, after = self.deployment.trouble.viewers(zone)
+        audience = Audience(
+            url=zone_url(zone),
+            backups=tuple(map(zone_url, other_zones(zone))),
+            path=self.deployment.path,
+            ca_file=str(self.deployment.certificate),
+            before=before,
+            after=after,
+            change_at_s=self._parameters.trouble_at_s,
+            seconds=self._parameters.seconds,
+            seed=self._run.seed * len(ZONES) + ZONES.index(zone),
+        )
+        files = files_of(self.deployment.out / f"{zone.viewers.name}.json")
+        files.audience.write_bytes(msgspec.json.encode(audience))
+        module = "loadtest.checks.comparison.viewers"
+        self.deployment.start(zone.viewers, "drive", sys.executable, "-m", module, str(files.audience))
+        return files

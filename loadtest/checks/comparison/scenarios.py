@@ -1,0 +1,136 @@
+"""The scenarios: how many viewers each zone has, and what fails."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from loadtest.checks.comparison.topology import (
+    ADDRESSES,
+    BACKUP_ORIGIN,
+    ORIGIN,
+    TROUBLED,
+    ZONE_CAPACITY,
+    Zone,
+)
+from loadtest.load.nodes.network import Hosts
+
+_USUAL = 0.5  # of a zone's bandwidth
+_CROWD_BEFORE, _CROWD = 0.1, 0.8
+_LOW_LATENCY = 0.25  # each of these viewers sends four times as many requests
+_TROUBLE_AT = 0.25  # of the length of a run
+TENTH, NO_WORSE = 0.1, 1.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Parameters:
+    """What a user can change; it applies to all systems."""
+
+    seconds: int = 60  # of each run
+    seed: int = 1  # the first
+    seeds: int = 3  # how many
+    demand: float = 1.3  # in zone-overload, as a share of the zone's bandwidth
+    origin_link: float = 0.4  # in thin-link and thin-uplink, as a share of the sum of all renditions
+
+    @property
+    def trouble_at_s(self) -> int:
+        """When the fault or the crowd begins."""
+        return round(_TROUBLE_AT * self.seconds)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Trouble:
+    """What changes during a run, and stays so until its end. Demands are shares of a zone's bandwidth."""
+
+    demand_before: float = _USUAL  # in each zone
+    demand_troubled: float = _USUAL  # afterwards, in the troubled zone
+    demand_elsewhere: float = _USUAL
+    is_low_latency: bool = False  # the stream, during the whole run
+    is_encoder_frozen: bool = False  # of the primary origin, whose web server still answers
+    killed: Hosts = ()  # they lose power, so they do not even refuse connections
+    cut: tuple[Hosts, Hosts] | None = None
+    origin_link: float | None = None  # to the troubled zone, as a share of the sum of all renditions
+    link_ends: tuple[Hosts, Hosts] = ((ORIGIN,), TROUBLED.caches)  # from which hosts it leads to which
+
+    @property
+    def origins(self) -> Hosts:
+        """The primary origin first. There is a backup only if the primary's encoder freezes."""
+        return (ORIGIN, BACKUP_ORIGIN) if self.is_encoder_frozen else (ORIGIN,)
+
+    def balancers(self, zone: Zone) -> Hosts:
+        """The hosts with a zone's HAProxy. A second one would be idle unless the first fails alone."""
+        return zone.balancer_pair if self.killed == zone.balancer_pair[:1] else (zone.balancer,)
+
+    def viewers(self, zone: Zone) -> tuple[int, int]:
+        """The viewers of a zone before and after."""
+        after = self.demand_troubled if zone == TROUBLED else self.demand_elsewhere
+        return round(self.demand_before * ZONE_CAPACITY), round(after * ZONE_CAPACITY)
+
+
+@dataclass(frozen=True, slots=True)
+class Scenario:
+    """A kind of trouble; `aim` is the most stalled time of `edge`, as a multiple of the baseline's."""
+
+    name: str
+    aim: float
+    trouble: Callable[[Parameters], Trouble]
+    title: str  # in the picture
+
+
+def _flash_crowd(_: Parameters) -> Trouble:
+    return Trouble(demand_before=_CROWD_BEFORE, demand_troubled=_CROWD, demand_elsewhere=_CROWD)
+
+
+def _node_lost(_: Parameters) -> Trouble:
+    return Trouble(killed=TROUBLED.caches[:1])
+
+
+def _balancer_lost(_: Parameters) -> Trouble:
+    return Trouble(killed=TROUBLED.balancer_pair[:1])
+
+
+def _zone_lost(_: Parameters) -> Trouble:
+    return Trouble(killed=TROUBLED.servers)
+
+
+def _low_latency(_: Parameters) -> Trouble:
+    share = _LOW_LATENCY
+    return Trouble(is_low_latency=True, demand_before=share, demand_troubled=share, demand_elsewhere=share)
+
+
+def _zone_overload(parameters: Parameters) -> Trouble:
+    return Trouble(demand_troubled=parameters.demand)
+
+
+def _origin_cut(_: Parameters) -> Trouble:
+    return Trouble(cut=(TROUBLED.caches, (ORIGIN,)))
+
+
+def _frozen_origin(_: Parameters) -> Trouble:
+    return Trouble(is_encoder_frozen=True)
+
+
+def _thin_link(parameters: Parameters) -> Trouble:
+    return Trouble(origin_link=parameters.origin_link)
+
+
+def _thin_uplink(parameters: Parameters) -> Trouble:
+    """No other zone can help, with fills or by serving viewers."""
+    inside = (TROUBLED.balancer, *TROUBLED.caches, TROUBLED.viewers)
+    outside = tuple(host for host in ADDRESSES if host not in inside)
+    return Trouble(origin_link=parameters.origin_link, link_ends=(outside, inside))
+
+
+SCENARIOS = {
+    one.name: one
+    for one in (
+        Scenario("flash-crowd", NO_WORSE, _flash_crowd, "a crowd arrives"),
+        Scenario("node-lost", NO_WORSE, _node_lost, "a cache loses power"),
+        Scenario("zone-overload", TENTH, _zone_overload, "the zone is full"),
+        Scenario("origin-cut", TENTH, _origin_cut, "the origin is cut off"),
+        Scenario("thin-link", TENTH, _thin_link, "thin link to the origin"),
+        Scenario("thin-uplink", TENTH, _thin_uplink, "thin link to everything"),
+        Scenario("low-latency", NO_WORSE, _low_latency, "low latency, no fault"),
+        Scenario("balancer-lost", NO_WORSE, _balancer_lost, "a load balancer loses power"),
+        Scenario("zone-lost", NO_WORSE, _zone_lost, "the zone loses power"),
+        Scenario("frozen-origin", TENTH, _frozen_origin, "the primary encoder freezes"),
+    )
+}

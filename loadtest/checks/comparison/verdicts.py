@@ -1,0 +1,82 @@
+"""Whether `edge` is no worse than the baseline, and meets the aim of a scenario. All seeds are judged together."""
+
+from collections.abc import Sequence
+from enum import StrEnum
+
+from loadtest.checks.comparison.figures import Result, add_seeds
+from loadtest.checks.comparison.scenarios import NO_WORSE, SCENARIOS
+from loadtest.checks.comparison.systems import BASELINE, EDGE, NO_MONSOON
+from loadtest.checks.comparison.topology import VIEWER_RTT_MS
+
+RESOLUTION = 0.001  # of the viewers' time, about 1 s in a run; smaller differences are chance
+# Times to start come in steps of a round trip. One more for most viewers must show; the slowest vary by one.
+_START_P50_MS, _START_P95_MS = VIEWER_RTT_MS / 2, VIEWER_RTT_MS
+_BITRATE_MIN = 0.97  # of the other run's; sessions begin at different points of a segment
+
+
+class Verdict(StrEnum):
+    """The outcome of a scenario."""
+
+    MET = "met"
+    MISSED = "missed"
+    TIE = "not shown, since neither stalls"
+    TOO_SLOW = "not judged, since the machine was too slow"
+
+
+def worse_figures(edge: Result, other: Result) -> list[str]:
+    """The figures of all viewers in which `edge` is worse than another system."""
+    ours, theirs = edge.everyone, other.everyone
+    is_worse = {
+        "stalls": ours.stalled_share > theirs.stalled_share + RESOLUTION,
+        "failed starts": ours.failed_starts > theirs.failed_starts,
+        "time to start": ours.start_p50_ms > theirs.start_p50_ms + _START_P50_MS
+        or ours.start_p95_ms > theirs.start_p95_ms + _START_P95_MS,
+    }
+    return [name for name, worse in is_worse.items() if worse]
+
+
+def judge(aim: float, edge: Result, baseline: Result) -> Verdict:
+    """`edge` must be no worse in any figure; `aim` is its most stalled time, as a multiple of the baseline's."""
+    if edge.is_too_slow or baseline.is_too_slow:
+        return Verdict.TOO_SLOW
+    if worse_figures(edge, baseline):
+        return Verdict.MISSED
+    if aim == NO_WORSE:
+        return Verdict.MET
+    ours, theirs = edge.everyone.stalled_share, baseline.everyone.stalled_share
+    if max(ours, theirs) <= RESOLUTION:
+        return Verdict.TIE
+    return Verdict.MET if ours <= aim * theirs else Verdict.MISSED
+
+
+def judge_monsoon(edge: Result, without: Result) -> Verdict:
+    """Whether monsoon mode makes no figure worse, and costs viewers outside the troubled zone no bitrate."""
+    verdict = judge(NO_WORSE, edge, without)
+    is_harmless = edge.elsewhere.bitrate_kbps >= _BITRATE_MIN * without.elsewhere.bitrate_kbps
+    return Verdict.MISSED if verdict is Verdict.MET and not is_harmless else verdict
+
+
+def judge_all(results: Sequence[Result]) -> dict[str, Verdict]:
+    """For each scenario that has run with both `edge` and the baseline: whether `edge` meets its aim."""
+    return {name: judge(SCENARIOS[name].aim, *pair) for name, pair in pairs(results, BASELINE.name).items()}
+
+
+def judge_all_no_worse(results: Sequence[Result]) -> dict[str, Verdict]:
+    """For the same scenarios: whether `edge` is no worse."""
+    return {name: judge(NO_WORSE, *pair) for name, pair in pairs(results, BASELINE.name).items()}
+
+
+def judge_all_monsoon(results: Sequence[Result]) -> dict[str, Verdict]:
+    """The verdict of each scenario that has run with and without monsoon mode."""
+    return {name: judge_monsoon(*pair) for name, pair in pairs(results, NO_MONSOON.name).items()}
+
+
+def pairs(results: Sequence[Result], other: str) -> dict[str, tuple[Result, Result]]:
+    """By scenario: the results of `edge` and of another system, if both have run with the same seeds."""
+    by_run = {(one.scenario, one.system): one for one in add_seeds(results)}
+    found = {name: (by_run.get((name, EDGE.name)), by_run.get((name, other))) for name in SCENARIOS}
+    return {
+        name: (ours, theirs)
+        for name, (ours, theirs) in found.items()
+        if ours and theirs and ours.seeds == theirs.seeds
+    }

@@ -1,0 +1,109 @@
+"""The viewers of one zone: a process on their host, which `python -m loadtest.checks.comparison.viewers FILE` starts.
+
+The comparison talks to it through files beside FILE, which has the `Audience`.
+"""
+
+import asyncio
+import sys
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from loadtest.load.drive.coordination import Start
+from loadtest.load.drive.run import Setting, drive
+from loadtest.load.player.access import Access
+from loadtest.load.scenario.load import parse
+
+_SESSION_S = 60  # mean length; short, so that sessions begin during every fault
+_CROWD_S = 10
+_WAIT_S = 600.0  # for the start, and for the end of the other zones
+_SCENARIO = """
+for_s = {seconds}
+audience = {{ peak = {peak}, start = {start}, session_s = {session_s} }}
+event = [{{ kind = "crowd", at_s = {at_s}, share = {end}, over_s = {over_s} }}]
+"""
+
+
+class Audience(msgspec.Struct, frozen=True, kw_only=True):
+    """Who watches where; their number changes from `before` to `after` within 10 s from `change_at_s`."""
+
+    url: str
+    backups: tuple[str, ...]
+    path: str
+    ca_file: str
+    before: int
+    after: int
+    change_at_s: float
+    seconds: float
+    seed: int
+
+
+class Files(NamedTuple):
+    """The files of a process, in the order in which they are written."""
+
+    audience: Path
+    ready: Path  # by the process
+    start: Path  # by the comparison: Unix seconds
+    report: Path  # by the process
+
+
+def files_of(audience: Path) -> Files:
+    """The files that belong to the one with the audience."""
+    return Files(audience, *(audience.with_suffix(one) for one in (".ready", ".start", ".report.json")))
+
+
+def write_whole(file: Path, content: bytes) -> None:
+    """Write a file so that another process never reads a part of it."""
+    draft = file.with_name(f"{file.name}.part")
+    draft.write_bytes(content)
+    draft.replace(file)
+
+
+class _CommonStart(NamedTuple):
+    files: Files
+
+    async def begin(self) -> Start:
+        """Called when the worker process is ready, so that its start delays no viewer."""
+        self.files.ready.touch()
+        deadline = time.monotonic() + _WAIT_S
+        while not self.files.start.exists() and time.monotonic() < deadline:  # noqa: ASYNC110  (a file)
+            await asyncio.sleep(0.1)
+        began_s = float(self.files.start.read_text())
+        return Start(began_s - time.time(), began_s)
+
+
+def _setting(audience: Audience) -> Setting:
+    peak = max(audience.before, audience.after)
+    text = _SCENARIO.format(
+        seconds=audience.seconds,
+        peak=peak,
+        start=audience.before / peak,
+        end=audience.after / peak,
+        at_s=audience.change_at_s,
+        over_s=_CROWD_S,
+        session_s=_SESSION_S,
+    )
+    return Setting(
+        scenario=parse(text, "comparison.toml"),
+        urls=(audience.url,),
+        backups=audience.backups,
+        path=audience.path,
+        access=Access(ca_file=audience.ca_file),
+        route=False,
+        viewers=peak,
+        workers=1,
+        seed=audience.seed,
+    )
+
+
+def _main(files: Files) -> None:
+    setting = _setting(msgspec.json.decode(files.audience.read_bytes(), type=Audience))
+    report = asyncio.run(drive(setting, lambda *_: None, _CommonStart(files)))
+    write_whole(files.report, msgspec.json.encode(report))
+    time.sleep(_WAIT_S)  # the comparison takes a program that ends for a failure
+
+
+if __name__ == "__main__":
+    _main(files_of(Path(sys.argv[1])))

@@ -1,0 +1,1 @@
+"""The load test: simulated viewers watch a stream over HTTP, and a report says what they saw."""

@@ -1,0 +1,103 @@
+"""Which bitrate a player chooses."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from edge.demo.player import Throughput
+from loadtest.load.player.stream import Pathway
+
+_SAFETY = 0.8  # share of the throughput that is used
+_SAFETY_LOW_BUFFER = 0.5  # the same while less than one segment is buffered
+_UP_SEGMENTS = 2.0  # that must be buffered before the player chooses a higher bitrate
+_CAPPED_S = 30.0  # after which a bitrate that the node refused is tried again
+
+
+@dataclass(slots=True)
+class Adaptation:
+    """The bitrate of one viewer, who begins with the lowest; `screen` is as for `highest_for_screen`."""
+
+    screen: tuple[int, int]
+    throughput: Throughput = field(default_factory=Throughput)
+    _kbps: float = 0.0
+    _best_kbps: float = 0.0
+    _cap_kbps: float = math.inf
+    _refused_kbps: float = 0.0
+    _refused_until: float = -math.inf
+    _failed_kbps: set[float] = field(default_factory=set)  # at the current pathway
+
+    @property
+    def is_lowered(self) -> bool:
+        """Whether the viewer has had a higher bitrate."""
+        return self._kbps < self._best_kbps
+
+    def variant(self, pathway: Pathway, now: float) -> int:
+        """The index of the variant to fetch."""
+        return self._index_in(self._allowed(pathway, now))
+
+    def update(self, pathway: Pathway, buffered: float, now: float) -> None:
+        """Choose again after a segment; `buffered` counts segments."""
+        rates = self._allowed(pathway, now)
+        self._kbps = rates[choose_bitrate(rates, self._index_in(rates), self.throughput.kbps, buffered)]
+        self._best_kbps = max(self._best_kbps, self._kbps)
+
+    def follow_cap(self, cap_kbps: int | None, pathway: Pathway, now: float) -> bool:
+        """Stay within the cap that the server has announced; return whether that newly rules out a bitrate."""
+        before = len(self._allowed(pathway, now))
+        self._cap_kbps = math.inf if cap_kbps is None else cap_kbps
+        return len(self._allowed(pathway, now)) < before
+
+    def on_capped(self, kbps: float, now: float) -> None:
+        """Avoid this bitrate and higher ones for some time."""
+        self._refused_kbps, self._refused_until = kbps, now + _CAPPED_S
+
+    def switch_after_error(self, pathway: Pathway, now: float) -> bool:
+        """Leave the current bitrate for good: for the next lower one, or else the highest. False if it is the last."""
+        rates = self._allowed(pathway, now)
+        failed = rates[self._index_in(rates)]
+        others = [rate for rate in rates if rate != failed]
+        if others:
+            self._failed_kbps.add(failed)
+            self._kbps = max((rate for rate in others if rate < failed), default=others[-1])
+        return bool(others)
+
+    def forget_errors(self) -> None:
+        """Allow the bitrates that have failed, since the viewer is at another server now."""
+        self._failed_kbps.clear()
+
+    def on_too_slow(self, kbits: float, seconds: float) -> None:
+        """Go to the lowest bitrate, because a segment was given up after some time. Assumes that half had come."""
+        self.throughput.restart(round(1000 * kbits / 8 / 2), seconds)
+        self._kbps = 0.0
+
+    def _allowed(self, pathway: Pathway, now: float) -> list[float]:
+        highest = highest_for_screen(*self.screen, len(pathway.variants))
+        rates = [one.kbps for one in pathway.variants[: highest + 1]]
+        rates = [rate for rate in rates if rate not in self._failed_kbps] or rates[:1]
+        rates = [rate for rate in rates if rate <= self._cap_kbps] or rates[:1]
+        if now < self._refused_until:
+            return [rate for rate in rates if rate < self._refused_kbps] or rates[:1]
+        return rates
+
+    def _index_in(self, rates: list[float]) -> int:
+        return max((index for index, rate in enumerate(rates) if rate <= self._kbps), default=0)
+
+
+def choose_bitrate(bitrates: Sequence[float], current: int, kbps: float | None, buffered: float) -> int:
+    """The index of the next bitrate: one step up at a time, down as far as necessary.
+
+    `bitrates` are those allowed, ascending; `kbps` is the throughput if known, and `buffered` counts segments.
+    """
+    current = min(current, len(bitrates) - 1)
+    if kbps is None:
+        return current
+    usable = kbps * (_SAFETY if buffered >= 1 else _SAFETY_LOW_BUFFER)
+    best = max((index for index, rate in enumerate(bitrates) if rate <= usable), default=0)
+    if best <= current:
+        return best
+    return current + 1 if buffered >= _UP_SEGMENTS else current
+
+
+def highest_for_screen(rank: int, ranks: int, bitrates: int) -> int:
+    """The index of the highest useful bitrate for a screen with this rank among all screen sizes."""
+    return math.ceil((rank + 1) * bitrates / ranks) - 1

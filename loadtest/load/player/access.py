@@ -1,0 +1,100 @@
+"""How viewers get at a stream: its URLs, and their tokens, cookies, headers and trusted certificates."""
+
+import functools
+import re
+import ssl
+import time
+from dataclasses import dataclass
+from urllib.parse import quote
+
+import aiohttp
+from yarl import URL
+
+from edge.config import TOKEN_FIELD
+from edge.http.marks import path_to_sign
+from edge.http_client import create_viewer_client
+from edge.public.signing.container import claim_for_prefix
+from edge.public.signing.keys import Key, read_signing_key
+from edge.public.signing.token import create_token
+from loadtest.load.player.requester import CmcdMode, with_query
+
+_VALID_S = 2 * 86_400  # longer than any run
+_SECRETS = re.compile(r"[?#].*|(?<=://)[^/@]*@|(?<==)[^/]{16,}", re.DOTALL)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Access:
+    """What all viewers have in common. In URLs, headers and cookies, each gets their own {token} and {city}."""
+
+    tokens: tuple[str, ...] = ()  # used in turn
+    key_file: str = ""  # JWKS, with which each viewer signs the URL
+    headers: tuple[tuple[str, str], ...] = ()
+    cookies: tuple[tuple[str, str], ...] = ()
+    ca_file: str = ""  # trusted beside the system's authorities
+    keep_query: bool = False  # whether all requests get the query of the stream's URL
+    cmcd: CmcdMode = "query"
+
+
+@dataclass(frozen=True, slots=True)
+class Ticket:
+    """The access of the viewer at one place of the audience."""
+
+    access: Access
+    place: int
+    city: str = ""
+
+    def url(self, template: str) -> str:
+        """A URL of the stream as this viewer has it."""
+        url = self._fill(template.replace("{city}", quote(self.city, safe="")))
+        if not self.access.key_file:
+            return url
+        parsed = URL(url, encoded=True)
+        path = path_to_sign(parsed.raw_path, parsed.raw_query_string)
+        claims = {
+            "exp": int(time.time()) + _VALID_S,
+            "sub": f"loadtest-{self.place}",
+            "cdniv": 1,
+            "cdniuc": claim_for_prefix(f"{parsed.origin()}{path[: path.rfind('/') + 1]}"),
+        }
+        return with_query(url, f"{TOKEN_FIELD}={create_token(claims, signing_key(self.access.key_file))}")
+
+    def create_client(self, urls: tuple[str, ...]) -> aiohttp.ClientSession:
+        """A client with connections and cookies of its own; the given cookies are for the hosts of `urls`."""
+        access = self.access
+        headers = [(name, self._fill(value)) for name, value in access.headers]
+        if access.cmcd == "off" and not any(name.lower() == "user-agent" for name, _ in headers):
+            headers.append(
+                ("User-Agent", f"edge-loadtest ({self.place})")
+            )  # else all would count as one viewer
+        session = create_viewer_client(
+            connector=aiohttp.TCPConnector(ssl=tls_context(access.ca_file) if access.ca_file else True),
+            headers=headers,
+            requote_redirect_url=False,
+        )
+        for url in urls if access.cookies else ():
+            cookies = [(name, self._fill(value)) for name, value in access.cookies]
+            session.cookie_jar.update_cookies(cookies, URL(self.url(url), encoded=True).origin())
+        return session
+
+    def _fill(self, text: str) -> str:
+        tokens = self.access.tokens or ("",)
+        return text.replace("{city}", self.city).replace("{token}", tokens[self.place % len(tokens)])
+
+
+@functools.cache
+def tls_context(ca_file: str) -> ssl.SSLContext:
+    """Trusts the system's authorities and those in a file; raises OSError if that has none."""
+    context = ssl.create_default_context()
+    context.load_verify_locations(ca_file)
+    return context
+
+
+@functools.cache
+def signing_key(key_file: str) -> Key:
+    """The first private key in a file; raises ConfigError if it has none."""
+    return read_signing_key(key_file, None, "--key-file")
+
+
+def without_secrets(url: str) -> str:
+    """A URL for messages and reports: without its query, its user and a token in its path."""
+    return _SECRETS.sub("", url)

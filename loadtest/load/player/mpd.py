@@ -1,0 +1,267 @@
+"""Reads MPDs (ISO/IEC 23009-1): periods, representations, and how each names its segments."""
+
+import functools
+import math
+import re
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime
+from operator import attrgetter
+from typing import NamedTuple
+from urllib.parse import urljoin
+from xml.etree.ElementTree import Element, ParseError, fromstring
+
+from loadtest.load.player.stream import DEFAULT_PATHWAY, InvalidStreamError, Resource
+
+_NUMBER = r"(\d+(?:\.\d+)?)"
+_DURATION = re.compile(
+    rf"P(?:0+Y)?(?:0+M)?(?:{_NUMBER}D)?(?:T(?:{_NUMBER}H)?(?:{_NUMBER}M)?(?:{_NUMBER}S)?)?"
+)
+_IDENTIFIER = re.compile(r"\$(RepresentationID|Bandwidth|Number|Time|)(?:%0(\d{1,2})d)?\$")
+_SEGMENT_S = 2.0  # if the MPD does not say
+_CACHED = 64  # MPDs
+
+
+class Run(NamedTuple):
+    """Segments of one duration that follow each other; times are in the units of the representation."""
+
+    time: int
+    duration: int
+    length: float  # number of segments; infinite if only the clock ends them
+    before: int  # segments of the period
+
+
+class Listed(NamedTuple):
+    """A segment; its URL is relative to the base URL of the MPD."""
+
+    resource: Resource
+    begin_s: float  # in its period
+    seconds: float
+    is_listed: bool  # False: it follows from the template and the clock
+
+
+class Representation(NamedTuple):
+    """One bitrate or language in one period; URLs are relative to the base URL of the MPD."""
+
+    id: str
+    bandwidth: int
+    base: str
+    init: Resource | None
+    timescale: int = 1
+    offset: int = 0  # time at the beginning of the period
+    runs: tuple[Run, ...] = ()
+    template: str = ""
+    first_number: int = 1
+    resources: tuple[Resource, ...] = ()  # of all segments, if there is no template
+    index_range: str = ""  # of the segment index in the file, which has the runs and resources
+    early_s: float = 0.0  # by which a segment may be requested before it is complete
+
+    def find(self, at_s: float) -> Listed | None:
+        """The first segment that begins at or after a time of the period."""
+        time = at_s * self.timescale + self.offset
+        after = bisect_left(self.runs, time, key=attrgetter("time"))
+        for run in self.runs[max(0, after - 1) : after + 1]:
+            step = max(0, math.ceil((time - run.time) / run.duration - 1e-6))
+            if step < run.length:
+                begin, index = run.time + step * run.duration, run.before + step
+                if not self.template and index >= len(self.resources):
+                    return None
+                resource = self._fill_template(begin, index) if self.template else self.resources[index]
+                begin_s, seconds = (begin - self.offset) / self.timescale, run.duration / self.timescale
+                return Listed(resource, begin_s, seconds, run.length < math.inf)
+        return None
+
+    @property
+    def end_s(self) -> float:
+        """The end of the last segment in the period; infinite if only the clock says."""
+        last = self.runs[-1] if self.runs else Run(self.offset, 1, 0, 0)
+        return (last.time + last.length * last.duration - self.offset) / self.timescale
+
+    def _fill_template(self, time: int, index: int) -> Resource:
+        values = {"RepresentationID": self.id, "Bandwidth": self.bandwidth, "Time": time}
+        return Resource(_join(self.base, _fill(self.template, Number=self.first_number + index, **values)))
+
+
+class Period(NamedTuple):
+    """A part of the presentation."""
+
+    begin_s: float
+    end_s: float
+    videos: tuple[Representation, ...]  # lowest bitrate first; the audio, if there is no video
+    audios: tuple[Representation, ...]  # one of each adaptation set
+
+
+class Mpd(NamedTuple):
+    """An MPD; URLs are relative to its own."""
+
+    periods: tuple[Period, ...]
+    bases: dict[str, str]  # by pathway
+    is_live: bool
+    began: float  # Unix seconds of time 0 of a live stream
+    update_s: float  # infinite if it does not change
+    window_s: float  # for which segments stay available
+    delay_s: float  # suggested distance from the live edge; 0: none
+    segment_s: float
+    location: str  # of updates
+    steering_uri: str
+    first_pathway: str
+
+
+@functools.lru_cache(maxsize=_CACHED)
+def parse_mpd(body: bytes) -> Mpd:
+    """An MPD, parsed once for all viewers who received the same; raises InvalidStreamError."""
+    if b"<!DOCTYPE" in body:
+        raise InvalidStreamError("the MPD has a document type")
+    try:
+        root = fromstring(body)  # noqa: S314  (without a document type there are no entities)
+        for element in root.iter():
+            element.tag = element.tag.rpartition("}")[2]
+        return _read(root)
+    except (ParseError, ValueError, KeyError, OverflowError) as error:
+        raise InvalidStreamError(f"the MPD is invalid: {error!r}") from None
+
+
+def _read(root: Element) -> Mpd:
+    periods = tuple(one for one in _periods(root) if one.videos)
+    if not periods:
+        raise InvalidStreamError("the MPD has no video or audio")
+    is_live, began = root.get("type") == "dynamic", 0.0
+    if is_live:
+        date = datetime.fromisoformat(root.attrib["availabilityStartTime"])
+        began = date.replace(tzinfo=date.tzinfo or UTC).timestamp()
+    bases: dict[str, str] = {}
+    for one in root.findall("BaseURL"):
+        bases.setdefault(one.get("serviceLocation", DEFAULT_PATHWAY), (one.text or "").strip())
+    steering, video = root.find("ContentSteering"), periods[-1].videos[0]
+    named = "" if steering is None else steering.get("defaultServiceLocation", "").partition(" ")[0]
+    segment_s = max((run.duration / video.timescale for run in video.runs[-10:]), default=_SEGMENT_S)
+    return Mpd(
+        periods=periods,
+        bases=bases or {DEFAULT_PATHWAY: ""},
+        is_live=is_live,
+        began=began,
+        update_s=_seconds(root, "minimumUpdatePeriod", math.inf),
+        window_s=_seconds(root, "timeShiftBufferDepth", math.inf),
+        delay_s=_seconds(root, "suggestedPresentationDelay", 0.0),
+        segment_s=segment_s,
+        location=root.findtext("Location", "").strip(),
+        steering_uri=root.findtext("ContentSteering", "").strip(),
+        first_pathway=named if named in bases else next(iter(bases), DEFAULT_PATHWAY),
+    )
+
+
+def _periods(root: Element) -> Iterator[Period]:
+    elements, end_s = root.findall("Period"), 0.0
+    for index, period in enumerate(elements):
+        begin_s = _seconds(period, "start", end_s)
+        if index + 1 < len(elements):
+            end_s = _seconds(elements[index + 1], "start", math.inf)
+        else:
+            end_s = _seconds(root, "mediaPresentationDuration", math.inf)
+        end_s = min(end_s, begin_s + _seconds(period, "duration", math.inf))
+        videos, audios = (list(_adaptation_sets(period, kind)) for kind in ("video", "audio"))
+        sounds = tuple(one[0] for one in audios)
+        if videos or audios:
+            yield Period(begin_s, end_s, (videos or audios)[0], sounds if videos else ())
+
+
+def _adaptation_sets(period: Element, kind: str) -> Iterator[tuple[Representation, ...]]:
+    """The representations of each set of a kind, lowest bitrate first; sets for fast forward are left out."""
+    for group in period.findall("AdaptationSet"):
+        elements = group.findall("Representation")
+        types = [one.get(name, "") for one in (group, *elements) for name in ("contentType", "mimeType")]
+        is_trick = any("trickmode" in one.get("schemeIdUri", "") for one in group)
+        if elements and not is_trick and any(one.startswith(kind) for one in types):
+            every = (_representation((period, group, one)) for one in elements)
+            yield tuple(sorted(every, key=attrgetter("bandwidth")))
+
+
+def _representation(levels: Sequence[Element]) -> Representation:
+    """A representation, with what it inherits from its period and adaptation set."""
+    base = functools.reduce(_join, (one.findtext("BaseURL", "").strip() for one in levels), "")
+    sources = [
+        one
+        for level in levels
+        for one in level
+        if one.tag in ("SegmentTemplate", "SegmentList", "SegmentBase")
+    ]
+    given = {name: value for one in sources for name, value in one.attrib.items()}
+    children = {child.tag: child for one in sources for child in one}
+    name, bandwidth = levels[-1].get("id", ""), _whole(levels[-1].get("bandwidth", 0))
+    init = None
+    if template := given.get("initialization"):
+        init = Resource(_join(base, _fill(template, RepresentationID=name, Bandwidth=bandwidth)))
+    elif (element := children.get("Initialization")) is not None:
+        init = Resource(_join(base, element.get("sourceURL", "")), element.get("range", ""))
+    timescale, offset = _whole(given.get("timescale", 1)), _whole(given.get("presentationTimeOffset", 0))
+    resources = tuple(
+        Resource(_join(base, one.get("media", "")), one.get("mediaRange", ""))
+        for source in sources
+        for one in source.findall("SegmentURL")
+    )
+    runs: tuple[Run, ...] = ()
+    if "SegmentTimeline" in children:
+        runs = tuple(_runs(children["SegmentTimeline"].findall("S")))
+    elif "duration" in given:
+        runs = (Run(offset, _whole(given["duration"]), len(resources) or math.inf, 0),)
+    elif "indexRange" not in given:
+        raise InvalidStreamError(f"representation {name!r} has no SegmentTemplate, SegmentList or indexRange")
+    if timescale <= 0 or any(one.duration <= 0 for one in runs):
+        raise InvalidStreamError(f"representation {name!r} has segments without a duration")
+    early_s = float(given.get("availabilityTimeOffset", 0))
+    return Representation(
+        *(name, bandwidth, base, init, timescale, offset, runs),
+        template=given.get("media", ""),
+        first_number=_whole(given.get("startNumber", 1)),
+        resources=resources,
+        index_range="" if runs else given.get("indexRange", ""),
+        early_s=early_s if math.isfinite(early_s) else 0.0,
+    )
+
+
+def _runs(elements: Sequence[Element]) -> Iterator[Run]:
+    """A timeline. A negative number of repetitions lasts until the next element."""
+    time = index = 0
+    for position, one in enumerate(elements):
+        time, duration, length = (
+            _whole(one.get("t", time)),
+            _whole(one.attrib["d"]),
+            _whole(one.get("r", 0), least=-1) + 1,
+        )
+        if length <= 0 and position + 1 == len(elements):
+            yield Run(time, duration, math.inf, index)
+            return
+        if length <= 0:
+            length = math.ceil((_whole(elements[position + 1].attrib["t"]) - time) / max(1, duration))
+        yield Run(time, duration, length, index)
+        time, index = time + length * duration, index + length
+
+
+def _whole(text: str | int, least: int = 0) -> int:
+    if not least <= (number := int(text)) < 1 << 64:
+        raise ValueError(f"{str(text)[:30]} is out of range")
+    return number
+
+
+def _fill(template: str, **values: object) -> str:
+    def replace(match: re.Match[str]) -> str:
+        return str(values.get(match[1], "")).zfill(int(match[2] or 0)) if match[1] else "$"
+
+    return _IDENTIFIER.sub(replace, template)
+
+
+def _join(base: str, uri: str) -> str:
+    """Like `urljoin`, which would drop the `..` at the beginning of a relative base."""
+    if "://" in base or base.startswith("/") or "://" in uri or uri.startswith("/"):
+        return urljoin(base, uri)
+    return base.partition("?")[0][: base.partition("?")[0].rfind("/") + 1] + uri if uri else base
+
+
+def _seconds(element: Element, name: str, default: float) -> float:
+    if (text := element.get(name)) is None:
+        return default
+    if not (match := _DURATION.fullmatch(text.strip())):
+        raise ValueError(f"{name}={text!r} is not a duration")
+    return sum(
+        float(one or 0) * unit for one, unit in zip(match.groups(), (86_400, 3600, 60, 1), strict=True)
+    )

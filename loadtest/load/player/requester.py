@@ -1,0 +1,244 @@
+"""Sends the requests of one viewer, on connections of their own, and counts latencies and failures."""
+
+import asyncio
+import errno
+import time
+from collections import deque
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Literal, NamedTuple
+
+import aiohttp
+from yarl import URL
+
+from edge.demo.cmcd import PlayerState, cmcd_headers, cmcd_query
+from edge.demo.player import CMSD, PlaybackError, read_cap_kbps
+from loadtest.load.player.cache_status import cache_result
+from loadtest.load.player.counters import KINDS, Counters
+from loadtest.load.player.load_policy import FRAGMENT, LoadPolicy, is_temporary
+from loadtest.load.player.stream import Resource
+
+CmcdMode = Literal["headers", "query", "off"]
+EXHAUSTED = "no sockets left"  # at this machine
+REFUSALS = "status 429", "status 503"
+_BODY_MAX_BYTES = 32 * 1024 * 1024  # of what is kept; media are only counted
+_EXHAUSTED_ERRORS = errno.EMFILE, errno.ENFILE, errno.EADDRNOTAVAIL, errno.ENOBUFS
+_NOT_FOUND = 404
+_EXCERPT_BYTES = 120
+_NO_TIMEOUT = (
+    aiohttp.ClientTimeout()
+)  # aiohttp has none for the first byte, so `LoadPolicy` is applied around it
+
+
+class RequestError(PlaybackError):
+    """A request has failed, and is counted. The text is its kind and the problem."""
+
+    def __init__(self, request: "Request", problem: str, detail: str = "") -> None:
+        super().__init__(f"{request.kind} {problem}")
+        self.request, self.problem, self.detail = request, problem, detail
+
+
+class CappedError(PlaybackError):
+    """The playlist of a higher bitrate is missing, which is no failure: the node may have withdrawn it."""
+
+    def __init__(self, kbps: float) -> None:
+        super().__init__("capped")
+        self.kbps = kbps
+
+
+class Request(NamedTuple):
+    """One request."""
+
+    resource: Resource
+    kind: str  # one of `KINDS`, or init or index, which count as segments
+    object_type: str = "m"  # of CMCD
+    kbps: float = 0.0  # of the rendition
+    due: float | None = None  # when it should have been sent, monotonic seconds; None: now
+    expected: tuple[int, ...] = ()  # statuses that are no failures; a redirect among them is not followed
+    is_held: bool = False  # by the server, until there is news; such a wait is no latency
+    policy: LoadPolicy = FRAGMENT
+
+
+class Response(NamedTuple):
+    """A response; `seconds` is the time since the request was sent."""
+
+    url: str  # after redirects
+    status: int
+    headers: Mapping[str, str]
+    body: bytes  # empty for media
+    size: int
+    seconds: float
+
+
+class RateLimit:
+    """Lets the viewers of a process send at most `rate` requests a second."""
+
+    def __init__(self, rate: int, counters: Counters) -> None:
+        self._counters = counters
+        self._planned: deque[float] = deque(maxlen=rate)  # times of the last requests
+
+    async def wait(self) -> bool:
+        """Wait until a request may be sent; whether it was held back."""
+        now, planned = time.monotonic(), self._planned
+        at = max(now, planned[0] + 1.0) if len(planned) == planned.maxlen else now
+        planned.append(at)
+        if at > now:
+            self._counters.counts["held_back"] += 1
+            await sleep_until(at)
+        return at > now
+
+
+@dataclass(slots=True)
+class Requester:
+    """The HTTP client of one viewer; `state_of` gives what they report with a request."""
+
+    session: aiohttp.ClientSession
+    counters: Counters
+    limit: RateLimit
+    state_of: Callable[[Request], PlayerState]
+    cmcd: CmcdMode = "query"
+    query: str = ""  # fields that every request gets, unless it has them
+    lowest_kbps: float = field(default=float("inf"), init=False)  # playlists above it may be capped
+    cap_kbps: int | None = field(default=None, init=False)  # as the server has announced last
+    has_failed: bool = field(default=False, init=False)  # whether any request for the stream has
+    was_refused: bool = field(default=False, init=False)  # whether one of them has got one of `REFUSALS`
+
+    async def send(self, request: Request) -> Response:
+        """The response; raises CappedError, or RequestError after counting a failure."""
+        counters = self.counters
+        was_held = await self.limit.wait()
+        sent = time.monotonic()
+        due = sent if was_held or request.due is None else request.due
+        counters.counts["requests"] += 1
+        try:
+            response = await self._fetch(request, sent)
+        except asyncio.CancelledError:
+            counters.counts["abandoned"] += 1
+            raise
+        except RequestError as error:
+            if error.problem == "timeout":
+                self._count_latency(request, due)
+            if request.kind != "steering":
+                self.has_failed = True
+                self.was_refused |= error.problem in REFUSALS
+            counters.on_failure(str(error), due)
+            raise
+        self._count_latency(request, due)
+        return response
+
+    async def send_with_retries(self, request: Request) -> Response:
+        """Like `send`, for a request without an alternative. Its policy says how often it is repeated."""
+        retries = 0
+        while True:
+            try:
+                return await self.send(request)
+            except RequestError as error:
+                delay_s = request.policy.retry_delay_s(error.problem, retries)
+                if delay_s is None or not is_temporary(error.problem):
+                    raise
+            await asyncio.sleep(delay_s)
+            request, retries = request._replace(due=None), retries + 1
+
+    def count_failure(self, error: Exception) -> None:
+        """Count that a response could not be used, unless `send` has counted it."""
+        if not isinstance(error, RequestError):
+            self.has_failed = True
+            self.counters.on_failure(str(error), time.monotonic())
+
+    def _count_latency(self, request: Request, due: float) -> None:
+        if not request.is_held:
+            kind = request.kind if request.kind in KINDS else "segment"
+            self.counters.on_response(kind, time.monotonic() - due)
+
+    async def _fetch(self, request: Request, sent: float) -> Response:
+        url, headers = self._url_and_headers(request)
+        follow = not any(300 <= status < 400 for status in request.expected)
+        policy, began = request.policy, asyncio.get_running_loop().time()
+        try:
+            async with (
+                asyncio.timeout_at(began + min(policy.first_byte_s, policy.load_s)) as timeout,
+                self.session.get(
+                    url, headers=headers, allow_redirects=follow, timeout=_NO_TIMEOUT
+                ) as response,
+            ):
+                if not timeout.expired():
+                    timeout.reschedule(began + policy.load_s)
+                self.counters.on_served(response.url.host_port_subcomponent or "")
+                self.counters.counts["redirects"] += len(response.history) + ("Location" in response.headers)
+                await self._check(request, response)
+                body, size = await self._read(request, response)
+        except TimeoutError:
+            raise RequestError(request, "timeout") from None
+        except aiohttp.ClientConnectorCertificateError as error:
+            raise RequestError(request, "certificate", str(error.certificate_error)) from None
+        except aiohttp.ClientConnectorError as error:
+            problem = EXHAUSTED if error.errno in _EXHAUSTED_ERRORS else "unreachable"
+            raise RequestError(request, problem, f"{error.host}:{error.port}: {error.strerror}") from None
+        except aiohttp.TooManyRedirects:
+            raise RequestError(request, "too many redirects") from None
+        except (aiohttp.ClientError, OSError, ValueError) as error:
+            raise RequestError(request, "connection", type(error).__name__) from None
+        if request.kind == "playlist" or CMSD in response.headers:
+            self.cap_kbps = read_cap_kbps(response.headers)
+        final_url = without_cmcd(str(response.url)) if response.history else request.resource.url
+        return Response(final_url, response.status, response.headers, body, size, time.monotonic() - sent)
+
+    def _url_and_headers(self, request: Request) -> tuple[URL, dict[str, str]]:
+        url, byte_range = request.resource
+        headers = {"Range": f"bytes={byte_range}", "Accept-Encoding": "identity"} if byte_range else {}
+        if self.query:
+            present = [one.partition("=")[0] for one in url.partition("?")[2].split("&")]
+            missing = (one for one in self.query.split("&") if one.partition("=")[0] not in present)
+            url = with_query(url, "&".join(missing))
+        if self.cmcd == "query":
+            url = with_query(url, cmcd_query(self.state_of(request)))
+        elif self.cmcd == "headers":
+            headers |= cmcd_headers(self.state_of(request))
+        return URL(url, encoded=True), headers
+
+    async def _check(self, request: Request, response: aiohttp.ClientResponse) -> None:
+        """Raise an error unless a player could use the response."""
+        status = response.status
+        if status in request.expected:
+            return
+        if status == _NOT_FOUND and request.kind == "playlist" and request.kbps > self.lowest_kbps:
+            raise CappedError(request.kbps)
+        if status == 200 and request.resource.byte_range:
+            raise RequestError(request, "range ignored")
+        if status not in (200, 206):
+            is_text = response.content_type == "text/plain"
+            excerpt = await response.content.read(_EXCERPT_BYTES) if is_text else b""
+            raise RequestError(request, f"status {status}", excerpt.decode(errors="replace").strip())
+        if request.kind == "segment" and response.content_type == "text/html":
+            raise RequestError(request, "is a web page")
+        if request.kind not in ("route", "steering") and (result := cache_result(response.headers)):
+            self.counters.counts[f"cache_{result}"] += 1
+
+    async def _read(self, request: Request, response: aiohttp.ClientResponse) -> tuple[bytes, int]:
+        pieces, size = [], 0
+        async for piece in response.content.iter_any():
+            size += len(piece)
+            self.counters.counts["bytes"] += len(piece)
+            if request.kind not in ("segment", "init"):
+                if size > _BODY_MAX_BYTES:
+                    raise RequestError(request, "too large")
+                pieces.append(piece)
+        if not size and response.status not in request.expected:
+            raise RequestError(request, "empty")
+        return b"".join(pieces), size
+
+
+def with_query(url: str, query: str) -> str:
+    """A URL with more fields in its query."""
+    return f"{url}{'&' if '?' in url else '?'}{query}" if query else url
+
+
+def without_cmcd(url: str) -> str:
+    """A URL without the field CMCD. The others keep their spelling, which a signature may cover."""
+    path, _, query = url.partition("?")
+    return with_query(path, "&".join(one for one in query.split("&") if not one.startswith("CMCD=")))
+
+
+async def sleep_until(at: float) -> None:
+    """Sleep until a time, monotonic seconds."""
+    await asyncio.sleep(max(0.0, at - time.monotonic()))

@@ -1,0 +1,383 @@
+"""One session of a viewer: finds a node, fetches segments at a bitrate that fits, and meets errors as hls.js does."""
+
+import asyncio
+import itertools
+import random
+import time
+from collections import deque
+from collections.abc import Iterator
+from dataclasses import dataclass
+from urllib.parse import quote, urlsplit
+
+from edge.demo.cmcd import PlayerState
+from edge.demo.player import PlaybackError, resolve_url
+from edge.playlists.parse import HLS, Format, format_of
+from loadtest.load.player.abr import Adaptation
+from loadtest.load.player.access import Ticket
+from loadtest.load.player.counters import Counters
+from loadtest.load.player.dash import DashStream
+from loadtest.load.player.hls import open_hls
+from loadtest.load.player.last_mile import LastMile
+from loadtest.load.player.load_policy import MANIFEST
+from loadtest.load.player.playback import Playback
+from loadtest.load.player.recovery import Action, Recovery, Step
+from loadtest.load.player.requester import (
+    CappedError,
+    RateLimit,
+    Request,
+    Requester,
+    RequestError,
+    Response,
+    sleep_until,
+    without_cmcd,
+)
+from loadtest.load.player.steering import Steering
+from loadtest.load.player.stream import (
+    InvalidStreamError,
+    Pathway,
+    Rendition,
+    Resource,
+    Segment,
+    Stream,
+    Track,
+)
+
+START_MAX_S = 10.0  # a start has failed if there is no picture by then
+_BUFFER_MAX_S = 30.0
+_PART_MIN_S = 0.05
+_NEEDS_KEPT = 32  # initialization sections and keys
+_FOUND, _NOT_FOUND = 302, 404
+
+
+@dataclass(frozen=True, slots=True)
+class ViewerProfile:
+    """What stays the same in all sessions at one place of the audience."""
+
+    urls: tuple[str, ...]  # of the stream, in order of preference
+    ticket: Ticket
+    route: bool = False  # whether to request /v1/route first
+    screen: tuple[int, int] = (0, 1)  # rank of the screen size, and number of ranks
+    language: int = 0
+    last_mile: LastMile | None = None  # None: as fast as this machine
+
+
+@dataclass(frozen=True, slots=True)
+class _Source:
+    """The stream at one URL, and what the viewer has learned there."""
+
+    stream: Stream
+    steering: Steering
+    recovery: Recovery
+    switched: asyncio.Event  # to another pathway
+
+    @property
+    def pathway(self) -> Pathway:
+        return self.steering.pathway(self.stream.presentation)
+
+
+class Viewer:
+    """One session; it was `due` to begin at a time, monotonic seconds. Use it once, with `watch` or `try_out`."""
+
+    def __init__(
+        self, profile: ViewerProfile, counters: Counters, limit: RateLimit, rng: random.Random, due: float
+    ) -> None:
+        self._profile, self._counters, self._due = profile, counters, due
+        session = profile.ticket.create_client(profile.urls)
+        self._requester = Requester(session, counters, limit, self._state_of, profile.ticket.access.cmcd)
+        self._session_id = f"{rng.getrandbits(64):016x}"
+        self._adaptation = Adaptation(profile.screen)
+        self._needs: deque[Resource] = deque(maxlen=_NEEDS_KEPT)
+        self._segments = self._stalls_reported = 0
+        self._was_refused = self._is_trial = False
+        self.stream: Stream | None = None
+        self.tracks: list[Track] = []
+        self.playback: Playback | None = None
+
+    def states(self, now: float) -> Iterator[str]:
+        """The names of the series in which the viewer counts now."""
+        if self.playback is None or self.playback.began is None:
+            yield "starting"
+            if now - self._due > START_MAX_S:
+                yield "not_started"
+            return
+        yield "viewers"
+        if self.playback.is_stalled(now):
+            yield "stalled"
+        if self._adaptation.is_lowered:
+            yield "lowered"
+
+    async def watch(self, until: float) -> None:
+        """Watch until a time, monotonic seconds. After the last fatal error, the rest of that time is a stall."""
+        self._counters.counts["sessions"] += 1
+        try:
+            async with self._requester.session, asyncio.timeout(until - time.monotonic()):
+                await self._watch(until)
+            await sleep_until(until)
+        except TimeoutError:
+            pass  # the session is over
+        finally:
+            self._count_playback(time.monotonic())
+
+    async def try_out(self) -> None:
+        """Watch at the first URL until this is cancelled; the first failure raises a group of PlaybackError."""
+        self._is_trial = True
+        async with self._requester.session:
+            await self._play(self._profile.urls[0], None)
+
+    async def _watch(self, until: float) -> None:
+        """After a fatal error, go on at the next URL, until all have failed without a segment in between."""
+        urls, due, failed = self._profile.urls, self._due, 0
+        for url in itertools.cycle(urls):
+            before = self._segments
+            try:
+                await self._play(url, due)
+            except* PlaybackError:
+                pass  # it is counted
+            failed, due = 1 if self._segments > before else failed + 1, time.monotonic()
+            if due >= until:  # a failure at the very end has swallowed the timeout
+                return
+            if failed == len(urls):
+                self._counters.counts["gave_up"] += 1
+                return
+            self._counters.counts["rerouted"] += 1
+
+    def _count_playback(self, now: float) -> None:
+        playback, counts = self.playback, self._counters.counts
+        began = playback.began if playback else None
+        waited_s = (began or now) - self._due
+        counts["waited_s"] += waited_s
+        counts["refused_sessions"] += self._was_refused if self._segments else self._requester.was_refused
+        counts["failed_starts"] += waited_s > START_MAX_S or (began is None and self._requester.has_failed)
+        if playback and began is not None:
+            counts["stalled_s"] += playback.stalled_s(now)
+            counts["stalls"] += playback.stalls
+            counts["watched_s"] += now - began
+            counts["skipped"] += sum(track.skipped for track in self.tracks)
+
+    async def _play(self, template: str, due: float | None) -> None:
+        """Play from a URL until an error is fatal."""
+        try:
+            stream = self.stream = await self._open(self._profile.ticket.url(template), due)
+        except PlaybackError as error:
+            self._requester.count_failure(error)
+            raise
+        steering, adaptation = Steering(stream.presentation, stream.protocol), self._adaptation
+        recovery = Recovery(
+            lambda: adaptation.switch_after_error(source.pathway, time.monotonic()),
+            steering.switch_after_error,
+        )
+        source: _Source = _Source(stream, steering, recovery, asyncio.Event())
+        self._requester.lowest_kbps = source.pathway.variants[0].kbps
+        if not self.tracks:
+            has_audio = source.pathway.audio(0, self._profile.language)
+            self.tracks = [Track("v"), Track("a")] if has_audio else [Track("av")]
+            self.playback = Playback(tuple(track.kind for track in self.tracks))
+        async with asyncio.TaskGroup() as group:
+            if steering.server_url:
+                group.create_task(
+                    steering.follow(self._requester, adaptation.throughput, source.switched.set)
+                )
+            while True:
+                await self._play_pathway(source)
+
+    async def _play_pathway(self, source: _Source) -> None:
+        """Play until the pathway changes. Requests that still wait at the old one are given up."""
+        source.switched.clear()
+        self._adaptation.forget_errors()
+        async with asyncio.TaskGroup() as group:
+            tasks = []
+            for track in self.tracks:
+                source.stream.forget(track)
+                track.waits_since = None
+                tasks += [group.create_task(one(source, track)) for one in (self._follow, self._refresh)]
+            await source.switched.wait()
+            for task in tasks:
+                task.cancel()
+
+    async def _open(self, url: str, due: float | None) -> Stream:
+        requester, profile = self._requester, self._profile
+        requester.query = url.partition("?")[2] if profile.ticket.access.keep_query else ""
+        if profile.route:
+            url, due = await self._route(url, due), None
+        response = await self._send_first(Request(Resource(url), "playlist", due=due))
+        form = format_of(response.body)
+        if form in HLS:
+            return open_hls(requester, response)
+        if form is Format.MPD:
+            return DashStream(requester, response, profile.language)
+        kind = response.headers.get("Content-Type", "no Content-Type")
+        raise InvalidStreamError(f"the response is neither an HLS playlist nor an MPD ({kind})")
+
+    async def _route(self, url: str, due: float | None) -> str:
+        """The URL of the stream at the node to which `/v1/route` redirects."""
+        parts, city = urlsplit(url), self._profile.ticket.city
+        target = f"{parts.path}?{parts.query}" if parts.query else parts.path
+        route = f"{parts.scheme}://{parts.netloc}/v1/route?path={quote(target, safe='/')}"
+        route += f"&zone={quote(city, safe='')}" if city else ""
+        response = await self._send_first(Request(Resource(route), "route", due=due, expected=(_FOUND,)))
+        if response.status != _FOUND or "Location" not in response.headers:
+            raise PlaybackError("route without a redirect")
+        return without_cmcd(resolve_url(url, response.headers["Location"]))
+
+    async def _send_first(self, request: Request) -> Response:
+        send = self._requester.send if self._is_trial else self._requester.send_with_retries
+        return await send(request._replace(policy=MANIFEST))
+
+    async def _follow(self, source: _Source, track: Track) -> None:
+        """Fetch the segments of a track one after another."""
+        assert self.playback
+        other = next((one for one in self.tracks if one is not track), None)
+        while True:
+            await asyncio.sleep(max(0.0, self.playback.ahead_s(track.kind, time.monotonic()) - _BUFFER_MAX_S))
+            try:
+                segment = await source.stream.next_segment(track, lambda: self._choose(source, track), other)
+            except PlaybackError as error:
+                track.waits_since = None
+                source.stream.forget(track)
+                await self._on_playlist_error(source, track, error)
+                continue
+            track.waits_since = track.waits_since or time.monotonic()
+            try:
+                has_come = await self._fetch_in_time(track, segment)
+            except RequestError as error:
+                await self._on_segment_error(source, track, segment, error)
+                continue
+            track.waits_since = None
+            if has_come:
+                self._on_segment(track, segment, time.monotonic())
+                self._adapt(source, track, segment)
+
+    async def _refresh(self, source: _Source, track: Track) -> None:
+        """Go on reloading the playlist while a segment takes long. Its errors reveal a lost server sooner."""
+        while True:
+            await asyncio.sleep(track.target_s)
+            while track.waits_since and time.monotonic() - track.waits_since >= track.target_s:
+                try:
+                    await source.stream.refresh(track)
+                    break
+                except PlaybackError as error:
+                    await self._on_playlist_error(source, track, error)
+
+    async def _on_playlist_error(self, source: _Source, track: Track, error: PlaybackError) -> None:
+        if isinstance(error, CappedError):
+            self._counters.counts["capped"] += 1
+            self._adaptation.on_capped(error.kbps, time.monotonic())
+            source.stream.forget(track)
+            return
+        self._requester.count_failure(error)
+        if source.switched.is_set():  # the other track has failed first; this error is not the new pathway's
+            return
+        problem = error.problem if isinstance(error, RequestError) else ""
+        has_bitrates = track.kind != "a" and source.stream.protocol == "HLS"  # an MPD has all bitrates
+        step = source.recovery.on_playlist_error(problem, source.stream.updates, has_bitrates=has_bitrates)
+        await self._take_step(source, track, step, error)
+
+    async def _on_segment_error(
+        self, source: _Source, track: Track, segment: Segment, error: RequestError
+    ) -> None:
+        if source.switched.is_set():
+            return
+        kbps = self._choose(source, self.tracks[0]).kbps
+        step = source.recovery.on_segment_error(error.problem, segment, kbps, has_bitrates=track.kind != "a")
+        await self._take_step(source, track, step, error)
+        if step.action is Action.SKIP:
+            track.position, track.skipped = segment.next_position, track.skipped + 1
+
+    async def _take_step(self, source: _Source, track: Track, step: Step, error: PlaybackError) -> None:
+        if step.action is Action.FATAL or self._is_trial:
+            raise error
+        if step.action is Action.OTHER_BITRATE:
+            source.stream.forget(track)
+        elif step.action is Action.OTHER_PATHWAY:
+            self._counters.counts["rerouted"] += 1
+            source.switched.set()
+        await asyncio.sleep(step.delay_s)
+
+    def _adapt(self, source: _Source, track: Track, segment: Segment) -> None:
+        """Choose the bitrate again, after a segment."""
+        assert self.playback
+        if track.kind == "a":
+            return
+        source.recovery.on_segment(segment.kbps)
+        # Low latency leaves no room for a buffer of several segments, so its parts count in their place.
+        unit_s = max(segment.seconds, _PART_MIN_S) if segment.is_part else track.target_s
+        pathway, now = source.pathway, time.monotonic()
+        if self._adaptation.follow_cap(self._requester.cap_kbps, pathway, now):
+            self._counters.counts["capped"] += 1
+        self._adaptation.update(pathway, self.playback.ahead_s(track.kind, now) / unit_s, now)
+
+    def _choose(self, source: _Source, track: Track) -> Rendition:
+        pathway = source.pathway
+        index = self._adaptation.variant(pathway, time.monotonic())
+        if track.kind == "a" and (audio := pathway.audio(index, self._profile.language)):
+            return audio
+        return pathway.variants[index]
+
+    async def _fetch_in_time(self, track: Track, segment: Segment) -> bool:
+        """Whether a segment was fetched. A higher bitrate is given up for the lowest before the buffer runs out."""
+        assert self.playback
+        limit_s = None
+        if segment.kbps > self._requester.lowest_kbps and not segment.is_part:
+            limit_s = max(track.target_s, self.playback.buffer_s(time.monotonic()) - track.target_s)
+        try:
+            async with asyncio.timeout(limit_s):
+                return await self._fetch(track, segment)
+        except TimeoutError:
+            assert limit_s
+            self._adaptation.on_too_slow(segment.kbps * track.target_s, limit_s)
+            return False
+
+    async def _fetch(self, track: Track, segment: Segment) -> bool:
+        if segment.resource is None:
+            return True
+        for resource in segment.needs:
+            if resource not in self._needs:
+                await self._requester.send(Request(resource, "init", "i", segment.kbps))
+                self._needs.append(resource)
+        expected = (_NOT_FOUND,) if segment.may_be_late else ()
+        request = Request(segment.resource, "segment", track.kind, segment.kbps, expected=expected)
+        response = await self._requester.send(request)
+        if response.status == _NOT_FOUND:
+            await asyncio.sleep(segment.seconds / 4)
+            return False
+        seconds, counts = response.seconds, self._counters.counts
+        if self._profile.last_mile:
+            delay_s = self._profile.last_mile.delay_s(response.size, seconds, time.monotonic())
+            await asyncio.sleep(delay_s)
+            seconds += delay_s
+        counts["parts" if segment.is_part else "segments"] += 1
+        counts["media_bytes"] += response.size
+        if track.kind != "a":
+            self._adaptation.throughput.add(response.size, seconds)
+            self._counters.rungs[str(round(segment.kbps))] += 1
+            counts["media_s"] += segment.seconds
+        return True
+
+    def _on_segment(self, track: Track, segment: Segment, now: float) -> None:
+        assert self.playback
+        had_begun = self.playback.began is not None
+        track.position = segment.next_position
+        self.playback.add(track.kind, segment.seconds, now)
+        if not self._segments:
+            self._was_refused = self._requester.was_refused
+        self._segments += 1
+        if not had_begun and self.playback.began is not None:
+            self._counters.startup.record(now - self._due)
+
+    def _state_of(self, request: Request) -> PlayerState:
+        playback, now = self.playback, time.monotonic()
+        starved, startup, buffer_s = False, True, None
+        if playback is not None:
+            startup = playback.began is None or playback.is_stalled(now)
+            if request.kind in ("segment", "init"):
+                starved = playback.stalls > self._stalls_reported
+                self._stalls_reported = playback.stalls
+                buffer_s = playback.buffer_s(now) if request.kind == "segment" else None
+        kbps = request.kbps or None if request.kind != "playlist" else None
+        state = PlayerState(self._session_id, request.object_type, starved, startup, kbps, buffer_s)
+        is_dash, is_live = (
+            (self.stream.protocol == "DASH", self.stream.is_live) if self.stream else (False, True)
+        )
+        return state._replace(
+            throughput_kbps=self._adaptation.throughput.kbps, is_dash=is_dash, is_live=is_live
+        )

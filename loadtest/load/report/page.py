@@ -1,0 +1,133 @@
+"""report.html, the page of one run, and the plots that it has in common with the comparison of two runs."""
+
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from matplotlib.figure import Figure
+
+from loadtest.load.report import outcome, sections
+from loadtest.load.report.bars import draw_fidelity, draw_levels, draw_node_loads
+from loadtest.load.report.event_spread import draw_event_spread
+from loadtest.load.report.experience import LATENCY_COLUMNS, findings, latencies, totals, warnings
+from loadtest.load.report.files import holds
+from loadtest.load.report.html import Markup, document, join_lines, table, tag
+from loadtest.load.report.reported_run import ReportedRun
+from loadtest.load.report.series import DRIVE, SIM
+from loadtest.load.report.series_plots import Plot, draw
+from loadtest.load.report.svg import to_svg
+
+PAGE_FILE = "report.html"
+_RESULTS = {"met": ("✓ ", "holds"), "missed": ("✗ ", "missed"), "reported only": ("", "soft")}  # sign, class
+
+
+class _OtherPlot(NamedTuple):
+    """A plot that does not show series; if there is none, the page has the text `missing`, if there is one."""
+
+    key: str
+    title: str
+    explanation: str
+    draw: Callable[[Sequence[ReportedRun]], Figure | None]
+    missing: str = ""
+
+
+_SIM_PLOTS: tuple[Plot | _OtherPlot, ...] = (
+    *SIM[:2],
+    _OtherPlot(
+        "peaks",
+        "Load of each node",
+        "All bars should stay below the line; a steep left end shows that some nodes had much more than others.",
+        draw_node_loads,
+    ),
+    *SIM[2:],
+    _OtherPlot(
+        "modes",
+        "Degradation levels and faults",
+        "A zone should leave level 0 only during a fault or above its capacity, and be back at 0 afterwards.",
+        draw_levels,
+    ),
+    _OtherPlot(
+        "spreading",
+        "Spread of an event",
+        "Share of the reachable nodes that have an event, by the time since its creation. Single events scatter about "
+        "the mean that theory predicts, and should be as steep.",
+        draw_event_spread,
+        "No packet simulation was part of this run. Run it without --short, or with --windows, to see some.",
+    ),
+    _OtherPlot(
+        "fidelity",
+        "Method of simulation",
+        "Simulations of single datagrams measure how old the loads are that nodes know; elsewhere the age is that of "
+        "the benchmark.",
+        draw_fidelity,
+    ),
+)
+
+
+def create_page(report: dict[str, Any]) -> str:
+    """The page of one run; equal reports give equal pages."""
+    run = ReportedRun(report)
+    if run.kind == "drive":
+        title, summary = (
+            f"Load test: {outcome.target(report) or report['scenario']}",
+            [*_drive_summary(report)],
+        )
+    else:
+        title = str(report.get("title") or report.get("scenario", "A run"))
+        summary = [sections.heading(run), sections.verdicts(run), sections.key_figures(run)]
+    body = [*summary, tag("h2", "Plots"), sections.resolution(run), plots([run]), *sections.details(run)]
+    return document(title, [one for one in body if one])
+
+
+def _drive_summary(report: dict[str, Any]) -> Iterator[Markup]:
+    """The verdict, what was tested, what viewers saw, and the tables."""
+    yield tag("h1", outcome.verdict(report), class_=f"verdict {'holds' if holds(report) else 'missed'}")
+    yield tag("p", outcome.target(report), class_="target")
+    yield tag("p", outcome.extent(report), class_="soft")
+    yield from (tag("p", one, class_="sum missed") for one in warnings(report))
+    if cards := [
+        tag("div", tag("dt", one.name), tag("dd", one.value), tag("dd", one.detail, class_="soft"))
+        for one in findings(report)
+    ]:
+        yield tag("h2", "What viewers saw")
+        yield tag("dl", *cards, class_="findings")
+    checks = [
+        (*one[:3], tag("span", _RESULTS[one.result][0], one.result, class_=_RESULTS[one.result][1]))
+        for one in outcome.checks(report)
+    ]
+    yield tag("h2", "Expectations")
+    yield table(("", "found", "expected", ""), checks, (1, 2))
+    yield tag("h2", "Requests")
+    yield table(LATENCY_COLUMNS, latencies(report), range(1, len(LATENCY_COLUMNS)))
+    yield table(("totals", ""), totals(report), (1,))
+
+
+def write(report: dict[str, Any], folder: Path) -> Path:
+    """Write `report.html` into a folder; the path of the file."""
+    path = folder / PAGE_FILE
+    path.write_text(create_page(report), "utf-8")
+    return path
+
+
+def plots(runs: Sequence[ReportedRun]) -> Markup:
+    """All plots of one run, or of two runs of the same kind."""
+    return tag("div", join_lines(_plots(runs)), class_=f"plots {runs[0].kind}")
+
+
+def _plots(runs: Sequence[ReportedRun]) -> Iterator[Markup]:
+    for plot in DRIVE if runs[0].kind == "drive" else _SIM_PLOTS:
+        if isinstance(plot, Plot):
+            figure = draw(plot, runs)
+            has_series = any(
+                run.has(line.name) for run in runs for panel in plot.panels for line in panel.lines
+            )
+            missing = plot.all_zero if has_series else ""
+        else:
+            figure, missing = plot.draw(runs), plot.missing
+        heading = tag("h3", plot.title)
+        if figure:
+            svg = Markup(to_svg(figure, plot.key, f"{plot.title}. {plot.explanation}".replace('"', "")))
+            caption = tag("figcaption", plot.explanation)
+            yield join_lines([tag("figure", heading, caption, svg, id=f"plot-{plot.key}")])
+        elif missing:
+            yield tag("figure", heading, tag("figcaption", missing))

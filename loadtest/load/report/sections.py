@@ -1,0 +1,178 @@
+"""The parts of a page in text and tables: verdicts, key figures, and what a run depends on."""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from loadtest.load.report import sim_results
+from loadtest.load.report.figures import figure, figures, meaning
+from loadtest.load.report.html import Markup, join_lines, table, tag
+from loadtest.load.report.reported_run import ReportedRun
+from loadtest.load.report.time_axis import format_time
+from loadtest.load.report.wording import number
+
+_OPERATORS = {"<=": "≤", ">=": "≥", "==": "="}
+_LEVEL_CHANGES_MAX = 100
+_SETTINGS = {
+    "scenario": "scenario",
+    "seed": "seed",
+    "nodes": "nodes",
+    "capacity": "capacity, viewers",
+    "node_capacity": "capacity of a node, viewers",
+    "measured_capacity": "capacity of a node by measured costs, viewers",
+    "peak": "peak, viewers",
+    "workers": "processes of the load generator",
+    "speed": "speed, times that of the scenario",
+    "made": "date",
+}
+_DELAYS = {
+    "view_age_s": "age of known loads, p95, s",
+    "death_s": "until no node considers a dead one alive, s",
+    "cut_s": "until all nodes report a partition, s",
+    "heal_s": "until no node reports it any more, s",
+}
+
+
+def heading(run: ReportedRun) -> Markup:
+    """The title, and what was simulated."""
+    report = run.report
+    parts = [f"{report.get('scenario', '')}, simulated"]
+    if "peak" in report:
+        parts.append(f"peak of {report['peak']:,.0f} viewers on {report['nodes']:,} nodes")
+    parts += [f"seed {report['seed']}"] if "seed" in report else []
+    parts += [str(report["made"])] if "made" in report else []
+    title = str(report.get("title") or report.get("scenario", "A run"))
+    notes = [tag("p", one) for one in report.get("notes", ())]
+    return join_lines([tag("h1", title), tag("p", "; ".join(parts), class_="soft"), *notes])
+
+
+def verdicts(run: ReportedRun) -> Markup:
+    """Whether each expectation of a simulation is met."""
+    every = run.report["verdicts"]
+    missed = sum(not (one["holds"] or one.get("told")) for one in every)
+    if not every:
+        summary = tag("p", "The scenario has no expectations.", class_="sum")
+    elif missed:
+        summary = tag("p", f"✗ {missed} of {len(every)} expectations missed", class_="sum missed")
+    elif reported := sum(not one["holds"] for one in every):
+        text = f"✓ {len(every) - reported} expectations hold; {reported} more are only reported"
+        summary = tag("p", text, class_="sum holds")
+    else:
+        summary = tag("p", f"✓ all {len(every)} expectations hold", class_="sum holds")
+    rows = [
+        (
+            _verdict(one),
+            tag("code", one["figure"]),
+            sim_results.marked(run.report, one["figure"], figure(one.get("found"))),
+            expected(one),
+            meaning(run, one["figure"]),
+        )
+        for one in every
+    ]
+    parts = [tag("h2", "Verdicts"), summary]
+    if rows:
+        parts.append(table(("", "figure", "found", "expected", "meaning"), rows, (2, 3)))
+    return join_lines([*parts, *sim_results.round_robin(run.report)])
+
+
+def _verdict(one: Mapping[str, Any]) -> Markup:
+    if one["holds"]:
+        return tag("span", "✓ holds", class_="holds")
+    if one.get("told"):
+        return tag("span", "reported only", class_="soft")
+    return tag("span", "✗ missed", class_="missed")
+
+
+def expected(verdict: Mapping[str, Any]) -> str:
+    """What a scenario expects: an operator and a value."""
+    return f"{_OPERATORS.get(verdict['op'], verdict['op'])} {figure(verdict['value'])}"
+
+
+def key_figures(run: ReportedRun) -> Markup:
+    """All figures of a simulation that have no expectation."""
+    known = [one["figure"] for one in run.report["verdicts"]]
+    parts = [tag("h2", "Key figures")]
+    others = [
+        (tag("code", name), sim_results.marked(run.report, name, figure(value)), meaning(run, name))
+        for name, value in figures(run).items()
+        if name not in known
+    ]
+    if others:
+        parts.append(table(("figure", "value", "meaning"), others, (1,)))
+    return join_lines([*parts, *sim_results.methods(run.report)])
+
+
+def resolution(run: ReportedRun) -> Markup:
+    """What one point of a series stands for."""
+    if len(run.times) < 2:
+        return Markup()
+    if run.kind == "drive":
+        text = f"Players fetch a segment at a time, so each point of a rate or response time covers {run.window_s} s."
+        return tag("p", text, class_="soft")
+    stride = round(run.times[1] - run.times[0])
+    if stride <= 1:
+        return tag("p", "Each point is one second of the match.", class_="soft")
+    values = "the mean of viewers, load by zone, requests and egress, and the worst value of all others"
+    return tag("p", f"Each point stands for {stride} s: {values}.", class_="soft")
+
+
+def details(run: ReportedRun) -> Iterator[Markup]:
+    """Further results, then what the run depends on."""
+    report = run.report
+    if report.get("published"):
+        yield tag("h2", "Published figures")
+        columns = ("at", "figure", "published", "scenario", "difference", "source")
+        yield table(columns, [_published(one) for one in report["published"]], (2, 3, 4))
+    if changes := report.get("modes"):
+        yield tag("h2", "Changes of degradation levels")
+        shown = [
+            (format_time(one["at_s"]), one["zone"], f"{one['before']} → {one['after']}", one["reason"])
+            for one in changes[:_LEVEL_CHANGES_MAX]
+        ]
+        yield table(("at", "zone", "level", "reason"), shown)
+        if more := max(0, len(changes) - _LEVEL_CHANGES_MAX) + report.get("modes_dropped", 0):
+            yield tag("p", f"There were {more:,} more changes.", class_="soft")
+    local = {url.partition("//")[2]: name for name, url in report.get("target", {}).get("nodes", {}).items()}
+    for key, title, names in (
+        ("nodes", "Responses by host", ("host", "responses")),
+        ("rungs", "Segments by bitrate", ("bitrate, kb/s", "segments")),
+    ):
+        if isinstance(report.get(key), Mapping):
+            yield tag("h2", title)
+            yield table(
+                names, [(local.get(name, name), figure(value)) for name, value in report[key].items()], (1,)
+            )
+    if skipped := report.get("left_out"):
+        yield tag("h2", "Skipped faults")
+        yield tag(
+            "ul", *(tag("li", f"{one['kind']} at {one['at_s']:.0f} s: {one['why']}") for one in skipped)
+        )
+    if sources := report.get("sources"):
+        yield tag("h2", "Sources")
+        yield table(("what", "where"), [(one["what"], one["where"]) for one in sources])
+    if assumptions := report.get("assumptions"):
+        yield tag("h2", "Assumptions")
+        yield table(("field", "why"), [(tag("code", one["field"]), one["why"]) for one in assumptions])
+    yield tag("h2", "Settings")
+    yield table(("setting", "value"), list(_settings(report)))
+
+
+def _published(one: Mapping[str, Any]) -> tuple[str, ...]:
+    difference = f"{one['found'] / one['value'] - 1:+.1%}"
+    values = figure(one["value"]), figure(one["found"]), difference
+    return (format_time(one["at_s"]), one["figure"], *values, one["source"])
+
+
+def _settings(report: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    for name, label in _SETTINGS.items():
+        if name in report and not isinstance(report[name], Mapping):
+            value = report[name]
+            yield label, str(value) if name == "seed" else number(value) if name == "speed" else figure(value)
+    if "short" in report:
+        yield "simulated", "seconds around events and faults" if report["short"] else "every second"
+    for name, label in _DELAYS.items():
+        if name in report.get("known", {}):
+            yield label, figure(report["known"][name])
+    if audience := report.get("audience"):
+        rungs = [f"{one['name']} {one['kbps']:,.0f} kb/s {one['share']:.0%}" for one in audience["rungs"]]
+        yield "bitrates", ", ".join(rungs)
+        yield "viewers by zone", ", ".join(f"{name} {share:.0%}" for name, share in audience["zones"].items())
