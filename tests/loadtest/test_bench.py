@@ -10,15 +10,20 @@ from edge.model import ConfigError
 from loadtest.checks.bench import command
 from loadtest.checks.bench.gossip_feed import GossipFeed
 from loadtest.checks.bench.metrics import COST_MAX_MS, NODES, SIZE_MAX_KB, scrape_busy_node
-from loadtest.checks.bench.readme import with_figures
+from loadtest.checks.bench.page import benchmarks_page
 from loadtest.checks.bench.records import compression_ratio, record_size
 from loadtest.checks.bench.rows import Row, format_row
 from loadtest.checks.bench.servers import run_server
 from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
+from loadtest.checks.bench.sizing import SIZING_IDS, with_sizing
 from loadtest.checks.bench.summary import summary_ids
 from loadtest.checks.bench.viewers.players import Players
 from loadtest.simulations.match.measured import measured
 from wait import until
+
+ROOT = Path(__file__).parents[2]
+ENTRIES = json.loads((ROOT / "docs/benchmarks.json").read_text("utf-8"))
+VALUES = {one["id"]: one["value"] for one in ENTRIES}
 
 
 def test_row_meets_its_target():
@@ -38,8 +43,17 @@ def test_measuring_some_rows_keeps_the_others(tmp_path, monkeypatch):
         ("gossip.a", True, "make bench ROWS=gossip.a"),
         ("serve.b", False, "make bench ROWS=serve.b"),
     ]
-    table = (tmp_path / "BENCHMARKS.md").read_text()
-    assert "| `serve.b` | another | 3 ms | ≤ 2 ms | **missed** |" in table
+    top = (tmp_path / "BENCHMARKS.md").read_text().partition("## Summary")[0]
+    assert "## Missed targets: 1 of 2" in top
+    assert "| `serve.b` | another | 3 ms | ≤ 2 ms | **missed** |" in top
+    assert "gossip.a" not in top
+
+
+def test_row_that_is_no_longer_measured_is_removed(tmp_path, monkeypatch):
+    for id_ in ("gossip.a.old", "gossip.a.new"):
+        monkeypatch.setattr(command, "ROWS", {"gossip.a": lambda id_=id_: [Row(id_, "x", 1.0, "")]})
+        CliRunner().invoke(command.bench_command, ["--out", str(tmp_path)])
+    assert [one["id"] for one in json.loads((tmp_path / "benchmarks.json").read_text())] == ["gossip.a.new"]
 
 
 def test_summary_measures_only_its_rows_and_opens_the_page(tmp_path, monkeypatch):
@@ -51,15 +65,12 @@ def test_summary_measures_only_its_rows_and_opens_the_page(tmp_path, monkeypatch
     assert result.exit_code == 0, result.output
     summary, _, rest = (tmp_path / "BENCHMARKS.md").read_text().partition("## All figures")
     assert "| 100 µs; plain nginx 100, Varnish 100 |" in summary
-    assert "| about 510 |" in summary  # 12.8 cores; a viewer needs 2.5 of the 100 hits that a core serves
     assert "not measured" not in summary
     assert "serve.viewers.most" not in rest
 
 
 def test_simulation_uses_the_stored_figures():
-    entries = json.loads((Path(__file__).parents[2] / "docs/benchmarks.json").read_text("utf-8"))
-    stored = {one["id"]: one["value"] for one in entries}
-    assert measured() == {id_: stored[id_] for id_ in measured()}
+    assert measured() == {id_: VALUES[id_] for id_ in measured()}
 
 
 def test_unknown_row_is_an_error():
@@ -106,13 +117,33 @@ async def test_scrape_of_a_busy_node_in_a_large_cluster_is_small():
     assert sum(one.value for one in families["edge_schedule_zone_capacity_streams"]) > 1e6
 
 
-def test_readme_shows_the_stored_figures():
-    root = Path(__file__).parents[2]
-    readme = (root / "README.md").read_text("utf-8")
-    entries = {one["id"]: one for one in json.loads((root / "docs/benchmarks.json").read_text("utf-8"))}
-    assert with_figures(readme, entries) == readme
-    entries["serve.nginx.rate"] |= {"value": 1234.4, "date": "2030-01-02"}
-    assert "| the same with nginx | 1,234 per second | 2030-01-02 |\n\n" in with_figures(readme, entries)
+@pytest.mark.parametrize("name", ["README.md", "docs/sizing.md"])
+def test_capacity_in_the_manual_is_that_of_the_stored_figures(name):
+    page = (ROOT / name).read_text("utf-8")
+    assert with_sizing(page, VALUES) == page
+    assert with_sizing(page, VALUES | {"serve.tls.http2.core": 0.1}) != page
+
+
+def test_benchmarks_page_is_that_of_the_stored_figures():
+    assert (ROOT / "docs/BENCHMARKS.md").read_text("utf-8") == benchmarks_page(ENTRIES)
+    assert {one["command"].partition("=")[2] for one in ENTRIES} <= command.ROWS.keys()
+
+
+def test_sizing_adds_the_time_for_requests_and_for_bytes():
+    values = dict.fromkeys(SIZING_IDS, 400.0) | {
+        "serve.nginx.rate": 25_000,  # 20 Gb/s, so 100 µs for 2 Mb
+        "serve.tls.http2.core": 4.0,  # 500 µs for 2 Mb
+        "serve.viewers.live.cmcd.time": 100.0,
+        "serve.viewers.paid.live.time": 300.0,
+        "serve.viewers.parts.time": 1200.0,  # with its bytes
+    }
+    page = "".join(
+        f"<!-- make bench: {name} -->\nold\n<!-- end -->\n" for name in ("viewers", "limits", "example")
+    )
+    page = with_sizing(page, values)
+    assert "| 2 Mb/s | 64,000 | 21,000 | 42 Gb/s | 16,000 | 8,000 |" in page  # of 12.8 cores
+    assert "about 21,000 live viewers at 2 Mb/s with TLS,\nand 64,000 without" in page
+    assert "| watched renditions for each worker process | 2,000 |" in page
 
 
 async def test_paced_players_count_media_and_refusals():

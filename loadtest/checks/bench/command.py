@@ -1,12 +1,14 @@
 """`python -m loadtest bench`: measured figures beside their targets; docs/BENCHMARKS.md keeps the last run."""
 
 import json
+import os
 import platform
+import re
 from collections.abc import Callable, Iterator
-from dataclasses import asdict, fields
+from dataclasses import asdict
 from datetime import UTC, datetime
+from operator import itemgetter
 from pathlib import Path
-from typing import Any
 
 import click
 
@@ -30,9 +32,10 @@ from loadtest.checks.bench import (
     sockets,
     trust,
 )
-from loadtest.checks.bench.readme import with_figures
-from loadtest.checks.bench.rows import Row, format_number, format_row
-from loadtest.checks.bench.summary import SUMMARY, summary_ids, summary_table
+from loadtest.checks.bench.page import benchmarks_page
+from loadtest.checks.bench.rows import Row, format_row
+from loadtest.checks.bench.sizing import SIZING_IDS, with_sizing
+from loadtest.checks.bench.summary import SUMMARY, summary_ids
 from loadtest.checks.bench.viewers import count, kinds, most, overload, paid
 from loadtest.simulations.match.measured import MEASURED_FILE, measured
 
@@ -52,12 +55,10 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
     "gossip.delivery": gossip.delivery,
     "gossip.partition.12": gossip.partition_12,
     "gossip.partition.300": gossip.partition_300,
-    "gossip.region-cut": regions.region_cut,
     "gossip.regions": regions.regions,
     "gossip.sockets": sockets.compare_with_simulator,
     "gossip.cost": gossip_cost.cost,
     "gossip.flood": trust.flood,
-    "gossip.liar": trust.liars,
     "gossip.signed": signatures.signed_records,
     "purge.embedded": purges.embedded,
     "purge.nginx": purges.nginx,
@@ -89,7 +90,6 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
     "serve.viewers.parts": kinds.parts,
     "serve.viewers.ranges": kinds.ranges,
     "serve.viewers.sessions": kinds.sessions,
-    "sim.speed": gossip.simulator_speed,
 }
 
 
@@ -99,10 +99,11 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
 def bench_command(rows: tuple[str, ...], out: Path) -> None:
     """Print measured figures beside their targets.
 
-    ROWS are ids or the beginnings of ids, or `summary` for the figures at the top of BENCHMARKS.md; default: all.
+    ROWS are ids or the beginnings of ids; `summary` is the summary of BENCHMARKS.md, and `sizing` is what sizing.md
+    needs. Default: all.
     """
-    if SUMMARY in rows:
-        rows = (*(one for one in rows if one != SUMMARY), *map(_measurement_of, summary_ids()))
+    sets = {SUMMARY: summary_ids(), "sizing": SIZING_IDS}
+    rows = tuple(name for one in rows for name in (map(_measurement_of, sets[one]) if one in sets else [one]))
     for prefix in rows:
         if not any(name.startswith(prefix) for name in ROWS):
             raise ConfigError("ROWS", f"no row begins with {prefix}", f"rows are {', '.join(ROWS)}")
@@ -112,7 +113,7 @@ def bench_command(rows: tuple[str, ...], out: Path) -> None:
             for row in measure():
                 print(format_row(row), flush=True)
                 results.append(row)
-            _save(results, out)  # after each, because some take minutes
+            _save(name, results, out)  # after each, because some take minutes
 
 
 def _measurement_of(id_: str) -> str:
@@ -120,55 +121,25 @@ def _measurement_of(id_: str) -> str:
     return next(name for name in ROWS if id_.startswith(name))
 
 
-def _save(rows: list[Row], out: Path) -> None:
-    """Merge the rows into `benchmarks.json`, and write `BENCHMARKS.md` and all copies of its figures."""
+def _save(name: str, rows: list[Row], out: Path) -> None:
+    """Replace the rows of one measurement in `benchmarks.json`, and write the pages that show them."""
     out.mkdir(exist_ok=True)
-    store = out / "benchmarks.json"
-    entries = {entry["id"]: entry for entry in json.loads(store.read_text())} if store.exists() else {}
-    for row in rows:
-        entries[row.id] = asdict(row) | {
-            "value": round(row.value, 3),
-            "holds": row.holds,
-            "seed": 1,
-            "date": datetime.now(UTC).date().isoformat(),
-            "command": f"make bench ROWS={_measurement_of(row.id)}",
-        }
-    in_order = [entries[name] for name in sorted(entries)]
-    store.write_text(json.dumps(in_order, indent=2, ensure_ascii=False) + "\n")
-    (out / "BENCHMARKS.md").write_text(_table(in_order))
+    store, command = out / "benchmarks.json", f"make bench ROWS={name}"
+    entries = json.loads(store.read_text("utf-8")) if store.exists() else []
+    entries = [one for one in entries if one["command"] != command]
+    run = {"seed": 1, "date": datetime.now(UTC).date().isoformat(), "command": command, "machine": _machine()}
+    entries += [asdict(row) | {"value": round(row.value, 3), "holds": row.holds} | run for row in rows]
+    entries.sort(key=itemgetter("id"))
+    store.write_text(json.dumps(entries, indent=2, ensure_ascii=False) + "\n", "utf-8")
+    (out / "BENCHMARKS.md").write_text(benchmarks_page(entries), "utf-8")
     if out.resolve() == _ROOT / "docs":
-        readme = _ROOT / "README.md"
-        readme.write_text(with_figures(readme.read_text("utf-8"), entries), "utf-8")
-        MEASURED_FILE.write_text(
-            json.dumps({id_: entries[id_]["value"] for id_ in measured()}, indent=2) + "\n"
-        )
+        values = {one["id"]: one["value"] for one in entries}
+        for page in (_ROOT / "README.md", out / "sizing.md"):
+            page.write_text(with_sizing(page.read_text("utf-8"), values), "utf-8")
+        MEASURED_FILE.write_text(json.dumps({id_: values[id_] for id_ in measured()}, indent=2) + "\n")
 
 
-def _table(entries: list[dict[str, Any]]) -> str:
-    machine = f"{platform.machine()}, Python {platform.python_version()}, {platform.system()}"
-    lines = [
-        "# Benchmarks",
-        "",
-        *summary_table({entry["id"]: entry for entry in entries}),
-        "",
-        f"`make bench ROWS={SUMMARY}` measures these again in less than 15 minutes on two idle cores. It needs nginx",
-        "and `apt-get install varnish wrk nghttp2-client`. Nodes and players share the machine and use loopback,",
-        "unless nodes are simulated. Rates and processor times of two runs on one virtual machine can differ by half.",
-        "",
-        "[comparison.md](comparison.md) compares `edge` with nginx caches behind HAProxy during faults.",
-        "",
-        "## All figures",
-        "",
-        f"`make bench` measures these figures and writes this page and benchmarks.json; last run on {machine}.",
-        "",
-        "| id | figure | value | target | | command | date |",
-        "| --- | --- | ---: | ---: | --- | --- | --- |",
-    ]
-    for entry in entries:
-        row = Row(*(entry[one.name] for one in fields(Row)))
-        target = "" if row.target is None else f"{row.operator} {row.target:,g} {row.unit}"
-        verdict = {True: "holds", False: "**missed**", None: ""}[entry["holds"]]
-        value, command = f"{format_number(row.value)} {row.unit}", f"`{entry['command']}`"
-        cells = (f"`{row.id}`", row.figure, value, target, verdict, command, entry["date"])
-        lines.append(f"| {' | '.join(cells)} |")
-    return "\n".join(lines) + "\n"
+def _machine() -> str:
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text("utf-8"))
+    processor = model[1] if model else platform.machine()
+    return f"{len(os.sched_getaffinity(0))} cores of {processor}, Python {platform.python_version()}"

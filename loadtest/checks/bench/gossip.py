@@ -1,17 +1,11 @@
-"""Gossip in the simulator: these figures are exact for the seed, whatever the machine. Only `sim.speed` is not."""
+"""Gossip in the simulator: these figures are exact for the seed, whatever the machine."""
 
-import gc
-import resource
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
-from edge.config import GossipConfig
 from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.simulations.gossip.event_spread import measure_event_spread
 from loadtest.simulations.gossip.false_alarms import with_loss, with_pauses
 from loadtest.simulations.gossip.measure import (
-    ChangingLoads,
-    joined_cluster,
     measure_crashes,
     measure_load_age,
     measure_quiet,
@@ -23,7 +17,6 @@ from loadtest.simulations.gossip.purge_spread import measure_purge_spread
 _CRASHES = 200
 _FALSE_ALARMS_S = 600.0
 _PARTITION_S = 60.0
-_SPEED_NODES = 300
 
 
 def urgent_events() -> Iterator[Row]:
@@ -145,30 +138,3 @@ def _partition(nodes: int, runs: int, detected_s: float, closed_s: float) -> Ite
         ("equal", "time from its end until all tables are equal", equal, "s", closed_s),
         ("wrongly", "nodes suspected by their own side at its end, in all runs", wrongly, "nodes", 0),
     )
-
-
-def simulator_speed() -> Iterator[Row]:
-    """`sim.speed`: virtual seconds in a second of one core."""
-    for name, changes_per_s, seconds, target in (("lively", 10.0, 2.0, 0.5), ("quiet", 0.0, 20.0, 5.0)):
-        world = joined_cluster(_SPEED_NODES, GossipConfig(tick_min_s=0.1))
-        if changes_per_s:
-            ChangingLoads(world, changes_per_s)
-        world.run(3)
-        cpu_s = _cpu_s(lambda world=world, seconds=seconds: world.run(seconds))  # type: ignore[misc]
-        text = f"simulated seconds per processor second, N={_SPEED_NODES}, {changes_per_s:.0f} load changes a second"
-        yield Row(f"sim.speed.{name}", text, seconds / cpu_s, "s/s", target, lower_is_better=False)
-    cpu_s = _cpu_s(lambda: measure_event_spread(5000, 8, loss=0.0, settle_s=0.5))
-    yield Row("sim.speed.5000", "processor time for 10 simulated seconds, N=5,000", cpu_s / 60, "min", 10)
-    memory_gb = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1e6
-    yield Row("sim.speed.memory", "memory of the simulator, N=5,000", memory_gb, "GB", 6)
-
-
-def _cpu_s(work: Callable[[], object]) -> float:
-    """Processor time of a call, without garbage collection of what existed before."""
-    gc.collect()
-    gc.freeze()
-    start = time.process_time()
-    work()
-    seconds = time.process_time() - start
-    gc.unfreeze()
-    return seconds

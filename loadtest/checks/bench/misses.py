@@ -49,7 +49,6 @@ def cost() -> Iterator[Row]:
         yield from rows_about(
             f"A miss of {size}",
             f"serve.misses.cost.{name}",
-            ("nginx", "time of plain nginx", statistics.median(map(sum, nginx)), "µs"),
             ("varnish", "time of Varnish", statistics.median(map(sum, varnish)), "µs"),
             ("time", "time of all processes", statistics.median(map(sum, node)), "µs"),
             ("ratio", "time of all processes over that of plain nginx", ratio, "times", ratio_max),
@@ -134,12 +133,6 @@ async def _watch(node: Node, witness: Node) -> list[tuple[Any, ...]]:
         ("workers", "time of the workers for each", sum(workers), "µs/s"),
         ("share", "share of the busier one of two workers", 100 * max(workers) / sum(workers), "%", 60),
         ("kill.gap", "time without fills after a worker is killed", gap_s, "s", SEGMENT_S),
-        (
-            "kill.failed",
-            "requests that failed then",
-            results.failures.total() - failures,
-            "requests",
-        ),
         ("kill.stalls", "segments that came too late after that", results.stalls - stalls, "segments", 0),
     ]
 

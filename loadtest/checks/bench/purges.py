@@ -81,7 +81,6 @@ def _rows(backend: str) -> Iterator[Row]:
             MANY / FEW,
         ),
         ("p99", f"{hits} meanwhile", 1000 * many.busy_p99_s, "ms"),
-        ("p99.quiet", f"{hits} without purges", 1000 * many.quiet_p99_s, "ms"),
         (
             "p99.ratio",
             "p99 of hits over that without purges",

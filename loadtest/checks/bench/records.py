@@ -36,10 +36,8 @@ def record_size() -> Iterator[Row]:
         encryptor = Encryptor(KeyRing.insecure("bench"), "bench", bytes(SESSION_BYTES), Compressor())
         plain = [encode_payload(one) for one in chosen]
         encrypted_bytes = statistics.fmean(len(encryptor.encrypt(one)) for one in plain)
-        json_bytes = statistics.fmean(map(len, plain))
         text = f"mean size of a node's record, load and top segments, {what}"
         yield Row(f"gossip.record{suffix}", f"{text}: encrypted", encrypted_bytes, "B", 120.0)
-        yield Row(f"gossip.record{suffix}.plain", f"{text}: as JSON", json_bytes, "B")
 
 
 def compression_ratio() -> Iterator[Row]:

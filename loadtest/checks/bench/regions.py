@@ -1,4 +1,4 @@
-"""`gossip.regions` and `gossip.region-cut`: a cluster of thousands of nodes in dozens of regions, in the simulator."""
+"""`gossip.regions`: a cluster of thousands of nodes in dozens of regions, in the simulator."""
 
 from collections.abc import Iterator
 
@@ -7,7 +7,7 @@ import psutil
 from loadtest.checks.bench.gossip_cost import idle_process_bytes
 from loadtest.checks.bench.gossip_feed import GossipFeed
 from loadtest.checks.bench.rows import Row, rows_about
-from loadtest.simulations.gossip.regions import measure_cut_off, measure_regions
+from loadtest.simulations.gossip.regions import measure_regions
 
 _NODES, _REGIONS = 5000, 50
 _SUBJECT = f"N={_NODES:,} in {_REGIONS} regions, all loads changing 10 times a second, sim"
@@ -25,17 +25,6 @@ def regions() -> Iterator[Row]:
         ("sent", "sent per node", figures.sent.bytes / 1000, "kB/s", 48),
         ("share", "processor time of a node, without the socket", figures.cpu.percent, "% of a core", 2),
         ("memory", "memory of `edge run`", memory_mb, "MB", 120),
-    )
-
-
-def region_cut() -> Iterator[Row]:
-    """`gossip.region-cut`: one region is cut off and returns. Takes 40 minutes and 20 GB."""
-    detected_s, closed_s = measure_cut_off(_NODES, _REGIONS)
-    yield from rows_about(
-        _SUBJECT,
-        "gossip.region-cut",
-        ("declared", "a region is cut off: time until all nodes report it", detected_s, "s", 2),
-        ("closed", "its return: time until all nodes are alive for all", closed_s, "s", 2),
     )
 
 

@@ -46,22 +46,19 @@ def decisions() -> Iterator[Row]:
     # No zone: all nodes compete.
     queries = [RouteQuery(f"/live/{number}/main.m3u8") for number in range(_PATHS)]
     steps = round(_SECONDS / _STEP_S)
-    new_paths_s = known_paths_s = views_s = 0.0
+    new_paths_s = known_paths_s = 0.0
     for step in range(steps):
         now, first = step * _STEP_S, step * _DECISIONS_PER_STEP
         feed.send_until(now)
-        start = time.thread_time()
         router.table(now)
         created = time.thread_time()
         for number in range(first, first + _DECISIONS_PER_STEP):
             router.route(queries[number % _PATHS], now)
         end = time.thread_time()
-        views_s += created - start
         if first < _PATHS:
             new_paths_s += end - created
         else:
             known_paths_s += end - created
-    table_ms = 1000 * views_s / router.tables_built
     known_us = 1e6 * known_paths_s / (steps * _DECISIONS_PER_STEP - _PATHS)
     yield from rows_about(
         f"routing decisions, N={NODES}, {_PATHS:,} paths, {_LOADS_PER_S:,.0f} load reports a second",
@@ -69,7 +66,6 @@ def decisions() -> Iterator[Row]:
         ("memoised", "processor time for a known path", known_us, "µs", 10.0),
         ("cold", "processor time for a new path", 1e6 * new_paths_s / _PATHS, "µs", 150.0),
         ("views", "new routing tables", router.tables_built / _SECONDS, "/s", 20.0),
-        ("view", "processor time for a new table and its cluster view", table_ms, "ms"),
         ("loads", "load reports applied", feed.applied / _SECONDS, "/s", _LOADS_PER_S * 0.99, False),
     )
 

@@ -118,16 +118,11 @@ def steering() -> Iterator[Row]:
     ):
         url = wait_until_served(node.public_url + path)
         manifest, player_url = fetch(url), f"{url}?_HLS_pathway=bench&_HLS_throughput=5000000"
-        with (
-            static_file(path, manifest, Path(folder) / "static") as static,
-            static_file(path, manifest, Path(folder) / "no-sendfile", sendfile="off") as no_sendfile,
-        ):
+        with static_file(path, manifest, Path(folder) / "static") as static:
             ratio, rate = compare_rates(player_url, wait_until_served(static.url + path))
-            no_sendfile_ratio, _ = compare_rates(player_url, wait_until_served(no_sendfile.url + path))
     yield from rows_about(
         "steering manifest from nginx's cache",
         "serve.steering",
         ("ratio", "rate over that of a static file of the same size", ratio, "times", 0.8, False),
-        ("best", "rate over that of a static file without sendfile", no_sendfile_ratio, "times", None, False),
         ("rate", "rate", rate, "/s", None, False),
     )

@@ -71,7 +71,7 @@ class SocketFigures:
 
 
 def compare_with_simulator() -> Iterator[Row]:
-    """`gossip.sockets`: ages and bytes on real sockets, in the simulator, and the ratio of both."""
+    """`gossip.sockets`: how far ages and bytes in the simulator are from those on real sockets."""
     # 300 nodes at the shortest gossip interval need more than two cores, so they have one of a second.
     for nodes, changes_per_s, tick_s in ((50, 10.0, 0.1), (300, 2.5, 1.0)):
         config = GossipConfig(tick_min_s=tick_s)
@@ -80,16 +80,13 @@ def compare_with_simulator() -> Iterator[Row]:
         simulated_bytes = simulated.sent.bytes + _HEADER_BYTES * simulated.sent.datagrams
         name = f"gossip.sockets.{nodes}"
         text = f"N={nodes}, {changes_per_s:g} load changes a second, {1000 * tick_s:.0f} ms gossip interval"
-        for id_, what, unit, real_value, simulated_value, ratio_max in (
-            ("p95", "age of known loads, p95", "ms", 1000 * real.age_p95_s, 1000 * simulated.p95_s, 1.25),
-            ("p99", "age of known loads, p99", "ms", 1000 * real.age_p99_s, 1000 * simulated.p99_s, 1.25),
-            ("sent", "sent per node", "kB/s", real.sent_bytes / 1000, simulated_bytes / 1000, 1.15),
+        for id_, what, ratio, ratio_max in (
+            ("p95", "age of known loads, p95", real.age_p95_s / simulated.p95_s, 1.25),
+            ("p99", "age of known loads, p99", real.age_p99_s / simulated.p99_s, 1.25),
+            ("sent", "sent per node", real.sent_bytes / simulated_bytes, 1.15),
         ):
-            ratio = max(real_value / simulated_value, simulated_value / real_value)
-            yield Row(f"{name}.{id_}", f"{what}, {text}: real sockets", real_value, unit)
-            yield Row(f"{name}.{id_}.sim", f"{what}, {text}: simulator, no distances", simulated_value, unit)
-            yield Row(f"{name}.{id_}.apart", f"{what}, {text}: ratio between them", ratio, "times", ratio_max)
-        yield Row(f"{name}.cpu", f"processor time of a node, {text}, real sockets", 100 * real.cpu_s, "%")
+            figure = f"{what}, {text}: ratio between real sockets and the simulator"
+            yield Row(f"{name}.{id_}.apart", figure, max(ratio, 1 / ratio), "times", ratio_max)
 
 
 def run(settings: SocketRun) -> SocketFigures:

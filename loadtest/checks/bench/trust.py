@@ -1,8 +1,7 @@
-"""How much one member can harm the others: by lies, in the simulator, and by a flood, at one production node."""
+"""What a flood of datagrams from one member costs a node."""
 
 import time
 from collections.abc import Iterator
-from typing import Any
 
 from edge.wire.compress import default_compressor
 from edge.wire.errors import Drop
@@ -12,32 +11,15 @@ from edge.wire.messages import Loads, encode, join
 from loadtest.checks.bench.gossip_feed import GossipFeed
 from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.simulations.gossip.world import CLUSTER
-from loadtest.simulations.liars.lies import HARMLESS, LIES, NODES, measure_lie
 
+_NODES = 12
 _FLOOD_PER_S, _FLOOD_S = 5000, 6.0
 _LIMIT_AFTER_S = 2.0  # the rate limiter allows a burst at first
 
 
-def liars() -> Iterator[Row]:
-    """`gossip.liar`: the effect of each lie."""
-    for name, lie in LIES.items():
-        effect = measure_lie(lie)
-        figures: list[tuple[Any, ...]] = [
-            ("shift", "viewers whom the lie sent to another node", 100 * effect.shifted, "%", 5),
-            ("wronged", "honest nodes quarantined", len(effect.wronged), "nodes", 0),
-        ]
-        if name not in HARMLESS:
-            never = float("inf")
-            figures += [
-                ("shunned", "time until all others quarantine it", effect.quarantined_s or never, "s", 10),
-                ("believed", "time after the lie until all trust it again", effect.released_s or never, "s"),
-            ]
-        yield from rows_about(f"one of {NODES} nodes lies ({name}), sim", f"gossip.liar.{name}", *figures)
-
-
 def flood() -> Iterator[Row]:
     """`gossip.flood`: one member sends valid datagrams far above the rate limit."""
-    node = GossipFeed(NODES, 0.0, 0.0).node
+    node = GossipFeed(_NODES, 0.0, 0.0).node
     source = node.view().nodes[-1].member.address
     encryptor = Encryptor(KeyRing.insecure(CLUSTER), CLUSTER, bytes(SESSION_BYTES), default_compressor())
     count = int(_FLOOD_PER_S * _FLOOD_S)

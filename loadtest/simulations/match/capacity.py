@@ -7,23 +7,31 @@ from loadtest.load.scenario.curve import kbps_per_viewer
 from loadtest.load.scenario.schema import NODES_MAX, Scenario
 from loadtest.simulations.match.measured import measured
 
-_USABLE_SHARE = 0.8  # of a core, as in docs/sizing.md
+USABLE_SHARE = 0.8  # of a core
 _HIT_KBIT = 800  # of each request of `serve.nginx`, which one process of nginx answers
 _PEAK_LOAD = 0.7  # of a fleet whose size the scenario does not give
 _NODES_MIN = 3
 
 
-def extrapolate_viewers(costs: Mapping[str, float], cores: int, kbps: float) -> int:
-    """Viewers of a node with nginx, extrapolated from the processor time for a viewer's requests and for its bytes."""
-    requests_s = costs["serve.viewers.live.cmcd.time"] / 1e6
-    bytes_s = kbps / (costs["serve.nginx.rate"] * _HIT_KBIT)
-    viewers = _USABLE_SHARE * cores / (requests_s + bytes_s)
-    return max(1, round(float(f"{viewers:.2g}")))
+def two_digits(value: float) -> int:
+    """An extrapolated figure, without digits that were not measured."""
+    return max(1, round(float(f"{value:.2g}")))
+
+
+def plain_kbps(values: Mapping[str, float]) -> float:
+    """What a core of nginx sends without TLS, from the values of benchmarks by id."""
+    return values["serve.nginx.rate"] * _HIT_KBIT
+
+
+def viewers_of_node(cores: int, requests_us: float, sending_s: float) -> int:
+    """Viewers of a node, from the processor time in each second for one viewer's requests and for sending its bytes."""
+    return two_digits(USABLE_SHARE * cores / (requests_us / 1e6 + sending_s))
 
 
 def measured_capacity(scenario: Scenario) -> int:
     """Viewers of a node of the scenario by the last measured costs."""
-    return extrapolate_viewers(measured(), scenario.fleet.cores, kbps_per_viewer(scenario.audience))
+    sending_s = kbps_per_viewer(scenario.audience) / plain_kbps(measured())
+    return viewers_of_node(scenario.fleet.cores, measured()["serve.viewers.live.cmcd.time"], sending_s)
 
 
 def node_capacity(scenario: Scenario) -> int:

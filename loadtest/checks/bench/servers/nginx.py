@@ -85,12 +85,12 @@ def minimal_cache(
 
 
 @contextmanager
-def static_file(path: str, body: bytes, folder: Path, sendfile: str = "on") -> Iterator[RunningNginx]:
+def static_file(path: str, body: bytes, folder: Path) -> Iterator[RunningNginx]:
     """The shortest configuration that serves one file."""
     file = folder / "files" / path.lstrip("/")
     file.parent.mkdir(parents=True)
     file.write_bytes(body)
-    with _run_minimal(folder, sendfile=sendfile) as running:
+    with _run_minimal(folder) as running:
         yield running
 
 
@@ -115,7 +115,6 @@ def _run_minimal(
     folder: Path,
     *,
     origin: str = "",
-    sendfile: str = "on",
     for_misses: bool = False,
     certificate: Certificate | None = None,
 ) -> Iterator[RunningNginx]:
@@ -125,7 +124,6 @@ def _run_minimal(
         folder=folder,
         port=port,
         origin=origin,
-        sendfile=sendfile,
         for_misses=for_misses,
         certificate=certificate,
     )

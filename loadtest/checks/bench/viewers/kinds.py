@@ -19,6 +19,7 @@ _LOW_KBPS = 64  # so that one machine can also run the players; the cost of byte
 _FULL_KBPS = 2000
 _CHANNELS = 40
 _PYTHON = "share of the requests that reach Python"
+_TIME = "time of all processes for each"
 _MAIN = "time of the main process over that of nginx"
 _OVER_VARNISH = "time of all processes over that of Varnish"
 
@@ -59,7 +60,7 @@ def live() -> Iterator[Row]:
                     "times",
                     1.25 if keys.keys() <= settings.keys() else 1.0,
                 ),
-                *_times(cost, "µs/s"),
+                ("time", _TIME, cost.all_us, "µs/s"),
                 ("memory", "memory of the node and its nginx", cost.memory_bytes / 1e6, "MB"),
             )
 
@@ -74,7 +75,7 @@ def ranges() -> Iterator[Row]:
         "serve.viewers.ranges",
         ("python", _PYTHON, 100 * cost.forwarded_share, "%", 0.0),
         ("ratio", _OVER_VARNISH, cost.all_us / varnish.all_us, "times"),
-        *_times(cost, "µs/s"),
+        ("time", _TIME, cost.all_us, "µs/s"),
     )
 
 
@@ -90,7 +91,7 @@ def parts() -> Iterator[Row]:
         ("main", "time of the main process over that of all", cost.main_us / cost.all_us, "times", 0.05),
         ("ratio", _OVER_VARNISH, cost.all_us / varnish.all_us, "times", 1.5),
         ("delay", "median delay of parts over that with Varnish", delay_s / varnish_delay_s, "times", 1.5),
-        *_times(cost, "µs/s"),
+        ("time", _TIME, cost.all_us, "µs/s"),
     )
 
 
@@ -106,7 +107,7 @@ def sessions() -> Iterator[Row]:
                 f"100 new {name} sessions a second",
                 f"serve.viewers.sessions.{name}",
                 ("main", _MAIN, cost.main_us / cost.cache_us, "times", target),
-                *_times(cost, "µs"),
+                ("time", _TIME, cost.all_us, "µs"),
             )
 
 
@@ -128,11 +129,6 @@ def _channels(form: str, ident: str, name: str) -> Iterator[Row]:
         ("main", "time of the main process over that of plain nginx", ratio, "times", 0.58),
         ("time", "time of the main process for each", 2 * cost.main_us, "µs/s"),
     )
-
-
-def _times(cost: Cost, unit: str) -> Iterator[tuple[str, str, float, str]]:
-    yield "time", "time of all processes for each", cost.all_us, unit
-    yield "workers", "time of the workers for each", cost.workers_us, unit
 
 
 def _of_node(origin: str, audience: Audience, settings: Mapping[str, str] | None = None) -> Cost:

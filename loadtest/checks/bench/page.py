@@ -1,0 +1,53 @@
+"""docs/BENCHMARKS.md, from the entries of benchmarks.json."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import fields
+from itertools import groupby
+from operator import itemgetter
+from typing import Any
+
+from loadtest.checks.bench.rows import Row, format_number
+from loadtest.checks.bench.summary import SUMMARY, summary_table
+
+Entries = Sequence[Mapping[str, Any]]
+
+
+def benchmarks_page(entries: Entries) -> str:
+    """First the missed targets, then the summary, then all rows by the command that measures them."""
+    missed = [one for one in entries if one["holds"] is False]
+    targets = sum(one["holds"] is not None for one in entries)
+    lines = [
+        "# Benchmarks",
+        "",
+        "`make bench` writes this page and benchmarks.json. [Sizing](sizing.md) has the capacity of a node.",
+        "",
+        f"## Missed targets: {len(missed)} of {targets}",
+        "",
+        *((*_table(missed), "") if missed else ()),
+        "## Summary",
+        "",
+        *summary_table({one["id"]: one["value"] for one in entries}),
+        "",
+        f"`make bench ROWS={SUMMARY}` measures these again. It needs an idle machine with nginx",
+        "and `apt-get install varnish wrk nghttp2-client`. Nodes and players share the machine and use loopback,",
+        "unless nodes are simulated (sim).",
+        "Rates and processor times of two runs on one virtual machine can differ by half.",
+        "",
+        "## All figures",
+    ]
+    by_command = itemgetter("command")
+    for command, group in groupby(sorted(entries, key=by_command), by_command):
+        rows = list(group)
+        machine = f" on {rows[0]['machine']}" if "machine" in rows[0] else ""
+        lines += ["", f"`{command}`, {rows[0]['date']}{machine}:", "", *_table(rows)]
+    return "\n".join(lines) + "\n"
+
+
+def _table(entries: Entries) -> Iterator[str]:
+    yield "| id | figure | value | target | |"
+    yield "| --- | --- | ---: | ---: | --- |"
+    for entry in entries:
+        row = Row(*(entry[one.name] for one in fields(Row)))
+        target = "" if row.target is None else f"{row.operator} {row.target:,g} {row.unit}"
+        verdict = {True: "holds", False: "**missed**", None: ""}[entry["holds"]]
+        yield f"| `{row.id}` | {row.figure} | {format_number(row.value)} {row.unit} | {target} | {verdict} |"

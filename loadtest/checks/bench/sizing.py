@@ -1,0 +1,67 @@
+"""The figures of capacity in docs/sizing.md and the README, extrapolated from the benchmarks."""
+
+import re
+from collections.abc import Callable, Mapping
+
+from loadtest.simulations.match.capacity import USABLE_SHARE, plain_kbps, two_digits, viewers_of_node
+
+_CORES = 16
+_BITRATES_KBPS = (1000, 2000, 4000, 8000)
+_README_KBPS = 2000
+_PARTS_KBPS = 2000  # of `serve.viewers.parts`
+_LIVE, _PAID, _PARTS = (f"serve.viewers.{kind}.time" for kind in ("live.cmcd", "paid.live", "parts"))
+_TLS, _MOST = "serve.tls.http2.core", "serve.viewers.most.viewers"
+# What is limited, and the row with the microseconds that one takes in each second.
+_LIMITS = (
+    ("watched renditions for each worker process", "serve.misses.renditions.workers"),
+    ("watched renditions for each node, by its main process", "serve.misses.renditions.main"),
+    ("misses of 1 MiB a second for each worker process", "serve.misses.cost.large.workers"),
+    ("new sessions a second for each core", "serve.viewers.sessions.unsigned.time"),
+    ("the same in a [paid match](paid-match.md)", "serve.viewers.paid.sessions.time"),
+)
+SIZING_IDS = [_LIVE, _PAID, _PARTS, _TLS, _MOST, "serve.nginx.rate", *(id_ for _, id_ in _LIMITS)]
+_BLOCK = re.compile(r"(<!-- make bench: ([\w-]+) -->\n).*?(<!-- end -->)", re.DOTALL)
+
+Values = Mapping[str, float]
+
+
+def with_sizing(page: str, values: Values) -> str:
+    """A page with new text between each `<!-- make bench: NAME -->` and `<!-- end -->`; `values` are by id."""
+    blocks: dict[str, Callable[[Values], str]] = {"viewers": _viewers, "limits": _limits, "example": _example}
+    return _BLOCK.sub(lambda match: f"{match[1]}{blocks[match[2]](values)}\n{match[3]}", page)
+
+
+def _columns(values: Values, kbps: int) -> list[int]:
+    """Viewers without TLS, with it, in a paid match, and with low latency."""
+    plain, tls = plain_kbps(values), 1e6 * values[_TLS]
+    parts_us = values[_PARTS] - 1e6 * _PARTS_KBPS / plain  # that measurement includes the bytes
+    kinds = ((values[_LIVE], plain), (values[_LIVE], tls), (values[_PAID], tls), (parts_us, tls))
+    return [viewers_of_node(_CORES, requests_us, kbps / core_kbps) for requests_us, core_kbps in kinds]
+
+
+def _viewers(values: Values) -> str:
+    lines = [
+        f"Live viewers of a node with nginx and {_CORES} cores:",
+        "",
+        "| bitrate | without TLS | with TLS | network for these | TLS, paid match | TLS, low-latency HLS |",
+        "| ---: | ---: | ---: | ---: | ---: | ---: |",
+    ]
+    for kbps in _BITRATES_KBPS:
+        plain, tls, paid, parts = _columns(values, kbps)
+        network = f"{two_digits(tls * kbps / 1e6)} Gb/s"
+        lines.append(f"| {kbps // 1000} Mb/s | {plain:,} | {tls:,} | {network} | {paid:,} | {parts:,} |")
+    most = f"The largest real run had {values[_MOST]:,.0f} viewers at 64 kb/s, on cores that also ran their players."
+    return "\n".join([*lines, "", f"These figures are extrapolated. {most}"])
+
+
+def _limits(values: Values) -> str:
+    rows = (f"| {what} | {two_digits(1e6 * USABLE_SHARE / values[id_]):,} |" for what, id_ in _LIMITS)
+    return "\n".join(["| limit | reached at about |", "| --- | ---: |", *rows])
+
+
+def _example(values: Values) -> str:
+    plain, tls, *_ = _columns(values, _README_KBPS)
+    return (
+        f"Extrapolated from runs on two cores, a node with nginx and {_CORES} cores serves about {tls:,} live viewers "
+        f"at {_README_KBPS // 1000} Mb/s with TLS,\nand {plain:,} without."
+    )
