@@ -260,7 +260,7 @@ class Load(Struct, frozen=True, array_like=True, gc=False):
     capacity: Streams  # maximum number of viewers; 0: the node takes none
     health: Percent  # 100: healthy; 0: must not get viewers
     lag_ms: Count  # event-loop lag, milliseconds
-    level: Annotated[int, Meta(ge=0, le=4)] = 0  # level of degradation, 0: none (docs/overload.md)
+    level: Annotated[int, Meta(ge=0, le=4)] = 0  # level of degradation, 0: none (docs/reference/overload.md)
 
     @property
     def ratio(self) -> float:

@@ -1,4 +1,4 @@
-"""Rules for source code, links, `make` targets and lock files, and examples that each rule finds."""
+"""Rules for source code, `make` targets and lock files, and examples that each rule finds."""
 
 import re
 from functools import cache
@@ -8,13 +8,10 @@ import pytest
 
 import code_rules as rules
 from code_rules import Source
+from manual.pages import MARKDOWN
 
 ROOT = Path(__file__).resolve().parent.parent
 DECISIONS = "docs/decisions"
-PAGES = [
-    *ROOT.glob("*.md"),
-    *(one for top in ("docs", "helm", "manifests") for one in (ROOT / top).rglob("*.md")),
-]
 
 
 @cache
@@ -115,22 +112,6 @@ def test_decisions_are_numbered_without_gaps_and_linked():
     assert not [name for name in names if f"({name})" not in index]
 
 
-def broken_links(page, text):
-    """Relative links and images of a page whose target does not exist."""
-    targets = re.findall(r"\]\(([^)#\s]+)[^)]*\)|(?:src|srcset|href)=\"([^\"#]+)\"", text)
-    links = [markdown or html for markdown, html in targets]
-    return [link for link in links if "://" not in link and not (page.parent / link).exists()]
-
-
-def test_links_between_pages_work():
-    text = '[a](no-such.md#x) <img src="nor.svg"> [b](https://example.org) [c](README.md)'
-    assert broken_links(ROOT / "README.md", text) == ["no-such.md", "nor.svg"]
-    broken = [
-        f"{page.relative_to(ROOT)}: {link}" for page in PAGES for link in broken_links(page, page.read_text())
-    ]
-    assert not broken
-
-
 def make_targets(makefile):
     return set(re.findall(r"^([a-z][a-z0-9-]*):", makefile, re.MULTILINE))
 
@@ -158,7 +139,7 @@ def test_nothing_tells_users_to_install_the_project_from_an_index():
     """The name is not ours there."""
     assert installs_by_name("pip install -U 'edge-coordinator[tracing]'")
     assert not installs_by_name("pip install edge_coordinator-1.0-py3-none-any.whl")
-    assert not [page for page in PAGES if installs_by_name(page.read_text("utf-8"))]
+    assert not [page for page in MARKDOWN if installs_by_name(page.read_text("utf-8"))]
     assert not [source.path for source in sources("edge", "loadtest") if installs_by_name(source.text)]
 
 

@@ -1,4 +1,4 @@
-"""The SQLite file in which a node stores orders: durable events, purges and revocations (docs/orders.md).
+"""The SQLite file in which a node stores orders: durable events, purges and revocations (docs/reference/orders.md).
 
 Every value is JSON with a CRC-32, because SQLite checks only its own structure. The purges of one transaction share one
 row: a thread needs the interpreter's lock again after each statement, and waits for it while the node is busy.

@@ -1,4 +1,4 @@
-"""All that may differ between the backends. docs/nginx.md has the same sentences."""
+"""All that may differ between the backends. docs/reference/nginx.md has the same sentences."""
 
 from collections.abc import Callable
 from typing import NamedTuple

@@ -1,64 +1,26 @@
 """Runs the commands of docs/paid-match.md as they stand, in a network namespace, so that its ports are free."""
 
-import os
 import re
-import signal
-import subprocess
-import sys
 import time
-from contextlib import suppress
-from pathlib import Path
 
 import pytest
 
+from manual.pages import blocks
+from manual.shell import open_shell
 from needs import needs
 from wait import PATIENCE_S
 
 pytestmark = needs("nginx", "curl", "unshare", "ip")
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/paid-match.md"
-DONE = "-- done --"
-
 
 def steps():
-    """Each command of the page, with an expression for its output; None if the page shows none."""
-    for kind, text in re.findall(r"^```(sh|console)\n(.*?)^```", PAGE.read_text("utf-8"), re.M | re.S):
-        if kind == "sh":
-            yield text, None
-        for command, output in (
-            re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", text, re.M) if kind == "console" else ()
-        ):
-            yield command, re.escape(" ".join(output.split())).replace("…", ".*") or None
+    return [step for block in blocks("docs/paid-match.md") if block.is_run for step in block.commands()]
 
 
 @pytest.fixture
 def run(tmp_path):
-    """Gives a command to one shell, and returns its output."""
-    shell = subprocess.Popen(
-        ["unshare", "--net", "bash"],
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        cwd=tmp_path,
-        env=os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}", "no_proxy": "*"},
-        text=True,
-        start_new_session=True,
-    )
-
-    def run(command):
-        shell.stdin.write(f"{command}\necho '{DONE}'\n")
-        shell.stdin.flush()
-        output = ""
-        while not (line := shell.stdout.readline()).endswith(f"{DONE}\n"):
-            assert line, output
-            output += line
-        return " ".join(output.split())
-
-    with shell:
-        run("ip link set lo up")
+    with open_shell(tmp_path) as run:
         yield run
-        with suppress(ProcessLookupError):
-            os.killpg(shell.pid, signal.SIGKILL)
 
 
 def test_the_page(run, tmp_path, speed_limit):

@@ -23,7 +23,7 @@ from loadtest.checks.comparison.table import format_table, with_results
 from loadtest.checks.comparison.verdicts import judge_all, judge_all_monsoon, judge_all_no_worse
 from loadtest.load.report.files import write_report
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/comparison.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/reference/comparison.md"
 _DEFAULT = Parameters()
 _PACKAGES = "haproxy keepalived curl nginx-light iproute2 nftables mount util-linux"
 

@@ -95,7 +95,7 @@ async def all_are_served_at_home(centre):
 
 
 async def start_ffmpeg(centre, name):
-    """Start it as docs/dns.md says; returns a function that waits until it has media from after a time."""
+    """Start it as docs/reference/dns.md says; returns a function that waits until it has media from after a time."""
     options = f"-nostdin -nostats -rw_timeout {TTL_S + 5}000000 -i https://{name}{PATH} -map 0:v:0 -c copy -f null -"
     centre.start(VIEWERS, name, "env", "no_proxy=*", "ffmpeg", *options.split())
     log = centre.folder / f"{VIEWERS.name}.{name}.log"
@@ -131,7 +131,7 @@ async def lose_pune(centre, players, speed_limit):
 async def start_hls_js(open_viewer, name):
     """As `start_ffmpeg`."""
     viewer = await open_viewer("hls.js", "live")
-    await viewer.play(f"https://{name}{PATH}", with_options=True, file="dns.md")
+    await viewer.play(f"https://{name}{PATH}", with_options=True, file="reference/dns.md")
     await watching.wait_until_steady([viewer])
     assert (viewer.latest_node, sum(one.redirects for one in viewer.requests)) == (PUNE.name, 0)
 
