@@ -7,22 +7,30 @@ import click
 from edge.model import ConfigError
 from loadtest.extra import import_command
 
-COMMANDS = {  # module of each
-    "bench": "loadtest.checks.bench.command",
-    "compare": "loadtest.load.report.command",
-    "comparison": "loadtest.checks.comparison.command",
-    "drive": "loadtest.load.drive.command",
-    "epidemic": "loadtest.simulations.epidemic.command",
-    "liars": "loadtest.simulations.liars.command",
-    "merge": "loadtest.load.drive.command",
-    "play": "loadtest.load.drive.play_command",
-    "record": "loadtest.checks.traffic.recording",
-    "report": "loadtest.load.report.command",
-    "sim": "loadtest.simulations.match.command",
-    "soak": "loadtest.checks.soak.command",
-    "swarm": "loadtest.checks.swarm.command",
-    "train": "loadtest.checks.traffic.dictionary",
+JOBS = {  # their commands, and the module of each
+    "Load tests": {
+        "play": "loadtest.load.drive.play_command",
+        "drive": "loadtest.load.drive.command",
+        "merge": "loadtest.load.drive.command",
+        "report": "loadtest.simulations.report.command",
+        "compare": "loadtest.simulations.report.command",
+    },
+    "Simulations": {
+        "sim": "loadtest.simulations.match.command",
+        "epidemic": "loadtest.simulations.epidemic.command",
+        "liars": "loadtest.simulations.liars.command",
+    },
+    "Benchmarks and other checks": {
+        "bench": "loadtest.checks.bench.command",
+        "comparison": "loadtest.checks.comparison.command",
+        "soak": "loadtest.checks.soak.command",
+        "swarm": "loadtest.checks.swarm.command",
+        "record": "loadtest.checks.traffic.recording",
+        "train": "loadtest.checks.traffic.dictionary",
+    },
 }
+COMMANDS = {name: module for commands in JOBS.values() for name, module in commands.items()}
+_SUMMARY_MAX = 120  # characters
 
 
 class _Commands(click.Group):
@@ -33,6 +41,14 @@ class _Commands(click.Group):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:  # noqa: ARG002
         return import_command(COMMANDS[cmd_name], cmd_name) if cmd_name in COMMANDS else None
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002
+        for job, commands in JOBS.items():
+            found = {name: import_command(module, name) for name, module in commands.items()}
+            with formatter.section(job):
+                formatter.write_dl(
+                    [(name, one.get_short_help_str(_SUMMARY_MAX)) for name, one in found.items()]
+                )
 
 
 @click.group(cls=_Commands)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from loadtest.load.report import page as report_page
+from loadtest.simulations.report import page as report_page
 from needs import CHROMIUM, needs
 from reports import driven, simulated
 

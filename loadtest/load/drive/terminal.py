@@ -79,9 +79,10 @@ def finish(report: dict[str, Any], folder: Path, console: Console, *, page: bool
     for one in report["left_out"]:
         console.print(f"Skipped: {one['kind']} at {one['at_s']:.0f} s: {one['why']}")
     if page:
-        from loadtest.load.report.page import write  # noqa: PLC0415  (the image for drives has no plotting libraries)
+        # The image for drives has no plotting libraries.
+        from loadtest.load.report.page import create_page, write_page  # noqa: PLC0415
 
-        written = write(report, folder)
+        written = write_page(create_page(report), folder)
     console.print(f"The report is in {written}.")
     if not holds(report):
         sys.exit(1)

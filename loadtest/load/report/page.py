@@ -1,19 +1,17 @@
-"""report.html, the page of one run, and the plots that it has in common with the comparison of two runs."""
+"""report.html, the page of a load test, and what other pages have in common with it."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from matplotlib.figure import Figure
 
 from loadtest.load.report import outcome, sections
-from loadtest.load.report.bars import draw_fidelity, draw_levels, draw_node_loads
-from loadtest.load.report.event_spread import draw_event_spread
 from loadtest.load.report.experience import LATENCY_COLUMNS, findings, latencies, totals, warnings
 from loadtest.load.report.files import holds
 from loadtest.load.report.html import Markup, document, join_lines, table, tag
 from loadtest.load.report.reported_run import ReportedRun
-from loadtest.load.report.series import DRIVE, SIM
+from loadtest.load.report.series import DRIVE
 from loadtest.load.report.series_plots import Plot, draw
 from loadtest.load.report.svg import to_svg
 
@@ -21,7 +19,7 @@ PAGE_FILE = "report.html"
 _RESULTS = {"met": ("✓ ", "holds"), "missed": ("✗ ", "missed"), "reported only": ("", "soft")}  # sign, class
 
 
-class _OtherPlot(NamedTuple):
+class OtherPlot(NamedTuple):
     """A plot that does not show series; if there is none, the page has the text `missing`, if there is one."""
 
     key: str
@@ -31,51 +29,23 @@ class _OtherPlot(NamedTuple):
     missing: str = ""
 
 
-_SIM_PLOTS: tuple[Plot | _OtherPlot, ...] = (
-    *SIM[:2],
-    _OtherPlot(
-        "peaks",
-        "Load of each node",
-        "All bars should stay below the line; a steep left end shows that some nodes had much more than others.",
-        draw_node_loads,
-    ),
-    *SIM[2:],
-    _OtherPlot(
-        "modes",
-        "Degradation levels and faults",
-        "A zone should leave level 0 only during a fault or above its capacity, and be back at 0 afterwards.",
-        draw_levels,
-    ),
-    _OtherPlot(
-        "spreading",
-        "Spread of an event",
-        "Share of the reachable nodes that have an event, by the time since its creation. Single events scatter about "
-        "the mean that theory predicts, and should be as steep.",
-        draw_event_spread,
-        "No packet simulation was part of this run. Run it without --short, or with --windows, to see some.",
-    ),
-    _OtherPlot(
-        "fidelity",
-        "Method of simulation",
-        "Simulations of single datagrams measure how old the loads are that nodes know; elsewhere the age is that of "
-        "the benchmark.",
-        draw_fidelity,
-    ),
-)
-
-
 def create_page(report: dict[str, Any]) -> str:
-    """The page of one run; equal reports give equal pages."""
-    run = ReportedRun(report)
-    if run.kind == "drive":
-        title, summary = (
-            f"Load test: {outcome.target(report) or report['scenario']}",
-            [*_drive_summary(report)],
-        )
-    else:
-        title = str(report.get("title") or report.get("scenario", "A run"))
-        summary = [sections.heading(run), sections.verdicts(run), sections.key_figures(run)]
-    body = [*summary, tag("h2", "Plots"), sections.resolution(run), plots([run]), *sections.details(run)]
+    """The page of a load test; equal reports give equal pages."""
+    title = f"Load test: {outcome.target(report) or report['scenario']}"
+    return assemble(ReportedRun(report), title, _drive_summary(report), DRIVE)
+
+
+def assemble(
+    run: ReportedRun, title: str, summary: Iterable[Markup], shown: Sequence[Plot | OtherPlot]
+) -> str:
+    """A page with a summary, plots, and the details of a run."""
+    body = [
+        *summary,
+        tag("h2", "Plots"),
+        sections.resolution(run),
+        plots([run], shown),
+        *sections.details(run),
+    ]
     return document(title, [one for one in body if one])
 
 
@@ -102,20 +72,20 @@ def _drive_summary(report: dict[str, Any]) -> Iterator[Markup]:
     yield table(("totals", ""), totals(report), (1,))
 
 
-def write(report: dict[str, Any], folder: Path) -> Path:
+def write_page(page: str, folder: Path) -> Path:
     """Write `report.html` into a folder; the path of the file."""
     path = folder / PAGE_FILE
-    path.write_text(create_page(report), "utf-8")
+    path.write_text(page, "utf-8")
     return path
 
 
-def plots(runs: Sequence[ReportedRun]) -> Markup:
-    """All plots of one run, or of two runs of the same kind."""
-    return tag("div", join_lines(_plots(runs)), class_=f"plots {runs[0].kind}")
+def plots(runs: Sequence[ReportedRun], shown: Sequence[Plot | OtherPlot]) -> Markup:
+    """The plots of one run, or of two runs of the same kind."""
+    return tag("div", join_lines(_plots(runs, shown)), class_=f"plots {runs[0].kind}")
 
 
-def _plots(runs: Sequence[ReportedRun]) -> Iterator[Markup]:
-    for plot in DRIVE if runs[0].kind == "drive" else _SIM_PLOTS:
+def _plots(runs: Sequence[ReportedRun], shown: Sequence[Plot | OtherPlot]) -> Iterator[Markup]:
+    for plot in shown:
         if isinstance(plot, Plot):
             figure = draw(plot, runs)
             has_series = any(

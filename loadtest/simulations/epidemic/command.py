@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
 
 import click
 from rich.box import SIMPLE
@@ -10,29 +9,14 @@ from rich.console import Console
 from rich.table import Table
 
 from edge.model import ConfigError
-from loadtest.simulations.epidemic.simulation import MODES, Setting, Spread, mean_spread, simulate
-from loadtest.simulations.epidemic.theory import Curve, expected_spread, model_of
+from loadtest.simulations.epidemic.comparison import Comparison, compare
+from loadtest.simulations.epidemic.simulation import MODES, Setting
 
 FORMATS = (".png", ".svg")
 _NOTES = """\
 Milliseconds until 50%, 95% and all nodes have the event, means over the runs; theory is the SIR model with the delays
 of the network. Datagrams are per node: those that carry the event, and all until the last arrival. Anti-entropy,
 which reaches the nodes that gossip missed, is off."""
-
-
-class Comparison(NamedTuple):
-    """Several simulated runs of a setting, and theory."""
-
-    setting: Setting
-    runs: tuple[Spread, ...]
-    mean: Spread
-    theory: Curve
-
-
-def compare(setting: Setting, seed: int, runs: int) -> Comparison:
-    """Simulate a setting with `seed` and the seeds after it, and calculate what theory expects."""
-    spreads = tuple(simulate(setting, seed + number) for number in range(runs))
-    return Comparison(setting, spreads, mean_spread(spreads), expected_spread(model_of(setting)))
 
 
 def _table(compared: Sequence[Comparison]) -> Table:

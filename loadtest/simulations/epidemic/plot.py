@@ -9,7 +9,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import PercentFormatter
 
-from loadtest.simulations.epidemic.command import Comparison
+from loadtest.simulations.epidemic.comparison import Comparison
 from loadtest.simulations.epidemic.simulation import Mode
 from loadtest.simulations.pictures import save
 

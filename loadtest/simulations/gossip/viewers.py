@@ -14,7 +14,7 @@ from edge.state.view import VIEW_AGE_S
 from loadtest.simulations.gossip.measure import SETTLE_S, joined_cluster
 from loadtest.simulations.gossip.world import Host, World
 
-TICK_S = 0.1
+TICK_S = 0.1  # gossip interval of simulations with viewers
 SESSION_S = 60.0  # mean; short, so that viewers redistribute quickly
 BACKGROUND, EVENT = 0.36, 0.24  # viewers of other channels and of an event, as shares of the capacity
 REPORT_EVERY_S = 0.1  # as a node updates its own load

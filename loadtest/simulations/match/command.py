@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, TimeRemainingColumn
 
-from loadtest.load.report import page
 from loadtest.load.report.files import holds, write_report
 from loadtest.load.report.time_axis import format_time
 from loadtest.load.scenario.load import load
@@ -22,6 +21,7 @@ from loadtest.simulations.match.report import create_report
 from loadtest.simulations.match.round_robin import RoundRobin
 from loadtest.simulations.match.run import SHORT_NODES, Run, Setting
 from loadtest.simulations.match.terminal import print_results
+from loadtest.simulations.report import page
 
 _UPDATE_EVERY_S = 20  # of the match
 

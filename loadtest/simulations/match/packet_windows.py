@@ -23,10 +23,10 @@ from loadtest.simulations.gossip.cities import places
 from loadtest.simulations.gossip.event_spread import EventArrivals
 from loadtest.simulations.gossip.measure import ChangingLoads, joined_cluster, percentile
 from loadtest.simulations.gossip.network import LinkQuality
+from loadtest.simulations.gossip.viewers import TICK_S
 from loadtest.simulations.gossip.world import World
 
 BEFORE_S, LENGTH_S = 2, 20  # seconds of the match: before the event, and in all
-TICK_S = 0.1  # gossip interval
 _NODES_MAX = 300
 _KINDS = frozenset({"toss", "star-walks-in", "wicket", "push-notice", "cut", "isp-loss", "node-kill"})
 _SETTLE_S, _MEASURE_S = 1.5, 3.0  # virtual time; ages are steady after one second

@@ -7,15 +7,14 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from loadtest.checks.bench.rows import format_number
 from loadtest.load.report.figures import figure
-from loadtest.load.report.sim_results import MARKS, ROUTING_FIGURES, mark_of, results_of
+from loadtest.simulations.report.sim_results import MARKS, ROUTING_FIGURES, mark_of, results_of
 
 
 def print_results(report: dict[str, Any], console: Console) -> None:
     """Print the figures that have an expectation or depend on routing, what their marks mean, and the notes."""
     results = results_of(report)
-    match = f"{format_number(report['peak'])} viewers on {report['nodes']} nodes, seed {report['seed']}"
+    match = f"{report['peak']:,.0f} viewers on {report['nodes']} nodes, seed {report['seed']}"
     table = Table(
         box=SIMPLE, title=Text(f"{report['scenario']}: {match}"), pad_edge=False, collapse_padding=True
     )

@@ -5,8 +5,8 @@ import pytest
 from click.testing import CliRunner
 
 from edge.model import ConfigError
-from loadtest.load.report.command import compare_command
-from loadtest.load.report.compare import create_comparison, differences, pair
+from loadtest.simulations.report.command import compare_command
+from loadtest.simulations.report.compare import create_comparison, differences, pair
 from reports import driven, simulated
 
 

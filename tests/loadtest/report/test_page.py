@@ -7,9 +7,9 @@ import pytest
 from click.testing import CliRunner
 
 from edge.model import ConfigError
-from loadtest.load.report.command import report_command
 from loadtest.load.report.files import read_report
-from loadtest.load.report.page import create_page
+from loadtest.simulations.report.command import report_command
+from loadtest.simulations.report.page import create_page
 from reports import driven, simulated
 
 VOID_TAGS = {"meta", "link", "br", "path", "use", "rect", "col"}

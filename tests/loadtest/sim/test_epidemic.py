@@ -8,7 +8,8 @@ import pytest
 from click.testing import CliRunner
 
 from edge.model import ConfigError
-from loadtest.simulations.epidemic.command import compare, epidemic_command
+from loadtest.simulations.epidemic.command import epidemic_command
+from loadtest.simulations.epidemic.comparison import compare
 from loadtest.simulations.epidemic.simulation import Setting, simulate
 from loadtest.simulations.epidemic.theory import STEP_S, Model, expected_spread, model_of
 

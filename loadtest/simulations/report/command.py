@@ -8,8 +8,8 @@ from rich.box import SIMPLE
 from rich.console import Console
 from rich.table import Table
 
-from loadtest.load.report import compare, page
 from loadtest.load.report.files import read_report
+from loadtest.simulations.report import compare, page
 
 _COLOURS = {"better": "green", "holds now": "green", "worse": "yellow", "now missed": "red"}
 

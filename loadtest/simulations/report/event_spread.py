@@ -14,7 +14,7 @@ from loadtest.load.report.svg import BLUE, FONT_PT, GREY, INK, RED, create_figur
 from loadtest.load.report.time_axis import format_time
 from loadtest.simulations.epidemic.simulation import Setting
 from loadtest.simulations.epidemic.theory import Curve, expected_spread, model_of
-from loadtest.simulations.match.packet_windows import TICK_S
+from loadtest.simulations.gossip.viewers import TICK_S
 
 _PANELS_MAX, _COLUMNS = 12, 3
 _DASHED = (0, (4, 2))

@@ -10,9 +10,11 @@ from loadtest.load.report.figures import direction, figure, figures, meaning, wo
 from loadtest.load.report.html import document, table, tag
 from loadtest.load.report.page import plots
 from loadtest.load.report.reported_run import ReportedRun
-from loadtest.load.report.sections import expected
-from loadtest.load.report.sim_results import marked
+from loadtest.load.report.series import DRIVE
 from loadtest.load.report.wording import Wording
+from loadtest.simulations.report.page import SIM_PLOTS
+from loadtest.simulations.report.sim_results import marked
+from loadtest.simulations.report.summary import expected
 
 COMPARISON_FILE = "compare.html"
 _CLASSES = {"better": "holds", "holds now": "holds", "worse": "missed", "now missed": "missed"}
@@ -120,7 +122,7 @@ def create_comparison(a: ReportedRun, b: ReportedRun) -> str:
         tag("h2", "Differences"),
         table(columns, rows, (1, 2, 3)) if rows else tag("p", "All figures are equal."),
         tag("h2", "Plots"),
-        plots([a, b]),
+        plots([a, b], DRIVE if a.kind == "drive" else SIM_PLOTS),
     ]
     return document(f"{title}: A and B", body)
 
