@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from loadtest.checks.comparison.figures import Playback, Result
-from loadtest.load.player.histograms import Histogram
+from loadtest.load.drive.histograms import Histogram
 
 
 def result(system, stalled_s, *, waited_s=0.0, scenario="thin-link", starts_s=(0.8, 1.5), **fields):

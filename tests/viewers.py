@@ -5,10 +5,10 @@ import random
 import time
 from contextlib import asynccontextmanager, suppress
 
-from loadtest.load.player.access import Access, Ticket
-from loadtest.load.player.counters import Counters
-from loadtest.load.player.requester import RateLimit
-from loadtest.load.player.viewer import Viewer, ViewerProfile
+from edge.player.access import Access, Ticket
+from edge.player.requester import RateLimit
+from edge.player.viewer import Viewer, ViewerProfile
+from loadtest.load.drive.counters import Counters
 
 
 @asynccontextmanager

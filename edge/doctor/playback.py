@@ -13,6 +13,7 @@ from edge.doctor.stream import TRACKS_MAX, Media, Steering, Track
 from edge.doctor.transport import BODY_MAX_BYTES, Reply
 from edge.doctor.urls import file_of, shown
 from edge.doctor.viewer import Viewer
+from edge.player.stream import PlaybackError
 from edge.playlists.parse import PLAYLISTS, Format, format_of
 
 STALL_SEGMENTS = 3  # a live playlist that stays the same for this long has stopped
@@ -113,11 +114,9 @@ class Playback:
                 )
             parent = Playlist(entry.url, entry.body)
             urls, steered = parent.renditions()[:tracks_max], parent.steering()
-        except ValueError:
+        except (PlaybackError, ValueError):
             self._unreadable(entry, "is malformed")
             return None
-        if not urls:
-            self._unreadable(entry, "lists no rendition")
         replies = await asyncio.gather(*(self._get(Media(url)) for url in urls))
         loaded = [(reply, track) for reply in replies if reply for track in self._tracks(reply, parent)[:1]]
         return _Opened([track for _, track in loaded], loaded[0][0], steered, parent) if loaded else None
@@ -138,7 +137,7 @@ class Playback:
                 if form is Format.MPD
                 else [Playlist(reply.url, reply.body, parent).track()]
             )
-        except ValueError:
+        except (PlaybackError, ValueError):
             return self._unreadable(reply, "is malformed")
         return [one for one in tracks if one.segments] or self._unreadable(reply, "has no segment yet")
 

@@ -1,12 +1,16 @@
 """What a player needs to know of a stream, whether it is HLS or DASH."""
 
+import re
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from typing import NamedTuple
+
+from edge.doctor.urls import resolve
+from edge.player.stream import Resource
 
 TRACKS_MAX = 8  # renditions that are played
 SEGMENTS_MAX = 16  # of a track
 PATHWAYS_MAX = 16
+_RANGE = re.compile(r"[0-9]{1,18}-[0-9]{0,18}")
 
 
 class Media(NamedTuple):
@@ -43,10 +47,7 @@ class Steering:
     pathways: dict[str, Media] = field(default_factory=dict)  # an object on each, by id
 
 
-def parse_date(text: str) -> float | None:
-    """Seconds since 1970 of a date in ISO 8601; None if it is malformed."""
-    try:
-        date = datetime.fromisoformat(text.strip())
-        return (date if date.tzinfo else date.replace(tzinfo=UTC)).timestamp()
-    except (ValueError, OverflowError):
-        return None
+def media_of(base: str, resource: Resource) -> Media:
+    """What to request for a resource that a playlist names; raises ValueError if that is no URL for HTTP."""
+    byte_range = resource.byte_range if _RANGE.fullmatch(resource.byte_range) else ""
+    return Media(resolve(base, resource.url), byte_range)

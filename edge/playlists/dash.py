@@ -10,8 +10,10 @@ from msgspec import Struct
 
 from edge.playlists.dates import unix_time
 
-_DURATION = re.compile(
-    r"P(?:0Y)?(?:0M)?(?:(\d{1,6})D)?T(?:(\d{1,8})H)?(?:(\d{1,10})M)?(?:(\d{1,12}(?:\.\d{1,9})?)S)?", re.ASCII
+_DURATION = re.compile(  # years and months have no fixed length
+    r"P(?:0+Y)?(?:0+M)?(?:(\d{1,6})D)?"
+    r"(?:T(?:(\d{1,8})H)?(?:(\d{1,10})M)?(?:(\d{1,12}(?:\.\d{0,30})?|\.\d{1,30})S)?)?",
+    re.ASCII,
 )
 _PATCH_LOCATION = re.compile(rb"PatchLocation[^<>]{0,256}>\s{0,64}([^<\s]{1,4096})")
 _HEAD_BYTES = 16 * 1024
@@ -78,8 +80,8 @@ def mpd_of_root(attributes: Mapping[str, str], patch_uri: str = "") -> Mpd:
 
 
 def duration_s(text: str) -> float | None:
-    """A duration such as PT1M2.5S; None if it is malformed."""
-    match = _DURATION.fullmatch(text)
+    """A duration such as PT1M2.5S, PT.5S or P1D; None if it is malformed."""
+    match = _DURATION.fullmatch(text.strip())
     if not (match and any(match.groups())):
         return None
     days, hours, minutes, seconds = (float(group or 0) for group in match.groups())

@@ -7,7 +7,8 @@ def segments(paths):
     return [path for path in paths if path.endswith(".m4s")]
 
 
-async def test_each_node_requests_each_segment_once(cluster):
+async def test_each_node_requests_each_segment_once(cluster, monkeypatch):
+    monkeypatch.setattr("edge.demo.viewers.SESSION_MIN_S", 60)  # longer than the test
     await cluster.start_origin()
     names = ("pune", "delhi", "chennai")
     await cluster.start_nodes(*names)

@@ -13,6 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edge.demo.audience import assign_zones, run_viewers
+from edge.demo.cluster import status_line
 from edge.demo.origin import media
 from edge.demo.origin.server import Origin
 from edge.demo.viewers import ViewerSettings
@@ -27,6 +28,7 @@ class StreamServer(TestServer):
         self.redirect_to = None
         self.refused = ()  # tracks
         self.headers = {}  # of each response
+        self.frozen = None  # playlists by path that no longer change, as at a node without origins
         self.requested = []
         self.playlists = {}  # paths that each session requested
         self.reports = []  # CMCD
@@ -52,6 +54,8 @@ class StreamServer(TestServer):
             location = str(self.redirect_to.make_url(request.raw_path))
             return web.Response(status=302, headers={"Location": location, "Connection": "close"})
         response = await handler(request)
+        if self.frozen is not None and request.path.endswith("playlist.m3u8"):
+            return web.Response(body=self.frozen.setdefault(request.path, response.body))
         response.headers.update(self.headers)
         return response
 
@@ -119,6 +123,40 @@ async def test_viewers_report_their_playback_and_use_lower_bitrates_while_a_node
         counts = await asyncio.wait_for(viewers, 5)
     assert counts.capped
     assert not counts.failures
+
+
+async def test_terminal_counts_stalls_while_they_last():
+    async with StreamServer() as server, TestServer(node_with_totals()) as admin:
+        stop, reports = asyncio.Event(), []
+        settings = ViewerSettings(
+            nodes=(("pune", str(server.make_url("")).rstrip("/")),), viewers=3, arrive_s=0
+        )
+        viewers = asyncio.create_task(
+            run_viewers(settings, stop, lambda line: reports.append(json.loads(line)))
+        )
+        await until(lambda: reports and reports[-1]["segments"] >= 30, 10)
+        nodes = [SimpleNamespace(admin=str(admin.make_url("")).rstrip("/"))]
+        assert (await status_line(nodes, reports[-1])).endswith("stalled 0")
+        server.frozen = {}
+        await until(lambda: reports[-1]["stalls"] == 3, 12)
+        assert (await status_line(nodes, reports[-1])).endswith("stalled 3")
+        await until(lambda: reports[-1]["failures"] == {"stream stalled": 3}, 8)
+        assert len(server.playlists) == reports[-1]["sessions"]  # a new start keeps the session id
+        server.frozen = None
+        await asyncio.sleep(20)
+        stalls = reports[-1]["stalls"]
+        await asyncio.sleep(20)
+        stop.set()
+        assert (await asyncio.wait_for(viewers, 5)).stalls == stalls
+
+
+def node_with_totals():
+    async def view(_request):
+        return web.json_response({"totals": dict.fromkeys(("alive", "members", "streams", "mbps", "rps"), 1)})
+
+    app = web.Application()
+    app.router.add_get("/v1/view", view)
+    return app
 
 
 async def test_viewers_arrive_and_leave_with_the_match():

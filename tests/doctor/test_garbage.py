@@ -14,7 +14,7 @@ from edge.doctor.stream import Media
 
 BASE = "http://127.0.0.1:1/live"  # not requested
 VARIANT = b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n"
-LIVE = 'type="dynamic"'
+LIVE = 'type="dynamic" availabilityStartTime="1970-01-01T00:00:00Z"'
 
 
 @pytest.mark.parametrize(
@@ -133,7 +133,20 @@ def test_forms_of_mpds(root, inside, newest):
     assert Mpd(f"{BASE}/a.mpd", text.encode(), 101).tracks()[0].first_played == newest
 
 
-@pytest.mark.parametrize("start", ["PT1728000000S", "P0Y0M20000DT0H0M0.000S"])
+@pytest.mark.parametrize("start", ["PT1728000000S", "P0Y0M20000DT0H0M0.000S", "P20000D", "P20000DT.0S"])
 def test_period_that_begins_decades_after_the_stream(start):
     text = MPD.format(root=LIVE, template='media="$Number$" duration="10">').replace("PT0S", start)
     assert Mpd(f"{BASE}/a.mpd", text.encode(), 1_728_000_050).tracks()[0].first_played == Media(f"{BASE}/48")
+
+
+def test_subtitles_and_sound_alone_are_played_after_the_variants():
+    text = """#EXTM3U
+#EXT-X-MEDIA:TYPE=SUBTITLES,GROUP-ID="s",URI="subtitles"
+#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="unused",URI="unused"
+#EXT-X-STREAM-INF:BANDWIDTH=1,CODECS="mp4a.40.2"
+sound
+#EXT-X-STREAM-INF:BANDWIDTH=2,SUBTITLES="s"
+video
+"""
+    urls = Playlist(f"{BASE}/a.m3u8", text.encode()).renditions()
+    assert urls == [f"{BASE}/{name}" for name in ("video", "subtitles", "sound")]

@@ -14,10 +14,10 @@ from cluster import reserve_address
 from edge.demo.origin import media
 from edge.demo.origin.server import Origin
 from edge.demo.reserved_ports import reserve_port
-from loadtest.load.player.access import Access, Ticket
-from loadtest.load.player.counters import Counters
-from loadtest.load.player.requester import RateLimit
-from loadtest.load.player.viewer import Viewer, ViewerProfile
+from edge.player.access import Access, Ticket
+from edge.player.requester import RateLimit
+from edge.player.viewer import Viewer, ViewerProfile
+from loadtest.load.drive.counters import Counters
 
 ZONES = ("delhi", "mumbai", "pune")
 STREAM = "/live/main.m3u8"

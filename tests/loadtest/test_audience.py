@@ -4,7 +4,7 @@ import pytest
 
 from edge.demo.cities import CITIES
 from edge.model import ConfigError
-from loadtest.load.player.last_mile import LastMile
+from loadtest.load.drive.last_mile import LastMile
 from loadtest.load.scenario.audience import cities_of, city_shares, limit_bitrates
 from loadtest.load.scenario.load import FOLDER, load, parse
 from loadtest.load.scenario.schema import Network

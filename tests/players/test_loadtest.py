@@ -16,8 +16,8 @@ import pytest
 from hatchling.builders.wheel import WheelBuilder
 
 from conformance.zone import started_zone
+from edge.player import load_policy
 from live_demo.browser import wait_for
-from loadtest.load.player import load_policy
 from needs import CHROMIUM, needs
 from players import streams
 from players.browser import start_player

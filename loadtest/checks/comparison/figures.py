@@ -7,8 +7,8 @@ from typing import Any
 
 from msgspec import Struct
 
+from loadtest.load.drive.histograms import merge_histograms
 from loadtest.load.drive.verdicts import LATENESS_MAX_MS
-from loadtest.load.player.histograms import merge_histograms
 
 BUSY_MAX = 0.95
 _USUAL_START_S = 2.0  # a longer wait for the first picture counts as stalled

@@ -11,9 +11,9 @@ from typing import NamedTuple
 
 import msgspec
 
+from edge.player.access import Access
 from loadtest.load.drive.coordination import Start
 from loadtest.load.drive.run import Setting, drive
-from loadtest.load.player.access import Access
 from loadtest.load.scenario.load import parse
 
 _SESSION_S = 60  # mean length; short, so that sessions begin during every fault

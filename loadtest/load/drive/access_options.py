@@ -10,8 +10,8 @@ from yarl import URL
 
 from edge.model import ConfigError
 from edge.net.text_files import read_text
-from loadtest.load.player.access import Access, Ticket, signing_key, tls_context, without_secrets
-from loadtest.load.player.requester import CmcdMode
+from edge.player.access import Access, Ticket, signing_key, tls_context, without_secrets
+from edge.player.requester import CmcdMode
 
 _NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)  # of a header or cookie (RFC 9110 §5.6.2)
 _TOKEN = re.compile(r"[!-~]+")

@@ -4,10 +4,10 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from edge.player.requester import EXHAUSTED, REFUSALS
+from edge.player.viewer import START_MAX_S
 from loadtest.load.drive.series import Second
 from loadtest.load.drive.verdicts import LATENESS_MAX_MS
-from loadtest.load.player.requester import EXHAUSTED, REFUSALS
-from loadtest.load.player.viewer import START_MAX_S
 
 WINDOW_S = 5
 _SECONDS_MIN = 3  # of the window, in which a sign must show

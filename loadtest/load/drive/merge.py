@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from edge.model import ConfigError
+from loadtest.load.drive.histograms import merge_histograms
 from loadtest.load.drive.report import complete
 from loadtest.load.drive.report_line import find_report
 from loadtest.load.drive.series import add_series
-from loadtest.load.player.histograms import merge_histograms
 from loadtest.load.report.files import REPORT_FILE
 
 SAME = ("kind", "scenario", "seed", "viewers", "speed", "of")  # fields that must be equal

@@ -9,8 +9,8 @@ from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.samples import Sample
 
 from edge.model import ConfigError
+from edge.player.access import without_secrets
 from loadtest.load.nodes.client import http_client
-from loadtest.load.player.access import without_secrets
 
 _ORIGIN_REQUESTS, _SAFE_LOAD = "edge_origin_requests_total", "edge_safe_load_viewers"
 _EVERY_S = 5.0

@@ -4,10 +4,11 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from edge.player.counts import KINDS
+from loadtest.load.drive.counters import Failure, WorkerResult
 from loadtest.load.drive.faults import GRACE_S, CausedFault
+from loadtest.load.drive.histograms import merge_histograms
 from loadtest.load.drive.verdicts import verdicts
-from loadtest.load.player.counters import KINDS, Failure, WorkerResult
-from loadtest.load.player.histograms import merge_histograms
 
 _COUNTS = "requests", "bytes", "held_back", "sessions", "watched_s"  # that a report has even if they are 0
 

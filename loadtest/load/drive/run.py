@@ -11,9 +11,11 @@ from typing import Any
 import aiohttp
 
 from edge.model import ConfigError
+from edge.player.access import Access, without_secrets
 from loadtest.load.drive import report
 from loadtest.load.drive.arrivals import Demand, create_demand, places_of
 from loadtest.load.drive.coordination import Coordinated, Start
+from loadtest.load.drive.counters import SecondCounts
 from loadtest.load.drive.faults import FaultInjector, kind_of, skipped_faults
 from loadtest.load.drive.node_metrics import OriginCount
 from loadtest.load.drive.series import Second, SecondsLog
@@ -22,8 +24,6 @@ from loadtest.load.drive.worker_pool import WorkerPool
 from loadtest.load.nodes.cdn import measure_mbps, run_mock_cdn
 from loadtest.load.nodes.client import wait_until_joined, wait_until_served
 from loadtest.load.nodes.cluster import DRAIN_MAX_S, DRAIN_S, SPARE_CAPACITY, Cluster, run_cluster, run_origin
-from loadtest.load.player.access import Access, without_secrets
-from loadtest.load.player.counters import SecondCounts
 from loadtest.load.scenario.audience import cities_of
 from loadtest.load.scenario.faults import RollingUpdate
 from loadtest.load.scenario.schema import Scenario

@@ -5,8 +5,8 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from loadtest.load.player.counters import SecondCounts
-from loadtest.load.player.histograms import COARSE, Histogram
+from loadtest.load.drive.counters import SecondCounts
+from loadtest.load.drive.histograms import COARSE, Histogram
 from loadtest.load.report.files import mean, thin_series
 
 _WORST = ("p50_ms", "p99_ms", "lateness_ms", "processor")  # combined by their maximum, and not by mean or sum

@@ -7,15 +7,14 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import NamedTuple
 
-from edge.demo.player import START_BEHIND, PlaybackError
 from edge.model import ConfigError
+from edge.player.access import Ticket, without_secrets
+from edge.player.load_policy import PLAYLIST
+from edge.player.requester import RateLimit, RequestError
+from edge.player.stream import START_BEHIND, InvalidStreamError, PlaybackError, first_error
+from edge.player.viewer import Viewer, ViewerProfile
+from loadtest.load.drive.counters import Counters
 from loadtest.load.drive.run import Setting
-from loadtest.load.player.access import Ticket, without_secrets
-from loadtest.load.player.counters import Counters
-from loadtest.load.player.load_policy import PLAYLIST
-from loadtest.load.player.requester import RateLimit, RequestError
-from loadtest.load.player.stream import InvalidStreamError
-from loadtest.load.player.viewer import Viewer, ViewerProfile
 
 _URLS_MAX = 32
 _RATE = 1000
@@ -75,7 +74,11 @@ async def _try_stream(url: str, ticket: Ticket, *, route: bool) -> Trial:
     now = time.monotonic()
     counters = Counters(now)
     viewer = Viewer(
-        ViewerProfile((url,), ticket, route), counters, RateLimit(_RATE, counters), random.Random(), now
+        ViewerProfile((url,), ticket, route, is_patient=False),
+        counters,
+        RateLimit(_RATE, counters),
+        random.Random(),
+        now,
     )
     error: BaseException | None = None
     try:
@@ -84,9 +87,7 @@ async def _try_stream(url: str, ticket: Ticket, *, route: bool) -> Trial:
             await _wait_until_played(viewer, counters)
             playing.cancel()
     except* PlaybackError as errors:
-        error = errors
-    while isinstance(error, BaseExceptionGroup):
-        error = error.exceptions[0]
+        error = first_error(errors)
     if error:  # not raised in `except*`, where Python before 3.11.4 wraps it in a group
         raise _explain(error, url, has_opened=viewer.stream is not None)
     return _describe(viewer, counters)

@@ -12,12 +12,12 @@ from multiprocessing.connection import Connection
 import uvloop
 
 from edge.net.machine import allow_open_files
+from edge.player.access import Access, Ticket
+from edge.player.requester import RateLimit, sleep_until
+from edge.player.viewer import Viewer, ViewerProfile
 from loadtest.load.drive.arrivals import Demand, Session, create_sessions
-from loadtest.load.player.access import Access, Ticket
-from loadtest.load.player.counters import Counters
-from loadtest.load.player.last_mile import LastMile
-from loadtest.load.player.requester import RateLimit, sleep_until
-from loadtest.load.player.viewer import Viewer, ViewerProfile
+from loadtest.load.drive.counters import Counters
+from loadtest.load.drive.last_mile import LastMile
 from loadtest.load.scenario.schema import Network
 
 READY, FINISH = "ready", "finish"
@@ -144,7 +144,7 @@ class _Worker:
         language, last_mile = rng.randrange(_LANGUAGES), None
         if settings.networks:
             network = rng.choices(settings.networks, [one.share for one in settings.networks])[0]
-            last_mile = LastMile(network, rng.uniform(0, 60))
+            last_mile = LastMile(network, rng.uniform(0, 60)).delay_s
         return ViewerProfile(
             urls, Ticket(settings.access, place, zone), settings.route, screen, language, last_mile
         )

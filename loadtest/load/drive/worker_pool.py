@@ -7,8 +7,8 @@ import time
 from collections.abc import Callable, Sequence
 from multiprocessing.connection import Connection
 
+from loadtest.load.drive.counters import SecondCounts, WorkerResult
 from loadtest.load.drive.worker import FINISH, READY, WorkerSettings, run_worker
-from loadtest.load.player.counters import SecondCounts, WorkerResult
 
 _READY_S = 120.0  # for imports, and for creating the sessions
 _LATE_S = 60.0  # for the totals, after the end of the run

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from loadtest.load.player.access import without_secrets
+from edge.player.access import without_secrets
 from loadtest.load.report.files import holds
 from loadtest.load.report.wording import WORDINGS, counted, duration, percent
 

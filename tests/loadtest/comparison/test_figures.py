@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from comparison_results import result
 from edge.model import ConfigError
+from edge.player.hls_playlists import parse_multivariant
 from loadtest.checks.comparison.command import PAGE
 from loadtest.checks.comparison.figures import add_playback, add_seeds
 from loadtest.checks.comparison.plain_cache import redundant_playlist
@@ -24,8 +25,7 @@ from loadtest.checks.comparison.topology import (
     zone_url,
 )
 from loadtest.checks.comparison.verdicts import Verdict, judge, judge_all, judge_monsoon
-from loadtest.load.player.histograms import Histogram
-from loadtest.load.player.hls_playlists import parse_multivariant
+from loadtest.load.drive.histograms import Histogram
 
 
 def report(watched_s, stalled_s, waited_s, kbps, starts_s):

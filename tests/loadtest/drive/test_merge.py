@@ -3,12 +3,12 @@
 import pytest
 
 from edge.model import ConfigError
+from loadtest.load.drive.counters import Counters, Failure
 from loadtest.load.drive.faults import CausedFault
 from loadtest.load.drive.merge import merge, read
 from loadtest.load.drive.report import add_results, complete
 from loadtest.load.drive.report_line import MARK, encode_line
 from loadtest.load.drive.series import SecondsLog, add_series
-from loadtest.load.player.counters import Counters, Failure
 from loadtest.load.report.files import holds, write_report
 
 

@@ -1,5 +1,6 @@
 """`edge loadtest`: mistakes of the user, a missing extra, and expectations."""
 
+import re
 import subprocess
 import sys
 
@@ -7,9 +8,9 @@ import pytest
 from click.testing import CliRunner
 
 from edge.cli import main
+from loadtest.load.drive.counters import Counters
 from loadtest.load.drive.report import add_results, complete
 from loadtest.load.drive.verdicts import scenario_expectations
-from loadtest.load.player.counters import Counters
 from loadtest.load.report.files import holds
 from loadtest.load.scenario.load import parse
 from wait import PATIENCE_S
@@ -64,6 +65,34 @@ def test_a_missing_extra_is_one_sentence(command):
     assert done.returncode == 2
     (line,) = done.stderr.splitlines()
     assert "pip install '.[loadtest]'" in line
+
+
+def test_the_load_test_loads_no_simulator():
+    program = """
+import runpy, sys
+try:
+    runpy.run_module("edge", run_name="__main__")
+except SystemExit:
+    import loadtest.load.report.page  # a run imports it at its end
+    print(*sys.modules)
+"""
+    command = [sys.executable, "-c", program, "loadtest", URL]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=True)
+    assert "one viewer could not play it" in done.stderr
+    jobs = {name.split(".")[1] for name in done.stdout.split() if name.startswith("loadtest.")}
+    assert jobs == {"extra", "load"}
+
+
+def test_help_shows_the_three_jobs():
+    command = [
+        sys.executable,
+        "-c",
+        f"{WITHOUT_EXTRA}runpy.run_module('loadtest', run_name='__main__')",
+        "--help",
+    ]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=True)
+    jobs = r"Load tests:\n  play .*Simulations:\n  sim .*Benchmarks and other checks:\n  bench "
+    assert re.search(jobs, done.stdout, re.DOTALL)
 
 
 @pytest.mark.parametrize(

@@ -6,10 +6,10 @@ import re
 import pytest
 from rich.console import Console
 
+from loadtest.load.drive.counters import Counters
 from loadtest.load.drive.report import add_results, complete
 from loadtest.load.drive.terminal import finish
 from loadtest.load.drive.verdicts import _figures
-from loadtest.load.player.counters import Counters
 from loadtest.load.report import wording
 from loadtest.load.report.experience import findings
 from loadtest.load.report.reported_run import ReportedRun

@@ -2,7 +2,7 @@
 
 import pytest
 
-from loadtest.load.player.playback import Playback
+from edge.player.playback import Playback
 
 
 def test_playback_needs_all_tracks():

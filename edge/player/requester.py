@@ -1,7 +1,8 @@
-"""Sends the requests of one viewer, on connections of their own, and counts latencies and failures."""
+"""Sends the requests of one viewer, and counts latencies and failures."""
 
 import asyncio
 import errno
+import re
 import time
 from collections import deque
 from collections.abc import Callable, Mapping
@@ -11,12 +12,11 @@ from typing import Literal, NamedTuple
 import aiohttp
 from yarl import URL
 
-from edge.demo.cmcd import PlayerState, cmcd_headers, cmcd_query
-from edge.demo.player import CMSD, PlaybackError, read_cap_kbps
-from loadtest.load.player.cache_status import cache_result
-from loadtest.load.player.counters import KINDS, Counters
-from loadtest.load.player.load_policy import FRAGMENT, LoadPolicy, is_temporary
-from loadtest.load.player.stream import Resource
+from edge.player.cache_status import cache_result
+from edge.player.cmcd import PlayerState, cmcd_headers, cmcd_query
+from edge.player.counts import KINDS, Counts
+from edge.player.load_policy import FRAGMENT, LoadPolicy, is_temporary
+from edge.player.stream import PlaybackError, Resource
 
 CmcdMode = Literal["headers", "query", "off"]
 EXHAUSTED = "no sockets left"  # at this machine
@@ -25,9 +25,9 @@ _BODY_MAX_BYTES = 32 * 1024 * 1024  # of what is kept; media are only counted
 _EXHAUSTED_ERRORS = errno.EMFILE, errno.ENFILE, errno.EADDRNOTAVAIL, errno.ENOBUFS
 _NOT_FOUND = 404
 _EXCERPT_BYTES = 120
-_NO_TIMEOUT = (
-    aiohttp.ClientTimeout()
-)  # aiohttp has none for the first byte, so `LoadPolicy` is applied around it
+_ORIGIN_PARTS = 3  # of "http://host" between slashes
+_CMSD = "CMSD-Dynamic"
+_MAX_BITRATE = re.compile(r";\s*mb=([0-9]{1,9})\b")
 
 
 class RequestError(PlaybackError):
@@ -73,7 +73,7 @@ class Response(NamedTuple):
 class RateLimit:
     """Lets the viewers of a process send at most `rate` requests a second."""
 
-    def __init__(self, rate: int, counters: Counters) -> None:
+    def __init__(self, rate: int, counters: Counts) -> None:
         self._counters = counters
         self._planned: deque[float] = deque(maxlen=rate)  # times of the last requests
 
@@ -93,20 +93,25 @@ class Requester:
     """The HTTP client of one viewer; `state_of` gives what they report with a request."""
 
     session: aiohttp.ClientSession
-    counters: Counters
-    limit: RateLimit
+    counters: Counts
+    limit: RateLimit | None
     state_of: Callable[[Request], PlayerState]
     cmcd: CmcdMode = "query"
     query: str = ""  # fields that every request gets, unless it has them
     lowest_kbps: float = field(default=float("inf"), init=False)  # playlists above it may be capped
     cap_kbps: int | None = field(default=None, init=False)  # as the server has announced last
+    host: str = field(default="", init=False)  # and port of the last response with a playlist or a segment
+    stays: bool = field(default=False, init=False)  # whether all requests follow the redirect of a playlist
+    moved: tuple[str, str] | None = field(
+        default=None, init=False
+    )  # the beginning of URLs, and its replacement
     has_failed: bool = field(default=False, init=False)  # whether any request for the stream has
     was_refused: bool = field(default=False, init=False)  # whether one of them has got one of `REFUSALS`
 
     async def send(self, request: Request) -> Response:
         """The response; raises CappedError, or RequestError after counting a failure."""
         counters = self.counters
-        was_held = await self.limit.wait()
+        was_held = self.limit is not None and await self.limit.wait()
         sent = time.monotonic()
         due = sent if was_held or request.due is None else request.due
         counters.counts["requests"] += 1
@@ -157,13 +162,11 @@ class Requester:
         try:
             async with (
                 asyncio.timeout_at(began + min(policy.first_byte_s, policy.load_s)) as timeout,
-                self.session.get(
-                    url, headers=headers, allow_redirects=follow, timeout=_NO_TIMEOUT
-                ) as response,
+                self.session.get(url, headers=headers, allow_redirects=follow) as response,
             ):
                 if not timeout.expired():
                     timeout.reschedule(began + policy.load_s)
-                self.counters.on_served(response.url.host_port_subcomponent or "")
+                self.counters.on_served(host := response.url.host_port_subcomponent or "")
                 self.counters.counts["redirects"] += len(response.history) + ("Location" in response.headers)
                 await self._check(request, response)
                 body, size = await self._read(request, response)
@@ -178,13 +181,19 @@ class Requester:
             raise RequestError(request, "too many redirects") from None
         except (aiohttp.ClientError, OSError, ValueError) as error:
             raise RequestError(request, "connection", type(error).__name__) from None
-        if request.kind == "playlist" or CMSD in response.headers:
-            self.cap_kbps = read_cap_kbps(response.headers)
+        if request.kind == "playlist" or _CMSD in response.headers:
+            self.cap_kbps = _read_cap_kbps(response.headers)
+        if request.kind in ("playlist", "segment"):
+            self.host = host
         final_url = without_cmcd(str(response.url)) if response.history else request.resource.url
+        if response.history and self.stays and request.kind == "playlist":
+            self.moved, final_url = _moved_prefix(request.resource.url, final_url), request.resource.url
         return Response(final_url, response.status, response.headers, body, size, time.monotonic() - sent)
 
     def _url_and_headers(self, request: Request) -> tuple[URL, dict[str, str]]:
         url, byte_range = request.resource
+        if self.moved and url.startswith((f"{self.moved[0]}/", f"{self.moved[0]}?")):
+            url = self.moved[1] + url.removeprefix(self.moved[0])
         headers = {"Range": f"bytes={byte_range}", "Accept-Encoding": "identity"} if byte_range else {}
         if self.query:
             present = [one.partition("=")[0] for one in url.partition("?")[2].split("&")]
@@ -226,6 +235,19 @@ class Requester:
         if not size and response.status not in request.expected:
             raise RequestError(request, "empty")
         return b"".join(pieces), size
+
+
+def _read_cap_kbps(headers: Mapping[str, str]) -> int | None:
+    """The bitrate cap that a response announces (CTA-5006, key `mb`); None if it announces none."""
+    return min(map(int, _MAX_BITRATE.findall(headers.get(_CMSD, ""))), default=None)
+
+
+def _moved_prefix(asked: str, final: str) -> tuple[str, str]:
+    """The beginnings in which a URL and its redirect differ: the server, and marks in the path."""
+    old, new = (one.partition("?")[0].split("/") for one in (asked, final))
+    while min(len(old), len(new)) > _ORIGIN_PARTS and old[-1] == new[-1]:
+        del old[-1], new[-1]
+    return "/".join(old), "/".join(new)
 
 
 def with_query(url: str, query: str) -> str:

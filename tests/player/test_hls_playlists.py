@@ -4,17 +4,16 @@ import pytest
 
 from edge.demo.origin.media import load
 from edge.demo.origin.playlist import media, multivariant
-from edge.demo.player import PlaybackError
-from edge.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
-from loadtest.load.player.hls_playlists import (
+from edge.player.hls_playlists import (
     PART,
     parse_media,
     parse_multivariant,
     read_variables,
     resolve_uri,
 )
-from loadtest.load.player.steering import Steering
-from loadtest.load.player.stream import DEFAULT_PATHWAY, Resource
+from edge.player.steering import Steering
+from edge.player.stream import DEFAULT_PATHWAY, PlaybackError, Resource
+from edge.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
 
 LIBRARY = load()
 URL = "http://127.0.0.2:8080/live/main.m3u8"

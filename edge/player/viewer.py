@@ -5,23 +5,22 @@ import itertools
 import random
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from urllib.parse import quote, urlsplit
 
-from edge.demo.cmcd import PlayerState
-from edge.demo.player import PlaybackError, resolve_url
-from edge.playlists.parse import HLS, Format, format_of
-from loadtest.load.player.abr import Adaptation
-from loadtest.load.player.access import Ticket
-from loadtest.load.player.counters import Counters
-from loadtest.load.player.dash import DashStream
-from loadtest.load.player.hls import open_hls
-from loadtest.load.player.last_mile import LastMile
-from loadtest.load.player.load_policy import MANIFEST
-from loadtest.load.player.playback import Playback
-from loadtest.load.player.recovery import Action, Recovery, Step
-from loadtest.load.player.requester import (
+import aiohttp
+
+from edge.player.abr import Adaptation
+from edge.player.access import Ticket
+from edge.player.cmcd import PlayerState
+from edge.player.counts import Counts
+from edge.player.dash import DashStream
+from edge.player.hls import open_hls
+from edge.player.load_policy import MANIFEST, LoadPolicy
+from edge.player.playback import Playback
+from edge.player.recovery import Action, Recovery, Step
+from edge.player.requester import (
     CappedError,
     RateLimit,
     Request,
@@ -31,16 +30,19 @@ from loadtest.load.player.requester import (
     sleep_until,
     without_cmcd,
 )
-from loadtest.load.player.steering import Steering
-from loadtest.load.player.stream import (
+from edge.player.steering import Steering
+from edge.player.stream import (
     InvalidStreamError,
     Pathway,
+    PlaybackError,
     Rendition,
     Resource,
     Segment,
     Stream,
     Track,
+    resolve_url,
 )
+from edge.playlists.parse import HLS, Format, format_of
 
 START_MAX_S = 10.0  # a start has failed if there is no picture by then
 _BUFFER_MAX_S = 30.0
@@ -58,7 +60,12 @@ class ViewerProfile:
     route: bool = False  # whether to request /v1/route first
     screen: tuple[int, int] = (0, 1)  # rank of the screen size, and number of ranks
     language: int = 0
-    last_mile: LastMile | None = None  # None: as fast as this machine
+    # The delay of a body at the viewer's own connection, by its size, the seconds that it took, and the time.
+    last_mile: Callable[[int, float, float], float] | None = None
+    is_patient: bool = True  # False: any error is fatal
+    stays: bool = False  # whether the redirect of a playlist holds for all later requests, unlike in hls.js
+    route_policy: LoadPolicy = MANIFEST
+    client: aiohttp.ClientSession | None = None  # shared with others, for `play`; None: one of their own
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,22 +83,33 @@ class _Source:
 
 
 class Viewer:
-    """One session; it was `due` to begin at a time, monotonic seconds. Use it once, with `watch` or `try_out`."""
+    """One session; it was `due` to begin at a time, monotonic seconds. Use `watch` or `try_out` once, or `play`."""
 
     def __init__(
-        self, profile: ViewerProfile, counters: Counters, limit: RateLimit, rng: random.Random, due: float
+        self,
+        profile: ViewerProfile,
+        counters: Counts,
+        limit: RateLimit | None,
+        rng: random.Random,
+        due: float,
     ) -> None:
         self._profile, self._counters, self._due = profile, counters, due
-        session = profile.ticket.create_client(profile.urls)
+        session = profile.client or profile.ticket.create_client(profile.urls)
         self._requester = Requester(session, counters, limit, self._state_of, profile.ticket.access.cmcd)
         self._session_id = f"{rng.getrandbits(64):016x}"
         self._adaptation = Adaptation(profile.screen)
         self._needs: deque[Resource] = deque(maxlen=_NEEDS_KEPT)
-        self._segments = self._stalls_reported = 0
-        self._was_refused = self._is_trial = False
+        self._stalls_reported = 0
+        self._was_refused = False
+        self.segments = 0
         self.stream: Stream | None = None
         self.tracks: list[Track] = []
         self.playback: Playback | None = None
+
+    @property
+    def host(self) -> str:
+        """Host and port from which the last playlist or segment came; empty before the first."""
+        return self._requester.host
 
     def states(self, now: float) -> Iterator[str]:
         """The names of the series in which the viewer counts now."""
@@ -119,21 +137,20 @@ class Viewer:
             self._count_playback(time.monotonic())
 
     async def try_out(self) -> None:
-        """Watch at the first URL until this is cancelled; the first failure raises a group of PlaybackError."""
-        self._is_trial = True
+        """Watch at the first URL until this is cancelled; errors are as for `play`."""
         async with self._requester.session:
-            await self._play(self._profile.urls[0], None)
+            await self.play(self._profile.urls[0], None)
 
     async def _watch(self, until: float) -> None:
         """After a fatal error, go on at the next URL, until all have failed without a segment in between."""
         urls, due, failed = self._profile.urls, self._due, 0
         for url in itertools.cycle(urls):
-            before = self._segments
+            before = self.segments
             try:
-                await self._play(url, due)
+                await self.play(url, due)
             except* PlaybackError:
                 pass  # it is counted
-            failed, due = 1 if self._segments > before else failed + 1, time.monotonic()
+            failed, due = 1 if self.segments > before else failed + 1, time.monotonic()
             if due >= until:  # a failure at the very end has swallowed the timeout
                 return
             if failed == len(urls):
@@ -146,7 +163,7 @@ class Viewer:
         began = playback.began if playback else None
         waited_s = (began or now) - self._due
         counts["waited_s"] += waited_s
-        counts["refused_sessions"] += self._was_refused if self._segments else self._requester.was_refused
+        counts["refused_sessions"] += self._was_refused if self.segments else self._requester.was_refused
         counts["failed_starts"] += waited_s > START_MAX_S or (began is None and self._requester.has_failed)
         if playback and began is not None:
             counts["stalled_s"] += playback.stalled_s(now)
@@ -154,8 +171,9 @@ class Viewer:
             counts["watched_s"] += now - began
             counts["skipped"] += sum(track.skipped for track in self.tracks)
 
-    async def _play(self, template: str, due: float | None) -> None:
-        """Play from a URL until an error is fatal."""
+    async def play(self, template: str, due: float | None) -> None:
+        """Play from a URL until an error is fatal; raises PlaybackError or a group of them. The buffer is kept."""
+        self._requester.stays, self._requester.moved = False, None
         try:
             stream = self.stream = await self._open(self._profile.ticket.url(template), due)
         except PlaybackError as error:
@@ -183,6 +201,7 @@ class Viewer:
     async def _play_pathway(self, source: _Source) -> None:
         """Play until the pathway changes. Requests that still wait at the old one are given up."""
         source.switched.clear()
+        self._requester.stays, self._requester.moved = self._profile.stays, None
         self._adaptation.forget_errors()
         async with asyncio.TaskGroup() as group:
             tasks = []
@@ -220,8 +239,10 @@ class Viewer:
         return without_cmcd(resolve_url(url, response.headers["Location"]))
 
     async def _send_first(self, request: Request) -> Response:
-        send = self._requester.send if self._is_trial else self._requester.send_with_retries
-        return await send(request._replace(policy=MANIFEST))
+        send = self._requester.send_with_retries if self._profile.is_patient else self._requester.send
+        return await send(
+            request._replace(policy=self._profile.route_policy if request.kind == "route" else MANIFEST)
+        )
 
     async def _follow(self, source: _Source, track: Track) -> None:
         """Fetch the segments of a track one after another."""
@@ -284,7 +305,7 @@ class Viewer:
             track.position, track.skipped = segment.next_position, track.skipped + 1
 
     async def _take_step(self, source: _Source, track: Track, step: Step, error: PlaybackError) -> None:
-        if step.action is Action.FATAL or self._is_trial:
+        if step.action is Action.FATAL or not self._profile.is_patient:
             raise error
         if step.action is Action.OTHER_BITRATE:
             source.stream.forget(track)
@@ -342,7 +363,7 @@ class Viewer:
             return False
         seconds, counts = response.seconds, self._counters.counts
         if self._profile.last_mile:
-            delay_s = self._profile.last_mile.delay_s(response.size, seconds, time.monotonic())
+            delay_s = self._profile.last_mile(response.size, seconds, time.monotonic())
             await asyncio.sleep(delay_s)
             seconds += delay_s
         counts["parts" if segment.is_part else "segments"] += 1
@@ -358,11 +379,11 @@ class Viewer:
         had_begun = self.playback.began is not None
         track.position = segment.next_position
         self.playback.add(track.kind, segment.seconds, now)
-        if not self._segments:
+        if not self.segments:
             self._was_refused = self._requester.was_refused
-        self._segments += 1
+        self.segments += 1
         if not had_begun and self.playback.began is not None:
-            self._counters.startup.record(now - self._due)
+            self._counters.on_startup(now - self._due)
 
     def _state_of(self, request: Request) -> PlayerState:
         playback, now = self.playback, time.monotonic()

@@ -1,12 +1,21 @@
 """A stream as the player sees it, whether it is HLS or DASH."""
 
+import functools
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
+from urllib.parse import urljoin
 
-from edge.demo.player import PlaybackError
+from yarl import URL
 
 DEFAULT_PATHWAY = "."
+START_BEHIND = 3  # segments before the live edge at which a player starts (RFC 8216 §6.3.3)
+TARGET_MIN_S, TARGET_MAX_S = 0.5, 30.0  # of a segment's duration, whatever the playlist says
+URI_MAX = 8192  # characters, after variables and identifiers are replaced
+
+
+class PlaybackError(Exception):
+    """Playback has failed; the text is one of a fixed set of reasons."""
 
 
 class InvalidStreamError(PlaybackError):
@@ -15,6 +24,10 @@ class InvalidStreamError(PlaybackError):
     def __init__(self, detail: str) -> None:
         super().__init__("playlist invalid")
         self.detail = detail
+
+
+class NoSegmentsError(InvalidStreamError):
+    """A media playlist has no segments."""
 
 
 class Resource(NamedTuple):
@@ -50,6 +63,9 @@ class Presentation(NamedTuple):
     pathways: dict[str, Pathway]
     first: str  # name of the first pathway
     steering_url: str = ""
+    others: tuple[
+        str, ...
+    ] = ()  # HLS: URLs of the renditions that the first pathway refers to, and of sound alone
 
 
 class Segment(NamedTuple):
@@ -102,3 +118,24 @@ class Stream(Protocol):
 
     def forget(self, track: Track) -> None:
         """Let a track change its rendition at once, even within a segment."""
+
+
+@functools.lru_cache(maxsize=4096)
+def resolve_url(base: str, uri: str) -> str:
+    """Resolve `uri` against the address `base`, without changing the percent-encoding.
+
+    Raises:
+        PlaybackError: the result is no HTTP address.
+    """
+    try:
+        url = URL(urljoin(base, uri), encoded=True)
+    except ValueError:
+        raise PlaybackError("bad address") from None
+    if url.scheme not in ("http", "https") or not url.host:
+        raise PlaybackError("bad address")
+    return str(url)
+
+
+def first_error(error: BaseException) -> BaseException:
+    """The first error in nested groups."""
+    return first_error(error.exceptions[0]) if isinstance(error, BaseExceptionGroup) else error

@@ -5,12 +5,14 @@ import math
 import time
 from email.utils import parsedate_to_datetime
 
-from edge.demo.player import START_BEHIND, TARGET_MAX_S, TARGET_MIN_S, resolve_url
-from loadtest.load.player.load_policy import PLAYLIST
-from loadtest.load.player.mpd import Listed, Mpd, Period, Representation, parse_mpd
-from loadtest.load.player.requester import Request, Requester, Response, sleep_until
-from loadtest.load.player.segment_index import add_index
-from loadtest.load.player.stream import (
+from edge.player.load_policy import PLAYLIST
+from edge.player.mpd import Listed, Mpd, Period, Representation, parse_mpd
+from edge.player.requester import Request, Requester, Response, sleep_until
+from edge.player.segment_index import add_index
+from edge.player.stream import (
+    START_BEHIND,
+    TARGET_MAX_S,
+    TARGET_MIN_S,
     Choice,
     InvalidStreamError,
     Pathway,
@@ -19,6 +21,7 @@ from loadtest.load.player.stream import (
     Resource,
     Segment,
     Track,
+    resolve_url,
 )
 
 _AUDIO = "audio"  # the only group

@@ -13,10 +13,10 @@ from yarl import URL
 from edge.config import TOKEN_FIELD
 from edge.http.marks import path_to_sign
 from edge.http_client import create_viewer_client
+from edge.player.requester import CmcdMode, with_query
 from edge.public.signing.container import claim_for_prefix
 from edge.public.signing.keys import Key, read_signing_key
 from edge.public.signing.token import create_token
-from loadtest.load.player.requester import CmcdMode, with_query
 
 _VALID_S = 2 * 86_400  # longer than any run
 _SECRETS = re.compile(r"[?#].*|(?<=://)[^/@]*@|(?<==)[^/]{16,}", re.DOTALL)
@@ -70,6 +70,7 @@ class Ticket:
             connector=aiohttp.TCPConnector(ssl=tls_context(access.ca_file) if access.ca_file else True),
             headers=headers,
             requote_redirect_url=False,
+            timeout=aiohttp.ClientTimeout(),  # none: each request has those of its `LoadPolicy`
         )
         for url in urls if access.cookies else ():
             cookies = [(name, self._fill(value)) for name, value in access.cookies]

@@ -2,8 +2,8 @@
 
 import struct
 
-from loadtest.load.player.mpd import Representation, Run
-from loadtest.load.player.stream import InvalidStreamError, Resource
+from edge.player.mpd import Representation, Run
+from edge.player.stream import InvalidStreamError, Resource
 
 _REFERENCE = struct.Struct(">III")  # type and size, duration, access point
 _OTHER_INDEX = 1 << 31

@@ -3,7 +3,7 @@ import random
 
 import pytest
 
-from loadtest.load.player.histograms import Histogram, merge_histograms
+from loadtest.load.drive.histograms import Histogram, merge_histograms
 
 
 def encoded(seconds):

@@ -11,15 +11,14 @@ from typing import NamedTuple
 from urllib.parse import urljoin
 from xml.etree.ElementTree import Element, ParseError, fromstring
 
-from loadtest.load.player.stream import DEFAULT_PATHWAY, InvalidStreamError, Resource
+from edge.player.stream import DEFAULT_PATHWAY, URI_MAX, InvalidStreamError, Resource
+from edge.playlists.dash import duration_s
+from edge.playlists.representations import REPRESENTATIONS_MAX
 
-_NUMBER = r"(\d+(?:\.\d+)?)"
-_DURATION = re.compile(
-    rf"P(?:0+Y)?(?:0+M)?(?:{_NUMBER}D)?(?:T(?:{_NUMBER}H)?(?:{_NUMBER}M)?(?:{_NUMBER}S)?)?"
-)
 _IDENTIFIER = re.compile(r"\$(RepresentationID|Bandwidth|Number|Time|)(?:%0(\d{1,2})d)?\$")
 _SEGMENT_S = 2.0  # if the MPD does not say
 _CACHED = 64  # MPDs
+_SETS_MAX = 32  # adaptation sets of a period
 
 
 class Run(NamedTuple):
@@ -55,6 +54,7 @@ class Representation(NamedTuple):
     resources: tuple[Resource, ...] = ()  # of all segments, if there is no template
     index_range: str = ""  # of the segment index in the file, which has the runs and resources
     early_s: float = 0.0  # by which a segment may be requested before it is complete
+    has_timeline: bool = False
 
     def find(self, at_s: float) -> Listed | None:
         """The first segment that begins at or after a time of the period."""
@@ -63,13 +63,17 @@ class Representation(NamedTuple):
         for run in self.runs[max(0, after - 1) : after + 1]:
             step = max(0, math.ceil((time - run.time) / run.duration - 1e-6))
             if step < run.length:
-                begin, index = run.time + step * run.duration, run.before + step
-                if not self.template and index >= len(self.resources):
-                    return None
-                resource = self._fill_template(begin, index) if self.template else self.resources[index]
-                begin_s, seconds = (begin - self.offset) / self.timescale, run.duration / self.timescale
-                return Listed(resource, begin_s, seconds, run.length < math.inf)
+                return self.segment(run, step)
         return None
+
+    def segment(self, run: Run, step: int) -> Listed | None:
+        """The segment with an index in a run; None if a list has fewer segments than its timeline."""
+        begin, index = run.time + step * run.duration, run.before + step
+        if not self.template and index >= len(self.resources):
+            return None
+        resource = self._fill_template(begin, index) if self.template else self.resources[index]
+        begin_s, seconds = (begin - self.offset) / self.timescale, run.duration / self.timescale
+        return Listed(resource, begin_s, seconds, run.length < math.inf)
 
     @property
     def end_s(self) -> float:
@@ -89,6 +93,7 @@ class Period(NamedTuple):
     end_s: float
     videos: tuple[Representation, ...]  # lowest bitrate first; the audio, if there is no video
     audios: tuple[Representation, ...]  # one of each adaptation set
+    sets: tuple[tuple[Representation, ...], ...]  # of any kind, except those for fast forward
 
 
 class Mpd(NamedTuple):
@@ -109,7 +114,19 @@ class Mpd(NamedTuple):
 
 @functools.lru_cache(maxsize=_CACHED)
 def parse_mpd(body: bytes) -> Mpd:
-    """An MPD, parsed once for all viewers who received the same; raises InvalidStreamError."""
+    """An MPD that the player can play, parsed once for all viewers who received the same; raises InvalidStreamError."""
+    mpd = read_mpd(body)
+    for period in mpd.periods:
+        for one in (*period.videos, *period.audios):
+            if not (one.has_timeline or one.runs or one.index_range):
+                raise InvalidStreamError(
+                    f"representation {one.id!r} has no SegmentTemplate, SegmentList or indexRange"
+                )
+    return mpd
+
+
+def read_mpd(body: bytes) -> Mpd:
+    """An MPD, also if it does not give the times of segments; raises InvalidStreamError."""
     if b"<!DOCTYPE" in body:
         raise InvalidStreamError("the MPD has a document type")
     try:
@@ -117,7 +134,7 @@ def parse_mpd(body: bytes) -> Mpd:
         for element in root.iter():
             element.tag = element.tag.rpartition("}")[2]
         return _read(root)
-    except (ParseError, ValueError, KeyError, OverflowError) as error:
+    except (ParseError, ValueError, LookupError, OverflowError) as error:
         raise InvalidStreamError(f"the MPD is invalid: {error!r}") from None
 
 
@@ -159,21 +176,22 @@ def _periods(root: Element) -> Iterator[Period]:
         else:
             end_s = _seconds(root, "mediaPresentationDuration", math.inf)
         end_s = min(end_s, begin_s + _seconds(period, "duration", math.inf))
-        videos, audios = (list(_adaptation_sets(period, kind)) for kind in ("video", "audio"))
-        sounds = tuple(one[0] for one in audios)
+        sets = list(_adaptation_sets(period))
+        videos, audios = ([one for kind, one in sets if kind == wanted] for wanted in ("video", "audio"))
+        sounds = tuple(one[0] for one in audios) if videos else ()
         if videos or audios:
-            yield Period(begin_s, end_s, (videos or audios)[0], sounds if videos else ())
+            yield Period(begin_s, end_s, (videos or audios)[0], sounds, tuple(one for _, one in sets))
 
 
-def _adaptation_sets(period: Element, kind: str) -> Iterator[tuple[Representation, ...]]:
-    """The representations of each set of a kind, lowest bitrate first; sets for fast forward are left out."""
-    for group in period.findall("AdaptationSet"):
-        elements = group.findall("Representation")
+def _adaptation_sets(period: Element) -> Iterator[tuple[str, tuple[Representation, ...]]]:
+    """The kind of each set, and its representations, lowest bitrate first. A set without a type counts as video."""
+    for group in period.findall("AdaptationSet")[:_SETS_MAX]:
+        elements = group.findall("Representation")[:REPRESENTATIONS_MAX]
         types = [one.get(name, "") for one in (group, *elements) for name in ("contentType", "mimeType")]
-        is_trick = any("trickmode" in one.get("schemeIdUri", "") for one in group)
-        if elements and not is_trick and any(one.startswith(kind) for one in types):
+        if elements and not any("trickmode" in one.get("schemeIdUri", "") for one in group):
             every = (_representation((period, group, one)) for one in elements)
-            yield tuple(sorted(every, key=attrgetter("bandwidth")))
+            kind = next(filter(None, types), "video").partition("/")[0]
+            yield kind, tuple(sorted(every, key=attrgetter("bandwidth")))
 
 
 def _representation(levels: Sequence[Element]) -> Representation:
@@ -201,12 +219,10 @@ def _representation(levels: Sequence[Element]) -> Representation:
     )
     runs: tuple[Run, ...] = ()
     if "SegmentTimeline" in children:
-        runs = tuple(_runs(children["SegmentTimeline"].findall("S")))
+        runs = _timeline(children["SegmentTimeline"])
     elif "duration" in given:
         runs = (Run(offset, _whole(given["duration"]), len(resources) or math.inf, 0),)
-    elif "indexRange" not in given:
-        raise InvalidStreamError(f"representation {name!r} has no SegmentTemplate, SegmentList or indexRange")
-    if timescale <= 0 or any(one.duration <= 0 for one in runs):
+    if timescale <= 0 or (runs and runs[0].duration <= 0):
         raise InvalidStreamError(f"representation {name!r} has segments without a duration")
     early_s = float(given.get("availabilityTimeOffset", 0))
     return Representation(
@@ -216,7 +232,14 @@ def _representation(levels: Sequence[Element]) -> Representation:
         resources=resources,
         index_range="" if runs else given.get("indexRange", ""),
         early_s=early_s if math.isfinite(early_s) else 0.0,
+        has_timeline="SegmentTimeline" in children,
     )
+
+
+@functools.lru_cache(maxsize=1)
+def _timeline(element: Element) -> tuple[Run, ...]:
+    """Cached, because the representations of a set mostly inherit the same one."""
+    return tuple(_runs(element.findall("S")))
 
 
 def _runs(elements: Sequence[Element]) -> Iterator[Run]:
@@ -225,14 +248,14 @@ def _runs(elements: Sequence[Element]) -> Iterator[Run]:
     for position, one in enumerate(elements):
         time, duration, length = (
             _whole(one.get("t", time)),
-            _whole(one.attrib["d"]),
+            _whole(one.attrib["d"], least=1),
             _whole(one.get("r", 0), least=-1) + 1,
         )
         if length <= 0 and position + 1 == len(elements):
             yield Run(time, duration, math.inf, index)
             return
         if length <= 0:
-            length = math.ceil((_whole(elements[position + 1].attrib["t"]) - time) / max(1, duration))
+            length = math.ceil((_whole(elements[position + 1].attrib["t"]) - time) / duration)
         yield Run(time, duration, length, index)
         time, index = time + length * duration, index + length
 
@@ -247,6 +270,8 @@ def _fill(template: str, **values: object) -> str:
     def replace(match: re.Match[str]) -> str:
         return str(values.get(match[1], "")).zfill(int(match[2] or 0)) if match[1] else "$"
 
+    if len(template) + template.count("$RepresentationID") * len(str(values["RepresentationID"])) > URI_MAX:
+        raise InvalidStreamError("a segment template is too long")
     return _IDENTIFIER.sub(replace, template)
 
 
@@ -260,8 +285,6 @@ def _join(base: str, uri: str) -> str:
 def _seconds(element: Element, name: str, default: float) -> float:
     if (text := element.get(name)) is None:
         return default
-    if not (match := _DURATION.fullmatch(text.strip())):
-        raise ValueError(f"{name}={text!r} is not a duration")
-    return sum(
-        float(one or 0) * unit for one, unit in zip(match.groups(), (86_400, 3600, 60, 1), strict=True)
-    )
+    if (seconds := duration_s(text)) is None:
+        raise ValueError(f"{name}={text[:30]!r} is not a duration")
+    return seconds

@@ -9,11 +9,10 @@ from datetime import UTC, datetime
 
 import pytest
 
-from edge.demo.player import PlaybackError
-from loadtest.load.player.dash import DashStream
-from loadtest.load.player.hls import open_hls
-from loadtest.load.player.requester import Response
-from loadtest.load.player.stream import Track
+from edge.player.dash import DashStream
+from edge.player.hls import open_hls
+from edge.player.requester import Response
+from edge.player.stream import PlaybackError, Track
 
 MAIN = b"""#EXTM3U
 #EXT-X-DEFINE:NAME="a",VALUE="b"

@@ -4,28 +4,35 @@ import functools
 import math
 import re
 from bisect import bisect_left
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from operator import attrgetter
 from typing import Any, NamedTuple
 
 import m3u8
 from yarl import URL
 
-from edge.demo.player import START_BEHIND, TARGET_MAX_S, TARGET_MIN_S, resolve_url
-from loadtest.load.player.stream import (
+from edge.player.stream import (
     DEFAULT_PATHWAY,
+    START_BEHIND,
+    TARGET_MAX_S,
+    TARGET_MIN_S,
+    URI_MAX,
     InvalidStreamError,
+    NoSegmentsError,
     Pathway,
     Presentation,
     Rendition,
     Resource,
+    resolve_url,
 )
+from edge.playlists import hls
+from edge.playlists.parse import HLS, format_of
 
 PART = 1 / 1024  # the position of a part is the number of its segment, plus its index times this
 _AUDIO_CODECS = ("mp4a", "ac-3", "ec-3", "ac-4", "opus", "flac", "alac")
-_SAME_IN_COPIES = "bandwidth", "resolution", "frame_rate", "codecs", "video_range", "hdcp_level"
+_SAME_IN_COPIES = "BANDWIDTH", "RESOLUTION", "FRAME-RATE", "CODECS", "VIDEO-RANGE", "HDCP-LEVEL"
 _DEFINE = re.compile(rb"^#EXT-X-DEFINE:(.*)$", re.MULTILINE)
-_ATTRIBUTE = re.compile(r'([A-Z]+)="([^"]*)"')
+_STEERING = re.compile(r"^#EXT-X-CONTENT-STEERING:(.*)", re.MULTILINE)
 _VARIABLE = re.compile(r"\{\$([\w-]+)\}")
 _SEGMENT = b"#EXTINF:"
 _TAIL_SEGMENTS = 150
@@ -37,6 +44,7 @@ _HEADER_LINE = re.compile(
 )
 _LASTING_TAGS = b"#EXT-X-MAP:", b"#EXT-X-KEY:"
 _CACHED = 64  # playlists
+_STREAMS_MAX = 1024  # variants and renditions, of all pathways
 
 
 class Entry(NamedTuple):
@@ -48,6 +56,7 @@ class Entry(NamedTuple):
     needs: tuple[Resource, ...]  # initialization section and key
     is_part: bool = False
     is_independent: bool = True  # playback can begin with it
+    init: Resource | None = None  # of a segment; it is the first of `needs`
 
     @property
     def next_position(self) -> float:
@@ -95,12 +104,12 @@ def read_variables(body: bytes, url: str, imported: Mapping[str, str]) -> dict[s
     """The variables that a playlist defines; `imported` are those of its multivariant playlist."""
     variables = {}
     for line in _DEFINE.findall(body):
-        given = dict(_ATTRIBUTE.findall(line.decode(errors="replace")))
+        given = hls.parse_attributes(line.decode(errors="replace"))
         if "NAME" in given:
-            variables[given["NAME"]] = given.get("VALUE", "")
-        elif (name := given.get("IMPORT", "")) in imported:
+            variables[given.text("NAME")] = given.text("VALUE")
+        elif (name := given.text("IMPORT")) in imported:
             variables[name] = imported[name]
-        elif (name := given.get("QUERYPARAM", "")) in (query := URL(url, encoded=True).query):
+        elif (name := given.text("QUERYPARAM")) in (query := URL(url, encoded=True).query):
             variables[name] = query[name]
     return variables
 
@@ -108,6 +117,8 @@ def read_variables(body: bytes, url: str, imported: Mapping[str, str]) -> dict[s
 def resolve_uri(base: str, uri: str, variables: Mapping[str, str]) -> str:
     """The URL of a URI in the playlist at `base`, with the values of its variables."""
     try:
+        if len(uri) + sum(len(variables[name]) for name in _VARIABLE.findall(uri)) > URI_MAX:
+            raise InvalidStreamError("a URI of the playlist is too long")
         return resolve_url(base, _VARIABLE.sub(lambda match: variables[match[1]], uri))
     except KeyError as error:
         raise InvalidStreamError(f"the playlist uses the variable {error}, which has no value") from None
@@ -118,32 +129,45 @@ def parse_multivariant(body: bytes, url: str, variables: Mapping[str, str]) -> P
 
     Redundant variants, which differ only in their URL, become pathways.
     """
-    playlist = _parse(body)
-    listed = [one for one in playlist["playlists"] if one.get("uri")]
-    variants: dict[str, list[Rendition]] = {}
-    copies: dict[tuple[Any, ...], list[str]] = {}  # the URLs of each variant
-    for one in [one for one in listed if _has_picture(one["stream_info"])] or listed:
-        info = one["stream_info"]
-        kbps, address = max(0, info.get("bandwidth", 0)) / 1000, resolve_uri(url, one["uri"], variables)
-        variant = Rendition(kbps, address, info.get("audio", ""))
-        urls = copies.setdefault(tuple(info.get(name) for name in _SAME_IN_COPIES), [])
-        if address not in urls:
-            urls.append(address)
-        redundant = DEFAULT_PATHWAY * (urls.index(address) + 1)  # hls.js names them ".", ".." and so on
-        variants.setdefault(info.get("pathway_id", redundant), []).append(variant)
+    text = _text(body)
+    streams = [one for one in hls.parse_multivariant(text).streams[:_STREAMS_MAX] if one.uri]
+    listed = [
+        (one.attributes, resolve_uri(url, one.uri, variables)) for one in streams if one.tag == hls.VARIANT
+    ]
+    media = [(one.attributes, one.uri) for one in streams if one.tag == hls.RENDITION]
+    variants = _by_pathway([one for one in listed if _has_picture(one[0])] or listed)
     if not variants:
         raise InvalidStreamError("the multivariant playlist has no variants")
     audios: dict[str, tuple[Rendition, ...]] = {}
-    for one in playlist["media"]:
-        if one.get("type") == "AUDIO" and one.get("uri") and (group := one.get("group_id")):
-            audios[group] = (*audios.get(group, ()), Rendition(0.0, resolve_uri(url, one["uri"], variables)))
+    for info, uri in media:
+        if info.text("TYPE") == "AUDIO" and (group := info.text("GROUP-ID")):
+            audios[group] = (*audios.get(group, ()), Rendition(0.0, resolve_uri(url, uri, variables)))
     pathways = {name: Pathway(tuple(sorted(every)), audios) for name, every in variants.items()}
-    steering = playlist.get("content_steering", {})
-    first = steering["pathway_id"] if steering.get("pathway_id") in pathways else next(iter(pathways))
-    server = steering.get("server_uri") or ""
+    steering = hls.parse_attributes(found[1] if (found := _STEERING.search(text)) else "")
+    first = steering.text("PATHWAY-ID") if steering.text("PATHWAY-ID") in pathways else next(iter(pathways))
+    server = steering.text("SERVER-URI")
     if server and not server.startswith("data:"):
         server = resolve_uri(url, server, variables)
-    return Presentation(pathways, first, server)
+    own = [one for one in listed if one[0].text("PATHWAY-ID") in (first, "")]
+    groups = {info.text(name) for info, _ in own for name in ("AUDIO", "VIDEO", "SUBTITLES")}
+    others = [resolve_uri(url, uri, variables) for info, uri in media if info.text("GROUP-ID") in groups]
+    return Presentation(
+        pathways, first, server, (*others, *(one for info, one in own if not _has_picture(info)))
+    )
+
+
+def _by_pathway(listed: Iterable[tuple[hls.Attributes, str]]) -> dict[str, list[Rendition]]:
+    """The variants of each pathway, from their attributes and URLs."""
+    variants: dict[str, list[Rendition]] = {}
+    copies: dict[tuple[str, ...], list[str]] = {}  # the URLs of each variant
+    for info, url in listed:
+        urls = copies.setdefault(tuple(map(info.text, _SAME_IN_COPIES)), [])
+        if url not in urls:
+            urls.append(url)
+        redundant = DEFAULT_PATHWAY * (urls.index(url) + 1)  # hls.js names them ".", ".." and so on
+        variant = Rendition(info.number("BANDWIDTH") / 1000, url, info.text("AUDIO"))
+        variants.setdefault(info.text("PATHWAY-ID") or redundant, []).append(variant)
+    return variants
 
 
 @functools.lru_cache(maxsize=_CACHED)
@@ -157,7 +181,7 @@ def parse_media(body: bytes) -> MediaPlaylist:
     except (KeyError, ValueError, OverflowError) as error:
         raise InvalidStreamError(f"a segment of the playlist is invalid: {error!r}") from None
     if not entries:
-        raise InvalidStreamError("the playlist has no segments")
+        raise NoSegmentsError("the playlist has no segments")
     target_s = min(max(playlist.get("targetduration") or 2.0, TARGET_MIN_S), TARGET_MAX_S)
     part_s = playlist["part_inf"].get("part_target", 0.0)
     parts = tuple(one for one in entries if one.is_part) if part_s > 0 else ()
@@ -203,11 +227,12 @@ def _entries(segments: list[dict[str, Any]], first: int) -> Iterator[Entry]:
             yield Entry(number + index * PART, _seconds(part), media, needs, True, is_independent)
         if "uri" in one:
             resource, segment_end = _resource(one, segment_end)
-            yield Entry(number, _seconds(one), None if one.get("gap_tag") else resource, needs)
+            init = needs[0] if (one.get("init_section") or {}).get("uri") else None
+            yield Entry(number, _seconds(one), None if one.get("gap_tag") else resource, needs, init=init)
 
 
 def _seconds(entry: Mapping[str, Any]) -> float:
-    if not 0 <= (seconds := float(entry["duration"])) < math.inf:
+    if not 0 <= (seconds := float(entry.get("duration", 0))) < math.inf:
         raise ValueError(f"its duration is {seconds}")
     return seconds
 
@@ -228,14 +253,20 @@ def _resource(entry: Mapping[str, Any], offset: int) -> tuple[Resource, int]:
     return Resource(entry["uri"], f"{begin}-{begin + int(length) - 1}"), begin + int(length)
 
 
-def _has_picture(info: Mapping[str, Any]) -> bool:
-    return not all(one.strip().lower().startswith(_AUDIO_CODECS) for one in info.get("codecs", "").split(","))
+def _has_picture(info: hls.Attributes) -> bool:
+    return not all(one.strip().lower().startswith(_AUDIO_CODECS) for one in info.text("CODECS").split(","))
+
+
+def _text(body: bytes) -> str:
+    if format_of(body) not in HLS:
+        raise InvalidStreamError("the playlist does not begin with #EXTM3U")
+    return body.decode("utf-8-sig", "replace")
 
 
 def _parse(body: bytes) -> dict[str, Any]:
-    if not body.startswith(b"#EXTM3U"):
-        raise InvalidStreamError("the playlist does not begin with #EXTM3U")
+    """By a library, because `edge.playlists.hls` leaves out what only players need, such as gaps."""
+    text = _text(body)
     try:
-        return m3u8.parse(body.decode())
+        return m3u8.parse(text)
     except Exception as error:  # m3u8 raises ValueError, IndexError, KeyError and others on invalid input
         raise InvalidStreamError(f"the playlist is invalid: {error!r}") from None

@@ -1,13 +1,13 @@
 """What a worker counts, for each second while it runs and in total at its end."""
 
 import time
-from collections import Counter, defaultdict
+from collections import Counter
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from loadtest.load.player.histograms import COARSE, Histogram
+from edge.player.counts import KINDS, Counts
+from loadtest.load.drive.histograms import COARSE, Histogram
 
-KINDS = ("route", "playlist", "segment", "steering")  # of requests
 _KEYS_MAX = 20_000
 _OTHERS = "others"
 
@@ -42,7 +42,7 @@ class WorkerResult(NamedTuple):
 
 
 @dataclass(slots=True)
-class Counters:
+class Counters(Counts):
     """Counters of one worker; `start` is the beginning of the run, monotonic seconds."""
 
     start: float
@@ -51,8 +51,6 @@ class Counters:
     lateness: Histogram = field(default_factory=Histogram)  # of the worker's timers
     failures: Counter[Failure] = field(default_factory=Counter)
     nodes: Counter[str] = field(default_factory=Counter)
-    rungs: Counter[str] = field(default_factory=Counter)
-    counts: defaultdict[str, float] = field(default_factory=lambda: defaultdict(int))  # requests, bytes …
     _counts_before: dict[str, float] = field(default_factory=dict)
     _second_latencies: Histogram = field(default_factory=lambda: Histogram(COARSE))
     _second_errors: Counter[str] = field(default_factory=Counter)
@@ -75,6 +73,10 @@ class Counters:
     def on_served(self, host: str) -> None:
         """Count a response of a node."""
         self.nodes[host if host in self.nodes or len(self.nodes) < _KEYS_MAX else _OTHERS] += 1
+
+    def on_startup(self, seconds: float) -> None:
+        """Count the time until a first picture."""
+        self.startup.record(seconds)
 
     def on_timer(self, late_s: float) -> None:
         """Count how late a timer was."""

@@ -1,16 +1,41 @@
 """Which bitrate a player chooses."""
 
 import math
+from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from edge.demo.player import Throughput
-from loadtest.load.player.stream import Pathway
+from edge.player.stream import Pathway
 
 _SAFETY = 0.8  # share of the throughput that is used
 _SAFETY_LOW_BUFFER = 0.5  # the same while less than one segment is buffered
 _UP_SEGMENTS = 2.0  # that must be buffered before the player chooses a higher bitrate
 _CAPPED_S = 30.0  # after which a bitrate that the node refused is tried again
+_SAMPLES = 5
+_SHORTEST_S = 1e-4
+
+
+class Throughput:
+    """Harmonic mean of the last segments, which a single fast segment hardly changes."""
+
+    def __init__(self) -> None:
+        self._rates: deque[float] = deque(maxlen=_SAMPLES)
+
+    def add(self, size: int, seconds: float) -> None:
+        """Add a segment of `size` bytes."""
+        self._rates.append(8 * size / 1000 / max(seconds, _SHORTEST_S))
+
+    def restart(self, size: int, seconds: float) -> None:
+        """Forget all segments but this one."""
+        self._rates.clear()
+        self.add(size, seconds)
+
+    @property
+    def kbps(self) -> float | None:
+        """Kilobits a second; None before the first segment."""
+        if not self._rates or min(self._rates) <= 0:
+            return None
+        return len(self._rates) / sum(1 / rate for rate in self._rates)
 
 
 @dataclass(slots=True)

@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
 
-from loadtest.load.player.load_policy import FRAGMENT, PLAYLIST, is_temporary
-from loadtest.load.player.stream import Segment
+from edge.player.load_policy import FRAGMENT, PLAYLIST, is_temporary
+from edge.player.stream import Segment
 
 Switch = Callable[[], bool]  # changes the bitrate or the pathway, if one is left that has not failed
 

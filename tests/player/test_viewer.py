@@ -10,10 +10,10 @@ from aiohttp import web
 
 from certificates import Authority
 from edge.model import ConfigError
+from edge.player.access import Access
 from live_origin import MAIN, LiveOrigin
 from loadtest.load.drive.run import Setting
 from loadtest.load.drive.trial import Trial, try_streams, wait_for_recovery
-from loadtest.load.player.access import Access
 from loadtest.load.scenario.load import steady
 from viewers import watching
 from wait import until

@@ -1,6 +1,6 @@
 from urllib.parse import unquote
 
-from edge.demo.cmcd import PlayerState, cmcd_query
+from edge.player.cmcd import PlayerState, cmcd_query
 
 
 def test_keys_are_sorted_and_encoded():

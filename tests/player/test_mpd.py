@@ -6,9 +6,10 @@ from email.utils import formatdate
 
 import pytest
 
-from loadtest.load.player.dash import clock_offset_s
-from loadtest.load.player.mpd import parse_mpd
-from loadtest.load.player.stream import InvalidStreamError, Resource
+from edge.player.dash import clock_offset_s
+from edge.player.mpd import parse_mpd
+from edge.player.stream import InvalidStreamError, Resource
+from edge.playlists.dash import duration_s
 
 
 def mpd(segments, root='type="static" mediaPresentationDuration="PT1M"'):
@@ -81,3 +82,31 @@ def test_a_wrong_clock_is_corrected_by_the_date_of_the_server(ahead_s, age, offs
     assert clock_offset_s(formatdate(time.time() + ahead_s, usegmt=True), age) == pytest.approx(
         offset_s, abs=1.5
     )
+
+
+def with_window(duration):
+    return mpd('<SegmentTemplate media="a" duration="2"/>', f'timeShiftBufferDepth="{duration}"')
+
+
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [
+        ("PT.5S", 0.5),
+        ("PT5.S", 5),
+        ("PT0S", 0),
+        (" PT1M2.5S ", 62.5),
+        ("PT1.9200000000000002S", 1.9200000000000002),
+        ("P1D", 86_400),
+        ("P0Y00M1DT1H1M1.000S", 90_061),
+        ("PT1728000000S", 1_728_000_000),
+    ],
+)
+def test_player_and_cache_read_the_same_duration(text, seconds):
+    assert parse_mpd(with_window(text)).window_s == duration_s(text) == seconds
+
+
+@pytest.mark.parametrize("text", ["", "P", "PT", "PT.S", "PT1.2.3S", "PT1", "P1S", "P1M", "P1Y", "-PT1S"])
+def test_player_and_cache_refuse_the_same_durations(text):
+    assert duration_s(text) is None
+    with pytest.raises(InvalidStreamError):
+        parse_mpd(with_window(text))

@@ -4,8 +4,7 @@ import math
 import time
 from dataclasses import dataclass, field
 
-from edge.playlists.parse import Format, format_of
-from loadtest.load.player.hls_playlists import (
+from edge.player.hls_playlists import (
     PART,
     Entry,
     MediaPlaylist,
@@ -14,9 +13,9 @@ from loadtest.load.player.hls_playlists import (
     read_variables,
     resolve_uri,
 )
-from loadtest.load.player.load_policy import PLAYLIST, part_reload_policy
-from loadtest.load.player.requester import Request, Requester, Response, sleep_until, with_query
-from loadtest.load.player.stream import (
+from edge.player.load_policy import PLAYLIST, part_reload_policy
+from edge.player.requester import Request, Requester, Response, sleep_until, with_query
+from edge.player.stream import (
     DEFAULT_PATHWAY,
     Choice,
     Pathway,
@@ -26,6 +25,7 @@ from loadtest.load.player.stream import (
     Segment,
     Track,
 )
+from edge.playlists.parse import Format, format_of
 
 _NEAR = 2  # segments by which the live edges of audio and video may differ
 

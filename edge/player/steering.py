@@ -10,10 +10,10 @@ from urllib.parse import quote, unquote_to_bytes
 import orjson
 from yarl import URL
 
-from edge.demo.player import PlaybackError, Throughput, resolve_url
-from loadtest.load.player.load_policy import STEERING_MANIFEST
-from loadtest.load.player.requester import Request, Requester, sleep_until, with_query
-from loadtest.load.player.stream import Pathway, Presentation, Rendition, Resource
+from edge.player.abr import Throughput
+from edge.player.load_policy import STEERING_MANIFEST
+from edge.player.requester import Request, Requester, sleep_until, with_query
+from edge.player.stream import Pathway, PlaybackError, Presentation, Rendition, Resource, resolve_url
 
 _TTL_S = 300.0  # default
 _TTL_MIN_S, _TTL_MAX_S = 1.0, 3600.0

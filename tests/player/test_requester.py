@@ -5,13 +5,12 @@ import time
 import pytest
 from aiohttp import web
 
-from edge.demo.cmcd import PlayerState
-from edge.demo.player import PlaybackError
-from loadtest.load.player.access import Access, Ticket
-from loadtest.load.player.cache_status import cache_result
-from loadtest.load.player.counters import Counters, Failure
-from loadtest.load.player.requester import RateLimit, Request, Requester
-from loadtest.load.player.stream import Resource
+from edge.player.access import Access, Ticket
+from edge.player.cache_status import cache_result
+from edge.player.cmcd import PlayerState
+from edge.player.requester import RateLimit, Request, Requester
+from edge.player.stream import PlaybackError, Resource
+from loadtest.load.drive.counters import Counters, Failure
 
 CMCD = "CMCD=ot%3Dm%2Csf%3Dh%2Csid%3D%22a%22%2Cst%3Dl"
 

@@ -1,7 +1,6 @@
 import pytest
 
-from edge.demo.player import Throughput
-from loadtest.load.player.abr import choose_bitrate, highest_for_screen
+from edge.player.abr import Throughput, choose_bitrate, highest_for_screen
 
 BITRATES = (300.0, 800.0, 1600.0, 2800.0)
 

@@ -1,1 +1,0 @@
-"""One viewer: an adaptive player of HLS and DASH that fetches media and keeps a buffer, but decodes nothing."""
