@@ -1,6 +1,7 @@
 """`edge demo`: a whole cluster on one machine."""
 
 import asyncio
+import gc
 
 import click
 
@@ -10,6 +11,7 @@ from edge.demo.audience import run_viewers
 from edge.demo.supervisor import DemoSettings, run_demo
 from edge.demo.viewers import ViewerSettings
 from edge.model import Address
+from edge.player.viewer import GC_THRESHOLDS
 
 
 @click.command(epilog=examples("edge demo", "edge demo --viewers 1000 --open"))
@@ -89,4 +91,5 @@ def demo_viewers(
     async def work(stop: asyncio.Event) -> None:
         await run_viewers(settings, stop, click.echo)
 
+    gc.set_threshold(*GC_THRESHOLDS)
     run_service(work, exit_with_parent=exit_with_parent)

@@ -26,7 +26,6 @@ from edge.player.stream import PlaybackError, first_error
 SESSION_MEAN_S = 120.0  # then the viewer is replaced by a new one
 SESSION_MIN_S = 10.0
 RESTART_AFTER_S = 4.0  # of a stall
-_COUNT_EVERY_S = 1.0
 _BACKOFF_MIN_S = 0.1
 _BACKOFF_MAX_S = 2.0
 _ROUTE_TRIES = 4
@@ -125,7 +124,8 @@ class Viewer:
             async with asyncio.TaskGroup() as group:
                 playing = group.create_task(self._play(viewer))
                 while time.monotonic() - played_at < RESTART_AFTER_S:
-                    await asyncio.sleep(_COUNT_EVERY_S)
+                    # All viewers wake at once, which costs less than each at a time of their own.
+                    await asyncio.sleep(round(time.monotonic()) + 1 - time.monotonic())
                     if "stalled" not in viewer.states(time.monotonic()):
                         played_at = time.monotonic()
                     self._add_to_totals(viewer, counts, added)

@@ -1,5 +1,6 @@
 """What a player reports with each request: CTA-5004, version 1, as a query field or as headers."""
 
+import functools
 from typing import NamedTuple
 from urllib.parse import quote
 
@@ -28,7 +29,7 @@ class PlayerState(NamedTuple):
 
 def cmcd_query(state: PlayerState) -> str:
     """`CMCD=…`, percent-encoded."""
-    return "CMCD=" + quote(",".join(_fields(state).values()), safe="")
+    return "CMCD=" + "%2C".join(map(_quote, _fields(state).values()))
 
 
 def cmcd_headers(state: PlayerState) -> dict[str, str]:
@@ -56,6 +57,11 @@ def _fields(state: PlayerState) -> dict[str, str]:
     return {
         key: key if value is True else f"{key}={value}" for key, value in keys.items() if value is not None
     }
+
+
+@functools.lru_cache(maxsize=4096)
+def _quote(field: str) -> str:
+    return quote(field, safe="")
 
 
 def _round(value: float) -> int:

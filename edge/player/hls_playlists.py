@@ -103,7 +103,7 @@ class MediaPlaylist(NamedTuple):
 def read_variables(body: bytes, url: str, imported: Mapping[str, str]) -> dict[str, str]:
     """The variables that a playlist defines; `imported` are those of its multivariant playlist."""
     variables = {}
-    for line in _DEFINE.findall(body):
+    for line in _DEFINE.findall(body) if b"#EXT-X-DEFINE:" in body else ():
         given = hls.parse_attributes(line.decode(errors="replace"))
         if "NAME" in given:
             variables[given.text("NAME")] = given.text("VALUE")

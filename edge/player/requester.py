@@ -2,6 +2,7 @@
 
 import asyncio
 import errno
+import math
 import re
 import time
 from collections import deque
@@ -159,12 +160,14 @@ class Requester:
         url, headers = self._url_and_headers(request)
         follow = not any(300 <= status < 400 for status in request.expected)
         policy, began = request.policy, asyncio.get_running_loop().time()
+        limit_s = min(policy.first_byte_s, policy.load_s)
+        needs_timer = limit_s < (self.session.timeout.total or math.inf)  # else the client's own comes first
         try:
             async with (
-                asyncio.timeout_at(began + min(policy.first_byte_s, policy.load_s)) as timeout,
+                asyncio.timeout_at(began + limit_s if needs_timer else None) as timeout,
                 self.session.get(url, headers=headers, allow_redirects=follow) as response,
             ):
-                if not timeout.expired():
+                if needs_timer and not timeout.expired():
                     timeout.reschedule(began + policy.load_s)
                 self.counters.on_served(host := response.url.host_port_subcomponent or "")
                 self.counters.counts["redirects"] += len(response.history) + ("Location" in response.headers)

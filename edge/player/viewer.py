@@ -45,6 +45,8 @@ from edge.player.stream import (
 from edge.playlists.parse import HLS, Format, format_of
 
 START_MAX_S = 10.0  # a start has failed if there is no picture by then
+# For a process with many viewers. With the defaults, collections stop them several times a minute.
+GC_THRESHOLDS = (20_000, 20, 100)
 _BUFFER_MAX_S = 30.0
 _PART_MIN_S = 0.05
 _NEEDS_KEPT = 32  # initialization sections and keys
@@ -208,7 +210,9 @@ class Viewer:
             for track in self.tracks:
                 source.stream.forget(track)
                 track.waits_since = None
-                tasks += [group.create_task(one(source, track)) for one in (self._follow, self._refresh)]
+                tasks.append(group.create_task(self._follow(source, track)))
+                if self._profile.is_patient:
+                    tasks.append(group.create_task(self._refresh(source, track)))
             await source.switched.wait()
             for task in tasks:
                 task.cancel()
@@ -395,10 +399,9 @@ class Viewer:
                 self._stalls_reported = playback.stalls
                 buffer_s = playback.buffer_s(now) if request.kind == "segment" else None
         kbps = request.kbps or None if request.kind != "playlist" else None
-        state = PlayerState(self._session_id, request.object_type, starved, startup, kbps, buffer_s)
         is_dash, is_live = (
             (self.stream.protocol == "DASH", self.stream.is_live) if self.stream else (False, True)
         )
-        return state._replace(
-            throughput_kbps=self._adaptation.throughput.kbps, is_dash=is_dash, is_live=is_live
-        )
+        throughput_kbps = self._adaptation.throughput.kbps
+        reported = starved, startup, kbps, buffer_s, throughput_kbps, is_dash, is_live
+        return PlayerState(self._session_id, request.object_type, *reported)

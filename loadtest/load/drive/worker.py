@@ -14,7 +14,7 @@ import uvloop
 from edge.net.machine import allow_open_files
 from edge.player.access import Access, Ticket
 from edge.player.requester import RateLimit, sleep_until
-from edge.player.viewer import Viewer, ViewerProfile
+from edge.player.viewer import GC_THRESHOLDS, Viewer, ViewerProfile
 from loadtest.load.drive.arrivals import Demand, Session, create_sessions
 from loadtest.load.drive.counters import Counters
 from loadtest.load.drive.last_mile import LastMile
@@ -23,12 +23,6 @@ from loadtest.load.scenario.schema import Network
 READY, FINISH = "ready", "finish"
 _LANGUAGES = 64  # more than any stream has
 _TIMER_S = 0.02  # whose lateness is measured
-# With the defaults, collections stop thousands of viewers several times a minute.
-_GC_THRESHOLDS = (
-    20_000,
-    20,
-    100,
-)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,7 +51,7 @@ def run_worker(settings: WorkerSettings, pipe: Connection) -> None:
     allow_open_files()
     sessions = create_sessions(settings.demand, settings.places, settings.seed)
     gc.freeze()
-    gc.set_threshold(*_GC_THRESHOLDS)
+    gc.set_threshold(*GC_THRESHOLDS)
     try:
         pipe.send(READY)
         start = float(pipe.recv()) - time.time() + time.monotonic()  # reads the clocks after the wait
