@@ -74,7 +74,6 @@ class MediaPlaylist(Struct, frozen=True, gc=False):
 
     target_duration_s: float = 0.0  # 0: not given
     media_sequence: int = 0
-    playlist_type: str = ""  # EVENT, VOD or empty
     ended: bool = False  # EXT-X-ENDLIST: nothing will be added
     skipped_segments: int = 0  # left out of a delta update
     segments: tuple[Segment, ...] = ()
@@ -199,7 +198,6 @@ def _read_map(fields: _Fields, text: str) -> None:
 _READERS: dict[str, Callable[[_Fields, str], None]] = {
     "#EXT-X-TARGETDURATION": lambda fields, text: fields.update(target_duration_s=_seconds(text)),
     "#EXT-X-MEDIA-SEQUENCE": lambda fields, text: fields.update(media_sequence=_integer(text)),
-    "#EXT-X-PLAYLIST-TYPE": lambda fields, text: fields.update(playlist_type=text.strip()),
     "#EXT-X-ENDLIST": lambda fields, _: fields.update(ended=True),
     "#EXT-X-SKIP": lambda fields, text: fields.update(
         skipped_segments=_integer(parse_attributes(text).text("SKIPPED-SEGMENTS"))

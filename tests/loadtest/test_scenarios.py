@@ -7,7 +7,7 @@ from msgspec import structs
 
 from edge.demo.match.events import Crowd, Drinks, Innings, Rain, Wicket
 from edge.model import ConfigError
-from loadtest.load.scenario.curve import PUBLISHED_TOLERANCE, ViewerCurve, value_of
+from loadtest.load.scenario.curve import ViewerCurve, value_of
 from loadtest.load.scenario.load import load, names, parse
 
 SMALL = """\
@@ -37,7 +37,7 @@ def test_scenario_reaches_its_peak_without_jumps_and_matches_published_figures(n
     steps = [abs(after - before) for before, after in itertools.pairwise(viewers)]
     assert max(steps) < 0.02 * scenario.audience.peak
     for one in scenario.published:
-        assert value_of(scenario, one) == pytest.approx(one.value, rel=PUBLISHED_TOLERANCE), one
+        assert value_of(scenario, one) == pytest.approx(one.value, rel=0.05), one
 
 
 @pytest.mark.parametrize(

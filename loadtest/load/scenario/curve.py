@@ -4,7 +4,6 @@ from edge.demo.match.curve import Curve
 from loadtest.load.scenario.audience import limit_bitrates
 from loadtest.load.scenario.schema import Audience, Published, Scenario
 
-PUBLISHED_TOLERANCE = 0.05
 _MINUTE_S = 60.0
 
 
