@@ -441,7 +441,9 @@ class NginxBackend:
 
     def _update_vouching(self) -> None:
         try:
-            if self._is_current and not (self._awaits_scan or self._is_leaving):
+            if self._is_current and not (
+                self._awaits_scan or self._is_leaving or self.status.has_other_prefixes
+            ):
                 self._flags.vouch(time.time())
             else:
                 self._flags.stop_vouching()

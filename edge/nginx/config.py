@@ -19,6 +19,7 @@ from edge.nginx.owners import owner_count
 from edge.nginx.rendering import render_template
 from edge.nginx.services import prefix_pattern
 from edge.nginx.shared_folder import SharedFolder
+from edge.nginx.status import digest_of_prefixes
 from edge.playlists import variables
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
@@ -41,6 +42,7 @@ def render(config: Config, machine: Machine | None = None) -> str:
         advertised_prefix=quote(urlsplit(public.advertise).path.rstrip("/"), safe="/%"),
         trusted_proxies=list(proxies),
         signed_prefixes=[prefix_pattern(one) for one in config.signing.required_prefixes],
+        signed_digest=digest_of_prefixes(config),
         recorded_prefixes=[prefix_pattern(one) for one in config.nginx.recorded],
         query_patterns=keys.query_patterns(QueryRule.parse("all")),
         # What nginx has to do just as the node does.

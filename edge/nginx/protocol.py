@@ -47,6 +47,7 @@ SHARING = "Edge-Sharing"  # of responses: `Sharing`, as JSON
 # Fields of nginx's status.
 STATUS_PATH = "/status"
 SERVICES_VERSION, SECRETS_VERSION = "Edge-Services", "Edge-Secrets"  # of the included files that it has read
+SIGNED_PREFIXES = "Edge-Signed"  # `digest_of_prefixes` of the settings from which it was configured
 SIZING = "Edge-Sizing"  # the numbers of `NginxSizing`
 CAPACITY_WARNING = "Edge-Warning"  # why its machine is too small
 MODULE = "Edge-Module-"  # followed by the name of each optional module that it has

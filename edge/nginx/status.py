@@ -1,6 +1,7 @@
 """Asks nginx once a second how it is: whether and how soon it answers, its connections, and how it is configured."""
 
 import asyncio
+import hashlib
 import logging
 import math
 import re
@@ -24,8 +25,17 @@ _OUTDATED = (
     "nginx has the configuration of an earlier version, with which it may serve purged objects after a restart: "
     "run `edge nginx --reload`, or `edge nginx-config` again"
 )
+_OTHER_PREFIXES = (
+    "nginx was configured with other signing.required_prefixes, so it serves nothing that it has stored: "
+    "run `edge nginx --reload`, or `edge nginx-config` again"
+)
 _COUNTS = re.compile(r"Active connections:\s*(\d+)\D+(\d+) (\d+) (\d+)")
 _SIZING = re.compile(r"(\d{1,9}) (\d{1,9}) (\d{1,9}) (\d{1,9})", re.ASCII)
+
+
+def digest_of_prefixes(config: Config) -> str:
+    """Stands for `signing.required_prefixes` in nginx's status."""
+    return hashlib.sha256(repr(sorted(config.signing.required_prefixes)).encode()).hexdigest()[:16]
 
 
 class StubStatus:
@@ -38,7 +48,9 @@ class StubStatus:
     def __init__(self, config: Config) -> None:
         self._url = f"http://{config.nginx.status_bind}{protocol.STATUS_PATH}"
         self._modules = [one for one in modules.SLOWER if one != modules.SEAL or config.may_need_tokens]
+        self._signed_digest = digest_of_prefixes(config) if config.signing.required_prefixes else ""
         self.is_up = False
+        self.has_other_prefixes = False  # so it might serve a hit without the token that it needs
         self.connections = 0  # open ones, including the one of this request
         self.dropped = 0  # connections, since nginx started
         self.requests = 0  # grows with each request, except those for the status
@@ -100,6 +112,10 @@ class StubStatus:
         }
         if protocol.CHECKS_VOUCHING not in fields:
             warnings = {_OUTDATED}
+        digest = fields.get(protocol.SIGNED_PREFIXES, self._signed_digest)  # earlier versions have none
+        self.has_other_prefixes = self._signed_digest not in ("", digest)
+        if self.has_other_prefixes:
+            warnings.add(_OTHER_PREFIXES)
         warnings |= {fields.get(protocol.CAPACITY_WARNING, "")} - {""}
         for warning in sorted(warnings - self._warnings):
             log.warning("%s", warning)

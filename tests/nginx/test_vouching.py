@@ -70,6 +70,31 @@ async def test_after_a_planned_stop_nginx_serves_nothing_until_the_next_node(sit
 
 
 @uses_nginx
+async def test_nginx_that_does_not_know_a_signed_prefix_serves_nothing_stored(
+    site, running, origin, tmp_path, caplog
+):
+    await stored_objects(site, running, origin)
+    await running.stop("pune")
+    signer = Signer(tmp_path)
+    site.settings |= {
+        "signing__keys_file": str(signer.file),
+        "signing__required_prefixes": "/live/",
+        "signing__authority": HOST,
+    }
+    await site.start_node(running)
+    await until(lambda: "other signing.required_prefixes" in caplog.text and not site.is_vouched())
+    assert await statuses(site) == {403}
+    signed = f"{SEGMENT}?{TOKEN_FIELD}={signer.token()}"
+    assert (await site.get(signed)).status == 200
+    assert await statuses(site) == {403}
+
+    await site.stop_nginx()
+    await site.start_nginx()
+    await until(lambda: is_hit(site, signed))
+    assert await statuses(site) == {403}
+
+
+@uses_nginx
 async def test_nginx_that_starts_after_both_have_crashed_serves_nothing(site, running, origin):
     await stored_objects(site, running, origin)
     await running.crash("pune")
