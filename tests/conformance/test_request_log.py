@@ -107,6 +107,9 @@ async def test_sample_has_whole_sessions_and_addresses_can_be_short(zone, tmp_pa
         for number in range(100):
             address = "2001:db8:1:2::3" if number % 2 else "1.2.3.4"
             await get(zone[0], "/free/1.m4s", address, CMCD_Session=f'sid="{number}"')
-    lines = await logged(tmp_path, lambda lines: len(lines) == 2 * len({one["session"] for one in lines}) > 0)
+    # Each worker writes the lines of its own sessions, so those of one worker may be complete before the others.
+    lines = await logged(
+        tmp_path, lambda lines: len(lines) == 2 * len({one["session"] for one in lines}) >= 30
+    )
     assert 15 <= len(lines) / 2 <= 35
     assert {one["viewer"] for one in lines} == {"1.2.3.0", "2001:db8:1::"}
