@@ -8,7 +8,7 @@ It writes to build/ (or $OUT):
 
 Variables:
 
-    EXTRA=tracing       include the libraries for docs/monitoring.md
+    EXTRA=tracing       include the libraries for docs/reference/monitoring.md
     BUILDER             docker, buildah or podman
     IMAGE               name of the image, such as registry.example/edge:1; LOADTEST_IMAGE likewise
     BASE                base image. If the default cannot be pulled, a base is built from Debian packages. BASE=debian

@@ -74,7 +74,7 @@ class _Report(msgspec.Struct):
     "--resume", is_flag=True, help="Keep the runs in --out, except those for which the machine was too slow."
 )
 @click.option(
-    "--write", is_flag=True, help="Put the table into docs/comparison.md, and draw docs/comparison.svg."
+    "--write", is_flag=True, help="Put the table into docs/reference/comparison.md, and draw its picture."
 )
 def comparison_command(
     scenarios: tuple[str, ...],

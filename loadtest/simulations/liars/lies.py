@@ -237,4 +237,9 @@ LIES = {
     "replay": Lie(act=_repeat_loads, victims=NODES - 1),
 }
 
-HARMLESS = ("full", "hijack", "slander", "replay")  # do not lead to a quarantine; docs/trust.md explains why
+HARMLESS = (
+    "full",
+    "hijack",
+    "slander",
+    "replay",
+)  # do not lead to a quarantine; docs/reference/trust.md explains why
