@@ -26,7 +26,6 @@ from edge.cache.live import LiveStreams
 from edge.cache.purge import TAGS_MAX, parse_tags
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.fetch import CdnLoop
-from edge.demo import player
 from edge.http.keys import BadTargetError, normal_target
 from edge.http.ranges import select
 from edge.http.request import Request
@@ -34,6 +33,8 @@ from edge.http.response import Lifetime, Response, StoredResponse
 from edge.http.services import ServiceIndex
 from edge.nginx.cache_file_header import parse_header, parse_response_id
 from edge.nginx.keys import node_key
+from edge.player import hls_playlists, mpd
+from edge.player.stream import PlaybackError
 from edge.playlists.multivariant import allowed_uris, parse_variants, remove_variants
 from edge.playlists.origin_uris import OriginUris
 from edge.playlists.parse import HLS, format_of, parse_playlist
@@ -122,8 +123,10 @@ def playlist(data):
     if form := format_of(data):
         check(map_uris(data, form, Hosts(), bytes) == data, "bytes outside of URIs have changed")
         add_token(data, form, "a.b.c", Hosts())
-    for parse in (player.parse_media, player.parse_variants):
-        with contextlib.suppress(player.PlaybackError):
+    with contextlib.suppress(PlaybackError):
+        hls_playlists.parse_multivariant(data, "http://127.0.0.1/a", {})
+    for parse in (hls_playlists.parse_media, mpd.parse_mpd):
+        with contextlib.suppress(PlaybackError):
             parse(data)
 
 
