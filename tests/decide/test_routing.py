@@ -101,6 +101,12 @@ def test_a_crowd_fills_a_busy_zone_evenly():
     assert max(streams.values()) <= 825
 
 
+def test_a_viewer_whose_id_is_not_utf_8_gets_a_node():
+    viewer = b"\xff".decode(errors="surrogateescape")  # as aiohttp decodes headers
+    for cluster in (busy_zone(*[800] * 20), busy_zone(440, 400, 400, 360), view(*large_zone(2 * SLICE_MIN))):
+        assert all(answer(cluster, path, zone="pune", viewer=viewer).node for path in PATHS)
+
+
 def test_a_path_stays_at_its_node_in_a_busy_zone_with_even_loads():
     assert crowd(busy_zone(*[800] * 20)) == {answer(busy_zone(*[0] * 20)).node: 1000}
 

@@ -188,7 +188,7 @@ class Candidates:
         mean_load = self._mean_load(limit)
         if self.loads[node] > mean_load and query.viewer:
             factor = multiplier(self.layout.names[node])
-            viewer_hash = (crc32(query.viewer.encode()) + 1) * factor * _REHASH & MASK
+            viewer_hash = (crc32(query.viewer.encode(errors="replace")) + 1) * factor * _REHASH & MASK
             if viewer_hash < (self.loads[node] - mean_load) / (limit - mean_load) * _HASH_RANGE:
                 return "near the load limit: gets only some of the viewers"
         return ""
@@ -210,7 +210,7 @@ class Candidates:
         """In a busy tier: a first node of the path up to the mean load, or else the best of the viewer's few."""
         query, new = request
         loads, path, busy_limit = self.loads, query.path, min(limit, mean_load + BUSY_MARGIN)
-        viewer_hash = crc32(query.viewer.encode())
+        viewer_hash = crc32(query.viewer.encode(errors="replace"))
         part = group.slices[viewer_hash * len(group.slices) >> 32] if group.slices else group
         order = part.orders.get(path) or self.layout.order(part, path)
         for rank, node in enumerate(order[:BUSY_RANKS], 1):
@@ -239,7 +239,7 @@ class Candidates:
     ) -> Choice | None:
         """Choose a node of a group. Nodes that leave the viewer to others are used if there is no other."""
         if group.slices and (viewer := request[0].viewer):
-            part = group.slices[crc32(viewer.encode()) * len(group.slices) >> 32]
+            part = group.slices[crc32(viewer.encode(errors="replace")) * len(group.slices) >> 32]
             if choice := self._first_or_second(tier, part, request, limit):
                 return choice
         choice = self._first_or_second(tier, group, request, limit)

@@ -30,7 +30,7 @@ class RedirectedViewers:
             sent.append((second, {}))
         viewers = sent[-1][1]
         if len(viewers) < PER_SECOND_MAX:
-            viewers[crc32(viewer.encode())] = None
+            viewers[crc32(viewer.encode(errors="replace"))] = None
 
     def nodes(self, now: float) -> list[str]:
         """Return the nodes that got viewers in the last `KEPT_S`, and forget all others."""
