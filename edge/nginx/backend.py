@@ -207,6 +207,7 @@ class NginxBackend:
         self._lock_fd, self._had_files, missed_purges = await asyncio.to_thread(open_folder, self._folder)
         await self._check_volume()
         await asyncio.to_thread(self._large.clear)
+        await self.status.check_prefixes()
         self._update_vouching()
         self._update_files()  # so that an nginx that starts after this process needs no reload
         self._had_objects = await self.workers.start(self)

@@ -18,7 +18,7 @@ from edge.nginx import modules, protocol
 log = logging.getLogger(__name__)
 
 POLL_INTERVAL_S = 1.0
-_TIMEOUT_S = 1.0
+_TIMEOUT = aiohttp.ClientTimeout(total=1.0)
 _CONNECTIONS_HIGH = 0.9  # share of its limit from which on nginx closes idle connections of viewers
 _DROPPED_FOR_S = 5.0
 _OUTDATED = (
@@ -50,7 +50,7 @@ class StubStatus:
         self._modules = [one for one in modules.SLOWER if one != modules.SEAL or config.may_need_tokens]
         self._signed_digest = digest_of_prefixes(config) if config.signing.required_prefixes else ""
         self.is_up = False
-        self.has_other_prefixes = False  # so it might serve a hit without the token that it needs
+        self.has_other_prefixes = False  # if so, nginx might serve a hit without checking its token
         self.connections = 0  # open ones, including the one of this request
         self.dropped = 0  # connections, since nginx started
         self.requests = 0  # grows with each request, except those for the status
@@ -71,10 +71,15 @@ class StubStatus:
             or time.monotonic() < self._dropped_at + _DROPPED_FOR_S
         )
 
+    async def check_prefixes(self) -> None:
+        """Set `has_other_prefixes` before `run` begins, if nginx answers."""
+        if self._signed_digest:
+            async with create_client(timeout=_TIMEOUT) as http:
+                await self._update(http)
+
     async def run(self) -> None:
         """Update the status until cancelled."""
-        timeout = aiohttp.ClientTimeout(total=_TIMEOUT_S)
-        async with create_client(timeout=timeout) as http:
+        async with create_client(timeout=_TIMEOUT) as http:
             while True:
                 await self._update(http)
                 await asyncio.sleep(POLL_INTERVAL_S)

@@ -82,7 +82,8 @@ async def test_nginx_that_does_not_know_a_signed_prefix_serves_nothing_stored(
         "signing__authority": HOST,
     }
     await site.start_node(running)
-    await until(lambda: "other signing.required_prefixes" in caplog.text and not site.is_vouched())
+    assert not site.is_vouched()  # not even until the node asks for nginx's status again
+    assert "other signing.required_prefixes" in caplog.text
     assert await statuses(site) == {403}
     signed = f"{SEGMENT}?{TOKEN_FIELD}={signer.token()}"
     assert (await site.get(signed)).status == 200
