@@ -19,7 +19,6 @@ def test_figures_are_plausible(speed_limit):
     assert 0.3 < figures.age_p95_s <= figures.age_p99_s  # a load changes once a second
     speed_limit(figures.age_p99_s, 3)
     assert 300 < figures.sent_bytes < 200_000
-    assert 0 < figures.cpu_s < 0.3
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])

@@ -20,7 +20,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from multiprocessing.connection import Connection
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import msgspec
 import uvloop
@@ -62,12 +62,11 @@ class SocketRun:
 
 @dataclass(frozen=True, slots=True)
 class SocketFigures:
-    """What was measured: the age of the load that a node knows of another one, and the cost per node and second."""
+    """What was measured: the age of the load that a node knows of another one, and the bytes per node and second."""
 
     age_p95_s: float
     age_p99_s: float
     sent_bytes: float  # with headers of IP and UDP
-    cpu_s: float  # without the measuring itself
 
 
 def compare_with_simulator() -> Iterator[Row]:
@@ -134,7 +133,6 @@ class _MeasuredNode:
     def __init__(self, settings: SocketRun, index: int) -> None:
         now = time.monotonic()
         self.ages_s: list[float] = []
-        self.sampling_cpu_s = 0.0
         self._period_s = 1 / settings.changes_per_s
         self._nodes = settings.nodes
         self._others = [f"edge-{other}" for other in range(settings.nodes) if other != index]
@@ -159,14 +157,12 @@ class _MeasuredNode:
 
     def sample(self) -> None:
         """Note the age of some loads, now and repeatedly."""
-        start = time.thread_time()
         now, loads = time.monotonic(), core_of(self._node).loads  # a view would cost more than gossip
         for name in self._rng.sample(self._others, min(_SAMPLES, len(self._others))):
             if load := loads.get(name):
                 self.ages_s.append(now - load.value.kbps / 1000)
         pause_s = max(_SAMPLE_EVERY_MIN_S, self._period_s / 4) * self._rng.uniform(0.5, 1.5)
         asyncio.get_running_loop().call_later(pause_s, self.sample)
-        self.sampling_cpu_s += time.thread_time() - start
 
     def _change_load(self) -> None:
         now = time.monotonic()
@@ -175,11 +171,6 @@ class _MeasuredNode:
             self._node.update_load(load_at(now, self._rng), now)
             self._transport.pump()
         asyncio.get_running_loop().call_later(max(0.0, self._change_at - now), self._change_load)
-
-
-class _ProcessFigures(NamedTuple):
-    cpu_s: float
-    ages_s: list[float]
 
 
 def _run_process(settings: SocketRun, number: int, pipe: Connection) -> None:
@@ -196,12 +187,10 @@ async def _run_nodes(settings: SocketRun, number: int, pipe: Connection) -> None
     pipe.send(None)
     start: float = await asyncio.to_thread(pipe.recv)
     await asyncio.sleep(start - time.monotonic())
-    cpu_s = time.process_time()
     for one in nodes:
         one.sample()
     await asyncio.sleep(start + settings.seconds - time.monotonic())
-    cpu_s = time.process_time() - cpu_s - sum(one.sampling_cpu_s for one in nodes)
-    pipe.send(_ProcessFigures(cpu_s, [age_s for one in nodes for age_s in one.ages_s]))
+    pipe.send([age_s for one in nodes for age_s in one.ages_s])
 
 
 def _receive(pipes: list[Connection], timeout_s: float) -> list[Any]:
@@ -238,11 +227,10 @@ def _measure(settings: SocketRun) -> SocketFigures:
     before = _loopback_bytes()
     time.sleep(start + settings.seconds - time.monotonic())
     sent = _loopback_bytes() - before
-    figures: list[_ProcessFigures] = _receive(pipes, _SLACK_S)
-    percentiles = statistics.quantiles([age_s for one in figures for age_s in one.ages_s], n=100)
+    ages_s: list[list[float]] = _receive(pipes, _SLACK_S)
+    percentiles = statistics.quantiles([age_s for one in ages_s for age_s in one], n=100)
     node_seconds = settings.nodes * settings.seconds
-    cpu_s = sum(one.cpu_s for one in figures)
-    return SocketFigures(percentiles[94], percentiles[98], sent / node_seconds, cpu_s / node_seconds)
+    return SocketFigures(percentiles[94], percentiles[98], sent / node_seconds)
 
 
 if __name__ == "__main__":
