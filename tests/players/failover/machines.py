@@ -1,6 +1,7 @@
 """Machines that can lose power, in network namespaces, 100 ms away from viewers."""
 
 import asyncio
+import re
 import signal
 import socket
 import subprocess
@@ -100,6 +101,12 @@ class DataCentre:
             # A machine that starts has no pid files of an earlier run.
             command = 'mount -t tmpfs none /run && exec keepalived --dont-fork --log-console --no-syslog --vrrp -f "$0"'
             self.start(machine, "keepalived", "sh", "-c", command, file)
+
+    def passes_keepalived_check(self, machine):
+        """Whether the machine's running keepalived has found it ready; that takes it a second or two."""
+        log = (self.folder / f"{machine.name}.keepalived.log").read_text()
+        results = re.findall(r"Starting Keepalived|VRRP_Script\(ready\) (\w+)", log)
+        return results[-1:] == ["succeeded"]
 
     async def send_only(self, machine, size_bytes):
         """Let each connection to a viewer or proxy send so much more, and then nothing, until the machine restarts."""

@@ -95,6 +95,8 @@ async def test_with_keepalived(tmp_path):
 
         async def wait_until_whole():
             await centre.wait_for_nodes()
+            # Until all pass, a machine that passes first takes the others' addresses for a moment.
+            await until(lambda: all(map(centre.passes_keepalived_check, NODES)), every_s=0.2)
             await until(each_has_its_address, every_s=0.3)
 
         async def owner():

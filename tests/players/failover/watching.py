@@ -61,15 +61,19 @@ async def wait_for_buffers(viewers):
 
         async def is_steady(viewer=viewer):
             state = await viewer.state()
-            assert not state["fatal"], (str(viewer), state)
+            assert not state["fatal"], f"{viewer} gives up: {state}\n{_latest_requests(viewer)}"
             loaded = sum(one.is_video and one.outcome == "complete" for one in viewer.requests)
             return state["first_picture_s"] and state["buffer_s"] > 1.5 * SEGMENT_S and loaded > 3
 
         try:
             await until(is_steady, every_s=0.2)
         except TimeoutError:
-            latest = "\n".join(one.describe(time.monotonic()) for one in viewer.requests[-20:])
-            raise AssertionError(f"{viewer} fills no buffer: {await viewer.state()}\n{latest}") from None
+            state = await viewer.state()
+            raise AssertionError(f"{viewer} fills no buffer: {state}\n{_latest_requests(viewer)}") from None
+
+
+def _latest_requests(viewer):
+    return "\n".join(one.describe(time.monotonic()) for one in viewer.requests[-20:])
 
 
 async def cut_power_during_segment(centre, viewer, find_machine, *, in_the_middle):
