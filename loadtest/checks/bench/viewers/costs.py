@@ -17,6 +17,7 @@ from loadtest.checks.bench.viewers.players import Players, Results
 
 _FEW = 4  # viewers, who keep the stream in the cache
 _FEW_S, _SETTLE_S = 3 * SEGMENT_S, 2 * SEGMENT_S
+_ARRIVALS_PER_SEGMENT = 400  # more can fill a slow machine, and the node would refuse some
 
 
 class Server(NamedTuple):
@@ -101,7 +102,7 @@ async def _measure(server: Server, audience: Audience) -> Cost:
             arrival_s = audience.seconds + 2 * _SETTLE_S
             tasks.create_task(many.add(audience.viewers * arrival_s, arrival_s))
         else:
-            await many.add(audience.viewers, 2 * SEGMENT_S)
+            await many.add(audience.viewers, SEGMENT_S * max(2, audience.viewers // _ARRIVALS_PER_SEGMENT))
         await asyncio.sleep(_SETTLE_S)
         many.results.part_delays_s.clear()
         during = await _rates(server, many, audience.seconds)
