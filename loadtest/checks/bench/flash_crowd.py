@@ -59,9 +59,9 @@ class LiveOrigin:
             "Content-Length": str(len(_BODY)),
         }
         response = web.StreamResponse(headers=headers)
-        await response.prepare(request)
         half = len(_BODY) // 2
         with suppress(ConnectionError):  # the node was killed
+            await response.prepare(request)
             await response.write(_BODY[:half])
             await asyncio.sleep(_REST_S)
             await response.write(_BODY[half:])
