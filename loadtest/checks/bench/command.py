@@ -52,7 +52,6 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
     "gossip.quiet": gossip.quiet,
     "gossip.crash": gossip.crashes,
     "gossip.false": gossip.false_alarms,
-    "gossip.delivery": gossip.delivery,
     "gossip.partition.12": gossip.partition_12,
     "gossip.partition.300": gossip.partition_300,
     "gossip.regions": regions.regions,

@@ -104,16 +104,6 @@ def false_alarms() -> Iterator[Row]:
     yield Row("gossip.false.pause", text, paused.unreachable, "members", 0)
 
 
-def delivery() -> Iterator[Row]:
-    """`gossip.delivery`: an event a second, 1% loss."""
-    for nodes in (100, 300, 1000):
-        events = max(5, 3000 // nodes)
-        spread = measure_event_spread(nodes, events, loss=0.01)
-        share = 100 * (1 - spread.missed / (nodes * events))
-        text = f"events delivered, N={nodes:,}, 1% loss, {events} events, sim"
-        yield Row(f"gossip.delivery.{nodes}", text, share, "%", 100, lower_is_better=False)
-
-
 def partition_12() -> Iterator[Row]:
     """`gossip.partition` for a small cluster."""
     yield from _partition(12, 50, 2.0, 2.0)

@@ -10,6 +10,10 @@ from loadtest.checks.bench.rows import Row, format_number
 from loadtest.checks.bench.summary import SUMMARY, summary_table
 
 Entries = Sequence[Mapping[str, Any]]
+_ABOUT_TARGETS = (
+    "Targets are the same for every machine; [all figures](#all-figures) name theirs. "
+    "Load generators share its cores,\nso `serve.misses.renditions` and `gossip.sockets.300` can fill it."
+)
 
 
 def benchmarks_page(entries: Entries) -> str:
@@ -23,7 +27,7 @@ def benchmarks_page(entries: Entries) -> str:
         "",
         f"## Missed targets: {len(missed)} of {targets}",
         "",
-        *((*_table(missed), "") if missed else ()),
+        *((_ABOUT_TARGETS, "", *_table(missed), "") if missed else ()),
         "## Summary",
         "",
         *summary_table({one["id"]: one["value"] for one in entries}),

@@ -1,4 +1,4 @@
-"""How fast an urgent event reaches all nodes, and what that costs (`gossip.urgent`, `gossip.delivery`)."""
+"""How fast an urgent event reaches all nodes, and what that costs (`gossip.urgent`)."""
 
 import random
 from dataclasses import dataclass
