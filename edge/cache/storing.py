@@ -23,6 +23,7 @@ from edge.cache.live import Content, LiveStreams
 from edge.cache.purge import has_tags, parse_tags
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.fetch import MISSING, Fetch, UpstreamResponse
+from edge.cache.upstream.peer import is_stale_copy
 from edge.decide.timelines import has_advanced
 from edge.http.cors import CORS, credentials_fields
 from edge.http.fields import field_lines, joined_field, unmodified_s
@@ -104,7 +105,7 @@ class ResponseBuilder:
             etag=headers.get("ETag", ""),
             last_modified=headers.get("Last-Modified", ""),
             stored_at=self._clock(),
-            initial_age_s=_initial_age_s(fetch, response),
+            initial_age_s=_initial_age_s(fetch, response, self._clock()),
             lifetime=life or _USE_ONCE,
             tags=self._tags(received, renewed),
             format=form,
@@ -164,14 +165,17 @@ def conditions(stale: StoredResponse | None) -> dict[str, str]:
     return {name: value for name, value in validators.items() if value}
 
 
-def _initial_age_s(fetch: Fetch, response: UpstreamResponse) -> float:
+def _initial_age_s(fetch: Fetch, response: UpstreamResponse, now: float) -> float:
     """The age of a response when its header was received (RFC 9111 §4.2.3).
 
     The delay of a held request does not count: the origin generates the response at the end of it.
     """
-    if response.age_s is not None:
-        return response.age_s
-    return parse_age(response.headers) + (0.0 if fetch.origin_hold_s else response.delay_s)
+    if response.age_s is None:
+        return parse_age(response.headers) + (0.0 if fetch.origin_hold_s else response.delay_s)
+    if fetch.stale and is_stale_copy(response):
+        # During an outage, nodes send each other such a copy again and again. It must not lose its time in transit.
+        return max(response.age_s, min(fetch.stale.age_s(now), response.age_s + response.delay_s))
+    return response.age_s
 
 
 def _viewer_headers(
