@@ -173,7 +173,7 @@ def _initial_age_s(fetch: Fetch, response: UpstreamResponse, now: float) -> floa
     if response.age_s is None:
         return parse_age(response.headers) + (0.0 if fetch.origin_hold_s else response.delay_s)
     if fetch.stale and is_stale_copy(response):
-        # During an outage, nodes send each other such a copy again and again. It must not lose its time in transit.
+        # During an outage, nodes pass stale copies back and forth. Without the time in transit, Age would fall behind.
         return max(response.age_s, min(fetch.stale.age_s(now), response.age_s + response.delay_s))
     return response.age_s
 

@@ -11,8 +11,8 @@ from loadtest.checks.bench.summary import SUMMARY, summary_table
 
 Entries = Sequence[Mapping[str, Any]]
 _ABOUT_TARGETS = (
-    "Targets are the same for every machine; [all figures](#all-figures) name theirs. "
-    "Load generators share its cores,\nso `serve.misses.renditions` and `gossip.sockets.300` can fill it."
+    "Targets are the same for fast and slow machines. Nodes and load generators share the cores, so large runs\n"
+    "such as `serve.misses.renditions` can overload a slow one."
 )
 
 
