@@ -68,6 +68,7 @@ class DataCentre:
         log = self.folder / f"{machine.name}.{name}.log"
         program = Program(*self.network.command_prefix(machine), *map(str, command), log=log)
         self._programs.setdefault(machine, []).append(self._stack.enter_context(program))
+        return program
 
     def start_nodes(self, machines, **settings):
         """Start nodes with TLS and their zone's address; `settings` are written as `cache_backend="nginx"`."""

@@ -6,9 +6,11 @@ FAILOVER_RUNS=1 adds hls.js, whose browser keeps an address for a minute, and ha
 import asyncio
 import math
 import re
+import signal
 import sys
 import time
 from contextlib import asynccontextmanager, nullcontext
+from pathlib import Path
 
 from loadtest.load.nodes.network import PROGRAMS, Host
 from needs import CHROMIUM, needs
@@ -94,25 +96,46 @@ async def all_are_served_at_home(centre):
     return found == [f"200 {home.address}" for home in HOMES.values()] * 2
 
 
-async def start_ffmpeg(centre, name):
-    """Start it as docs/reference/dns.md says; returns a function that waits until it has media from after a time."""
-    options = f"-nostdin -nostats -rw_timeout {TTL_S + 5}000000 -i https://{name}{PATH} -map 0:v:0 -c copy -f null -"
-    centre.start(VIEWERS, name, "env", "no_proxy=*", "ffmpeg", *options.split())
-    log = centre.folder / f"{VIEWERS.name}.{name}.log"
+class Ffmpeg:
+    """Started as docs/reference/dns.md says."""
 
-    async def plays_after(time_s):
+    def __init__(self, centre, name):
+        source = f"-rw_timeout {TTL_S + 5}000000 -i https://{name}{PATH}"
+        options = f"-nostdin -nostats {source} -map 0:v:0 -c copy -f null -"
+        self._program = centre.start(VIEWERS, name, "env", "no_proxy=*", "ffmpeg", *options.split())
+        self._log = centre.folder / f"{VIEWERS.name}.{name}.log"
+
+    async def pause_between_segments(self):
+        """Stop it while it sleeps until the next playlist is due. It cannot go on after a part of a segment."""
+
+        def is_paused():
+            before = self._log.read_text()
+            waits_in = Path(f"/proc/{self._program.pid}/wchan").read_text()
+            if "No longer receiving" not in before or "nanosleep" not in waits_in:
+                return False  # it still tries all bitrates, or it downloads
+            self._program.signal(signal.SIGSTOP)
+            if self._log.read_text() == before:  # it logs each request first
+                return True
+            self.resume()
+            return False
+
+        await until(is_paused)
+
+    def resume(self):
+        self._program.signal(signal.SIGCONT)
+
+    async def plays_after(self, time_s):
+        """Wait until it has media from after this time."""
+
         def has_played():
-            text = log.read_text()
+            text = self._log.read_text()
             assert "muxing overhead" not in text, text  # it has ended
             return len({one for one in re.findall(r"/(\d+)\.m4s", text) if 2 * int(one) > time_s}) > 1
 
         await until(has_played, RECOVERY_MAX_S, every_s=0.2)
 
-    await until(lambda: "No longer receiving" in log.read_text())  # it has tried all bitrates, and plays one
-    return plays_after
 
-
-async def lose_pune(centre, players, speed_limit):
+async def lose_pune(centre, ffmpegs, players, speed_limit):
     """Cut its power, and wait until all players have new media."""
 
     async def report(what, waiting):
@@ -120,8 +143,11 @@ async def lose_pune(centre, players, speed_limit):
         print(f"\n{what} after {(took_s := time.time() - cut_at):.1f} s")  # noqa: T201
         return took_s
 
+    await asyncio.gather(*(one.pause_between_segments() for one in ffmpegs))
     cut_at = time.time()
     await centre.cut_power(PUNE)
+    for one in ffmpegs:
+        one.resume()
     speed_limit(
         await report("no answer names Pune", wait_for_answers(centre, DELHI, (MUMBAI, MUMBAI, DELHI))), 3
     )
@@ -129,7 +155,7 @@ async def lose_pune(centre, players, speed_limit):
 
 
 async def start_hls_js(open_viewer, name):
-    """As `start_ffmpeg`."""
+    """Returns a function like `Ffmpeg.plays_after`."""
     viewer = await open_viewer("hls.js", "live")
     await viewer.play(f"https://{name}{PATH}", with_options=True, file="reference/dns.md")
     await watching.wait_until_steady([viewer])
@@ -158,12 +184,12 @@ async def test_one_name_leads_to_the_nearest_zone_that_works(tmp_path, speed_lim
         centre.network.repair(cut)
         await wait_for_all_zones(centre)
 
-        started = await asyncio.gather(*(start_ffmpeg(centre, name) for name in NAMES))
-        players = {f"ffmpeg at {name}": one for name, one in zip(NAMES, started, strict=True)}
+        ffmpegs = {name: Ffmpeg(centre, name) for name in NAMES}
+        players = {f"ffmpeg at {name}": one.plays_after for name, one in ffmpegs.items()}
         async with run_browser(centre, {}) if watching.RUNS else nullcontext() as open_viewer:
             for name in NAMES if watching.RUNS else ():
                 players[f"hls.js at {name}"] = await start_hls_js(open_viewer, name)
-            await lose_pune(centre, players, speed_limit)
+            await lose_pune(centre, ffmpegs.values(), players, speed_limit)
 
         await delegate(centre, (MUMBAI, DELHI))
         await wait_for_findings(
