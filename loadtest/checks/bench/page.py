@@ -36,6 +36,7 @@ def benchmarks_page(entries: Entries) -> str:
         "and `apt-get install varnish wrk nghttp2-client`. Nodes and players share the machine and use loopback,",
         "unless nodes are simulated (sim).",
         "Rates and processor times of two runs on one virtual machine can differ by half.",
+        "Measuring all rows takes hours, and `gossip.urgent` needs about 10 GB of memory.",
         "",
         "## All figures",
     ]
