@@ -375,7 +375,7 @@ class NginxBackend:
     def on_write(self, write: Write) -> None:
         """See `Coordinator`."""
         self._nginx.add(write)
-        self._write_limiter.count_write(write.size_bytes, 0)
+        self._write_limiter.count_write(write.size_bytes)
 
     def on_report(self, worker: int, report: Report) -> None:
         """See `Coordinator`."""
@@ -539,7 +539,7 @@ class NginxBackend:
     async def _check_volume(self) -> None:
         volume = await asyncio.to_thread(volume_usage, self._folder)
         self._room = Room(self._clock(), volume, self._nginx.index.size_bytes)
-        self._write_limiter.update_volume(volume)
+        self._write_limiter.update_usage(volume, self._room.cache_bytes)
         is_full = self._is_volume_full
         if is_full and not self._was_volume_full:
             log.warning(

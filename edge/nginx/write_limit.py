@@ -33,40 +33,42 @@ class WriteLimiter:
         self._clock = clock
         self._bucket = TokenBucket(config.fill_bytes_s, config.fill_bytes_s * BURST_S, clock())
         self._free_bytes = 0.0  # below `nginx.disk_high`
-        self._written_bytes = 0  # since the last `update_volume`
+        self._spare_bytes = 0.0  # below `nginx.max_bytes`
+        self._written_bytes = 0  # since the last `update_usage`
         self.is_volume_full = False
 
-    def update_volume(self, volume: VolumeUsage, share: float = 1.0) -> None:
-        """Set the usage of the volume, and this process's share of the free bytes and of the rate.
+    def update_usage(self, volume: VolumeUsage, cache_bytes: int, share: float = 1.0) -> None:
+        """Set the usage of the volume and of nginx's cache, and this process's share of the rest and of the rate.
 
         The usage may not include yet what was written since the last update.
         """
         self._bucket.rate, self._bucket.burst = share * self._bytes_s, share * self._bytes_s * BURST_S
         disk_high = self._disk_high - (_HYSTERESIS if self.is_volume_full else 0.0)
         self._free_bytes = share * (volume.usable_bytes * disk_high - volume.used_bytes) - self._written_bytes
+        self._spare_bytes = share * (self._max_bytes - cache_bytes) - self._written_bytes
         self._written_bytes = 0
         self.is_volume_full = self._free_bytes <= 0
 
-    def reason_not_stored(self, size_bytes: int, cache_bytes: int, *, urgent: bool = False) -> str:
+    def reason_not_stored(self, size_bytes: int, *, urgent: bool = False) -> str:
         """Why nginx must not store a response: `FULL` or `RATE_LIMITED`. If it may, return "" and count the bytes.
 
         Args:
             size_bytes: of the response, as far as it is known.
-            cache_bytes: size of nginx's cache.
             urgent: ignore the rate limit. The bytes count, so that others wait longer.
         """
         if self.is_volume_full or size_bytes > self._free_bytes:
             self.is_volume_full = True
             return FULL
-        exceeds_maximum = cache_bytes + size_bytes > self._max_bytes
+        exceeds_maximum = size_bytes > self._spare_bytes
         if exceeds_maximum and self._bucket.tokens(self._clock()) <= 0 and not urgent:
             return RATE_LIMITED
-        self.count_write(size_bytes, cache_bytes)
+        self.count_write(size_bytes)
         return ""
 
-    def count_write(self, size_bytes: int, cache_bytes: int) -> None:
+    def count_write(self, size_bytes: int) -> None:
         """Count bytes that nginx stores, including those of a body that was larger than expected."""
         self._free_bytes -= size_bytes
+        self._spare_bytes -= size_bytes
         self._written_bytes += size_bytes
-        if cache_bytes + size_bytes > self._max_bytes:
+        if self._spare_bytes < 0:
             self._bucket.spend(size_bytes)

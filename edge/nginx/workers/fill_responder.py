@@ -44,14 +44,12 @@ class FillResponder:
         url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
         self.prefetcher, self._demand = Prefetcher(url, setup.own_user_agent), Demand()
         self._write_limiter = WriteLimiter(setup.config.nginx, time.monotonic)
-        self._cache_bytes = 0  # of nginx, as far as this worker knows
         self._counts = Counter[tuple[str, str]]()
 
     def update(self, update: Update) -> None:
         """Follow a message of the main process, after the cache has."""
         if room := update.changed.get("room"):
-            self._write_limiter.update_volume(room.volume, self._part.share)
-            self._cache_bytes = room.cache_bytes
+            self._write_limiter.update_usage(room.volume, room.cache_bytes, self._part.share)
         for order in update.orders:
             if isinstance(order, PurgeOrder):
                 self.prefetcher.on_purge(order.purge)
@@ -101,7 +99,7 @@ class FillResponder:
         """A response has ended, complete or not."""
         self._writes.sent.append(write.response_id.serial)
         if (more_bytes := streamed_bytes + HEADER_BYTES - write.size_bytes) > 0:
-            self._write_limiter.count_write(more_bytes, self._cache_bytes)
+            self._write_limiter.count_write(more_bytes)
 
     async def _prepare_slice(
         self, request: Request, response: Response, fill: Fill
@@ -137,9 +135,7 @@ class FillResponder:
         if response.pace:
             response.headers[PACE] = pacing.header(response.pace, now.monotonic - request.received_at)
         is_urgent = request.is_prefetch or request.key.kind is Kind.PLAYLIST
-        reason = reason or self._write_limiter.reason_not_stored(
-            size_bytes, self._cache_bytes, urgent=is_urgent
-        )
+        reason = reason or self._write_limiter.reason_not_stored(size_bytes, urgent=is_urgent)
         if stored and not reason:
             created_at = int(now.unix - stored.age_s(now.monotonic))
             response_id = ResponseId(self._session, next_serial(self._part.number), created_at)
@@ -167,7 +163,6 @@ class FillResponder:
         if reason:
             self.on_sent(write, 0)
             return reason
-        self._cache_bytes += write.size_bytes
         self._counts["nginx_answers_stored", ""] += 1
         self.prefetcher.in_nginx.put(write.key, None)
         return ""
