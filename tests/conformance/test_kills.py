@@ -69,7 +69,7 @@ async def test_killed_node_restarts_within_two_seconds_with_all_objects(node, or
         for first in range(0, len(STORED), VIEWERS):  # all at once could exceed the write queue
             await asyncio.gather(*(node.get(path) for path in STORED[first : first + VIEWERS]))
         await until(lambda: node.stored() == len(STORED))
-    fills = origin.counts.total()
+    fills = [origin.counts[path] for path in STORED]  # requests for others can arrive after a kill
     for kill in range(KILLS):
         async with node.run() as start_s:
             starts.append(start_s)
@@ -77,12 +77,11 @@ async def test_killed_node_restarts_within_two_seconds_with_all_objects(node, or
                 answer = await node.get(path)
                 assert answer.body == body_of(path)
                 assert answer.cache.startswith("hit")
-            assert origin.counts.total() == fills
+            assert [origin.counts[path] for path in STORED] == fills
             viewers = [asyncio.create_task(watch(node, new_paths(kill), rng)) for _ in range(VIEWERS)]
             await node.wait_for_write()
             await asyncio.sleep(rng.uniform(0, 0.1))
         await asyncio.gather(*viewers)
-        fills = origin.counts.total()
     log.info("ready after %s s", starts)
     speed_limit(max(starts), READY_S)
     last = new_paths(KILLS - 1)
