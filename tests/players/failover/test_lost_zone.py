@@ -4,19 +4,22 @@ FAILOVER_RUNS=1 aims at each player in both moments, and then shows what players
 """
 
 import math
+import re
 
 import pytest
 
 from loadtest.load.nodes.network import PROGRAMS
 from needs import CHROMIUM, needs
 from players.failover import watching
-from players.failover.machines import host, run_data_centre, zone_url
+from players.failover.machines import VIEWERS, host, run_data_centre, zone_url
 from players.failover.viewers import run_browser
+from wait import until
 
 pytestmark = [needs("curl", "npm", CHROMIUM, *PROGRAMS), pytest.mark.timeout(300 + 400 * watching.RUNS)]
 
 # Each zone has one machine, whose address is that of the zone.
 PUNE, MUMBAI = ZONES = (host("pune-1", "pune", 1), host("mumbai-1", "mumbai", 2))
+NAMES = {f"{one.zone}.cdn.test": one.address for one in ZONES}
 ALL_AIMS = [
     (index, in_the_middle)
     for index in range(len(watching.STEERED_PLAYERS))
@@ -47,8 +50,7 @@ async def lose_pune(centre, open_viewer, report, aim, *, with_options):
 
 
 async def test_players_go_on_in_another_zone(tmp_path):
-    names = {f"{one.zone}.cdn.test": one.address for one in ZONES}
-    async with run_data_centre(tmp_path, ZONES) as centre, run_browser(centre, names) as open_viewer:
+    async with run_data_centre(tmp_path, ZONES) as centre, run_browser(centre, NAMES) as open_viewer:
         centre.start_nodes(ZONES, steering_enabled="true")
         # A busy machine answers later than the timeouts allow. With their defaults, two players do not recover at all.
         report, used = watching.Report(stall_max_s=0 if watching.RUNS else math.inf), set()
@@ -58,3 +60,32 @@ async def test_players_go_on_in_another_zone(tmp_path):
             await lose_pune(centre, open_viewer, watching.Report(), (0, False), with_options=False)
     report.assert_no_stall()
     assert used == {MUMBAI.name}
+
+
+async def test_shaka_player_keeps_its_second_zone_after_a_change_of_bitrate(tmp_path):
+    """Without its request filter, it asks Mumbai for the init segment, and avoids it for a minute after a timeout."""
+    async with run_data_centre(tmp_path, ZONES) as centre, run_browser(centre, NAMES) as open_viewer:
+        centre.start_nodes(ZONES, steering_enabled="true")
+        await centre.wait_for_nodes()
+        viewer = await open_viewer("Shaka Player", "hls")
+        by_hand = "player.configure('abr.enabled', false); window.player = player;"
+        await viewer.play(f"{zone_url('pune')}/v1/route/hls/main.m3u8", with_options=True, then=by_hand)
+        await watching.wait_until_steady([viewer])
+
+        def init_requests():
+            return sum(
+                bool(re.search(r"/video-\w+/init", one.url) and one.outcome) for one in viewer.requests
+            )
+
+        before, fault = init_requests(), centre.network.disconnect((VIEWERS,), (MUMBAI,))
+        await viewer.page.evaluate(
+            "player.selectVariantTrack(player.getVariantTracks().find((one) => !one.active))"
+        )
+        await until(lambda: init_requests() > before)
+        centre.network.end(fault)
+
+        await centre.cut_power(PUNE)
+        report = watching.Report(stall_max_s=math.inf)
+        await report.watch("After a change of bitrate, pune lost power", [viewer])
+    report.assert_no_stall()
+    assert viewer.latest_node == MUMBAI.name

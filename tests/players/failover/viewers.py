@@ -70,9 +70,10 @@ class Viewer:
     def requests(self):
         return [one for one in self._requests.values() if one.url.startswith(f"{self._scheme}:")]
 
-    async def play(self, url, *, with_options=False, file="players.md"):
+    async def play(self, url, *, with_options=False, file="players.md", then=""):
+        """`then` is more code, which runs after that of the options."""
         code = published_options(self.player, file) if with_options else ""
-        await self.page.evaluate("all => play(...all)", [self.player, url, code])
+        await self.page.evaluate("all => play(...all)", [self.player, url, code + then])
 
     async def state(self):
         """See `state` in viewer.js."""
