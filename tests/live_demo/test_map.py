@@ -12,13 +12,14 @@ pytestmark = needs(CHROMIUM)
 
 CITIES = ("mumbai", "pune", "delhi")
 # Of each marker: its name, its circle and its label in pixels, and whether its centre is on land or in the box.
+# The map's frame is read in the same moment, because the page may move it.
 _MARKERS = """() => {
   const box = (element) => ["left", "top", "right", "bottom"].map((side) => element.getBoundingClientRect()[side]);
   const [land, elsewhere] = ["#map .land", "#map .elsewhere rect"].map((name) => document.querySelector(name));
   return [...document.querySelectorAll("#map .node:not(.small)")].map((node) => {
     const { e: x, f: y } = node.transform.baseVal[0].matrix;
     return {
-      name: node.dataset.node ?? node.dataset.place, x, y,
+      name: node.dataset.node ?? node.dataset.place, x, y, frame: box(document.querySelector("#map svg")),
       boxes: [".dot", ".label", ".note"].map((part) => box(node.querySelector(part)))
         .filter(([left, , right]) => right > left),
       on_land: land.isPointInFill(new DOMPoint(x, y)), elsewhere: elsewhere.isPointInFill(new DOMPoint(x, y)),
@@ -48,7 +49,7 @@ class Map:
         ]
         await self.change_view(self="edge-0", members=members)
         markers = {one["name"]: one for one in await self.page.evaluate(_MARKERS)}
-        await self._check_readable(markers)
+        self._check_readable(markers)
         return await self.page.get_attribute("#map svg", "data-picture"), markers
 
     async def change_view(self, /, **changes):
@@ -58,12 +59,12 @@ class Map:
         self._view = {key: value for key, value in view.items() if value is not None}
         await wait_for(self.page, f"document.querySelector('#cluster').textContent === '{cluster}'")
 
-    async def _check_readable(self, markers):
-        frame = await self.page.locator("#map svg").bounding_box()
+    def _check_readable(self, markers):
         boxes = [(name, box) for name, one in markers.items() for box in one["boxes"]]
         for name, (left, top, right, bottom) in boxes:
-            assert frame["x"] <= left < right <= frame["x"] + frame["width"], name
-            assert frame["y"] <= top < bottom <= frame["y"] + frame["height"], name
+            frame = markers[name]["frame"]
+            assert frame[0] <= left < right <= frame[2], name
+            assert frame[1] <= top < bottom <= frame[3], name
         for (name, a), (other, b) in itertools.combinations(boxes, 2):
             overlap = min(min(a[2], b[2]) - max(a[0], b[0]), min(a[3], b[3]) - max(a[1], b[1]))
             assert name == other or overlap <= 1, (name, other)
