@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 data:
   edge.toml: |
     [gossip]
@@ -154,7 +154,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 spec:
   podSelector:
     matchLabels:
@@ -233,7 +233,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 # No `data`: the pods write operators' orders there, and an upgrade or a rollback must leave them alone.
 ---
 apiVersion: v1
@@ -246,7 +246,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -259,7 +259,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 rules:
   # Seeds, zones, and deleted pods, which are then known to be dead.
   - apiGroups: ["discovery.k8s.io"]
@@ -285,7 +285,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -305,7 +305,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 spec:
   maxUnavailable: 1
   # A pod that never becomes ready must not block the draining of a machine.
@@ -327,7 +327,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 spec:
   type: ClusterIP
   clusterIP: None
@@ -358,7 +358,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 spec:
   type: ClusterIP
   selector:
@@ -382,7 +382,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 spec:
   serviceName: "edge-headless"
   replicas: 3
@@ -441,7 +441,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: nginx-config
-          image: "localhost/edge:0.4.0"
+          image: "localhost/edge:0.5.0"
           imagePullPolicy: IfNotPresent
           args: ["nginx-config", "--config", "/etc/edge/config/edge.toml", "--to", "/etc/edge/nginx/nginx.conf"]
           env:
@@ -549,7 +549,7 @@ spec:
               mountPath: /etc/edge/nginx
       containers:
         - name: edge
-          image: "localhost/edge:0.4.0"
+          image: "localhost/edge:0.5.0"
           imagePullPolicy: IfNotPresent
           args: ["run", "--config", "/etc/edge/config/edge.toml"]
           env:
