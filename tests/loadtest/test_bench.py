@@ -9,7 +9,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from edge.model import ConfigError
 from loadtest.checks.bench import command
 from loadtest.checks.bench.gossip_feed import GossipFeed
-from loadtest.checks.bench.metrics import COST_MAX_MS, NODES, SIZE_MAX_KB, scrape_busy_node
+from loadtest.checks.bench.metrics import NODES, SIZE_MAX_KB, scrape_busy_node
 from loadtest.checks.bench.page import benchmarks_page
 from loadtest.checks.bench.records import compression_ratio, record_size
 from loadtest.checks.bench.rows import Row, format_row
@@ -24,6 +24,7 @@ from wait import until
 ROOT = Path(__file__).parents[2]
 ENTRIES = json.loads((ROOT / "docs/benchmarks.json").read_text("utf-8"))
 VALUES = {one["id"]: one["value"] for one in ENTRIES}
+COST_MAX_MS = 20  # of a scrape
 
 
 def test_row_meets_its_target():
@@ -32,8 +33,30 @@ def test_row_meets_its_target():
     assert "MISSED" in format_row(Row("a", "x", 121.0, "B", 120.0))
 
 
+@pytest.mark.parametrize(
+    ("figure", "unit"),
+    [
+        *(("three nodes: time", unit) for unit in ("s", "ms", "µs", "/s", "kB/s", "Gb/s", "minutes")),
+        ("N=300, simulation: its duration", "s"),
+        ("N=300, sim: processor time", "µs"),
+        ("N=300, sim: processor time", "% of a core"),
+    ],
+)
+def test_figure_that_depends_on_the_machine_cannot_have_a_target(figure, unit):
+    assert Row("a", figure, 1.0, unit).holds is None
+    with pytest.raises(ValueError, match=f"a has a target in '{unit}'"):
+        Row("a", figure, 1.0, unit, 0)
+
+
+@pytest.mark.parametrize(
+    ("figure", "unit"), [("x", "times"), ("x", "requests"), ("x", "MB"), ("N=300, sim: time", "ms")]
+)
+def test_ratio_count_size_and_virtual_time_can_have_a_target(figure, unit):
+    assert Row("a", figure, 1.0, unit, 2).holds
+
+
 def test_measuring_some_rows_keeps_the_others(tmp_path, monkeypatch):
-    first, second = Row("gossip.a", "one figure", 1.0, "B", 2.0), Row("serve.b", "another", 3.0, "ms", 2.0)
+    first, second = Row("gossip.a", "one figure", 1.0, "B", 2.0), Row("serve.b", "another", 3.0, "MB", 2.0)
     monkeypatch.setattr(command, "ROWS", {"gossip.a": lambda: [first], "serve.b": lambda: [second]})
     for rows in ([], ["gossip"]):
         result = CliRunner().invoke(command.bench_command, [*rows, "--out", str(tmp_path)])
@@ -45,7 +68,7 @@ def test_measuring_some_rows_keeps_the_others(tmp_path, monkeypatch):
     ]
     top = (tmp_path / "BENCHMARKS.md").read_text().partition("## Summary")[0]
     assert "## Missed targets: 1 of 2" in top
-    assert "| `serve.b` | another | 3 ms | ≤ 2 ms | **missed** |" in top
+    assert "| `serve.b` | another | 3 MB | ≤ 2 MB | **missed** |" in top
     assert "gossip.a" not in top
 
 

@@ -4,13 +4,12 @@ import os
 import re
 import tempfile
 import threading
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Self
 
 from loadtest.checks.bench.http_load import run_wrk
-from loadtest.checks.bench.rows import Row, rows_about
+from loadtest.checks.bench.rows import Row
 from loadtest.checks.bench.servers import run_server
 from loadtest.load.nodes.client import wait_until_served
 from loadtest.load.nodes.cluster import run_nodes
@@ -77,29 +76,24 @@ def churn() -> Iterator[Row]:
     ):
         node_settings = {"node.name": "bench", "cache.backend": backend, **settings}
         with run_server("plain_aiohttp") as origin, run_nodes(origin, [node_settings]) as (node,):
-            fills_per_s, max_bytes = _fill(node.public_url, node.folder / folder)
+            max_bytes = _fill(node.public_url, node.folder / folder)
         excess = 100 * (max_bytes - _LIMIT_BYTES) / _LIMIT_BYTES
-        yield from rows_about(
-            f"{TOTAL_BYTES / 1e9:.0f} GB through a cache of {_LIMIT_BYTES / 1e6:.0f} MB, {backend}",
-            f"serve.churn.{backend}",
-            ("overshoot", "largest size above the limit", excess, "%", target),
-            ("rate", "fills a second", fills_per_s, "/s", None, False),
-        )
+        subject = f"{TOTAL_BYTES / 1e9:.0f} GB through a cache of {_LIMIT_BYTES / 1e6:.0f} MB, {backend}"
+        text = f"{subject}: largest size above the limit"
+        yield Row(f"serve.churn.{backend}.overshoot", text, excess, "%", target)
 
 
-def _fill(url: str, folder: Path) -> tuple[float, int]:
-    """Request new objects until `TOTAL_BYTES` have passed; fills a second, and the largest size of the folder."""
+def _fill(url: str, folder: Path) -> int:
+    """Request new objects until `TOTAL_BYTES` have passed; return the largest size of the folder."""
     wait_until_served(f"{url}/churn/0/{_BODY_BYTES}.mp4")
-    next_number, seconds, fills = 1, 0.0, 0
+    next_number, fills = 1, 0
     with tempfile.NamedTemporaryFile("w", suffix=".lua") as script, FolderSize(folder) as size:
         script.write(_SCRIPT)
         script.flush()
         while fills * _BODY_BYTES < TOTAL_BYTES:
-            start = time.monotonic()
             options = (f"-c{_CONNECTIONS}", f"-d{_RUN_S}s", "--timeout=20s", "-s", script.name, url)
             requests = _REQUESTS.search(run_wrk(url, *options, "--", str(next_number)))
             assert requests, "wrk prints the number of requests"
-            seconds += time.monotonic() - start
             fills += int(requests[1])
             next_number += int(requests[1]) + 2 * _CONNECTIONS  # wrk does not count unfinished requests
-    return fills / seconds, size.max_bytes
+    return size.max_bytes

@@ -29,7 +29,7 @@ def cost() -> Iterator[Row]:
     text = (
         f"processor time of a node, N={NODES}, all loads changing 10 times a second, 100 ms gossip interval"
     )
-    yield Row("gossip.cost.share", text, share, "% of a core", 2)
+    yield Row("gossip.cost.share", text, share, "% of a core")
     yield Row("gossip.cost.memory", f"memory of `edge run` with {NODES} members", _memory_mb(), "MB", 60)
 
 

@@ -67,24 +67,23 @@ def run_wrk(url: str, *options: str) -> str:
     return output
 
 
-def latency_s(urls: Sequence[str], rate: float, seconds: int, share: float = 0.99) -> float:
-    """Quantile of the response time when requests are sent at a fixed rate, however long answers take.
+def p95_latency_s(url: str, rate: float, seconds: int) -> float:
+    """The 95th percentile of the response time when requests are sent at a fixed rate, however long answers take.
 
     Raises RuntimeError if a request failed or the rate was not reached.
     """
     _require("h2load", "nghttp2-client")
     with tempfile.TemporaryDirectory() as folder:
-        log, url_file = Path(folder) / "log", Path(folder) / "urls"
-        url_file.write_text("\n".join(urls) + "\n")
+        log = Path(folder) / "log"
         command = ["h2load", "--h1", f"-c{_OPEN_CONNECTIONS}", "-t1", f"-D{seconds}", "--warm-up-time=1"]
-        command += [f"--rps={rate / _OPEN_CONNECTIONS:.3f}", f"--log-file={log}", f"-i{url_file}"]
+        command += [f"--rps={rate / _OPEN_CONNECTIONS:.3f}", f"--log-file={log}", url]
         output = subprocess.run(command, capture_output=True, text=True, timeout=seconds + 60, check=True)
         requests = [line.split("\t") for line in log.read_text().splitlines()]
     times_us = sorted(int(micros) for _, status, micros in requests if status.startswith(("2", "3")))
     if len(times_us) < len(requests) or len(times_us) < 0.9 * rate * seconds:
         counts = f"{len(times_us)} of {len(requests)} requests succeeded at {rate:.0f} a second"
         raise RuntimeError(f"{counts}: {output.stdout}")
-    return times_us[int(share * len(times_us))] / 1e6
+    return times_us[int(0.95 * len(times_us))] / 1e6
 
 
 def _measure_rate(url: str, script: Path | None) -> float:

@@ -21,7 +21,6 @@ class MeasuredMatch(NamedTuple):
 
     report: dict[str, Any]
     seconds: float
-    cpu_s: float  # without the packet simulations, which are processes of their own
 
 
 def hits() -> Iterator[Row]:
@@ -54,19 +53,14 @@ def final() -> Iterator[Row]:
     viewers, nodes = f"{match.report['peak'] / 1e6:.0f} million viewers", match.report["nodes"]
     text = f"{_SCENARIO}, {viewers} on N={nodes}, the whole match"
     missed = sum(not one["holds"] for one in match.report["verdicts"])
-    yield Row("scale.final", f"{text}: duration of the simulation", match.seconds, "s", 300)
-    yield from rows_about(
-        text,
-        "scale.final",
-        ("processor", "processor time without packet simulations", match.cpu_s, "s"),
-        ("missed", "missed expectations", missed, "of them", 0),
-    )
+    yield Row("scale.final", f"{text}: duration of the simulation", match.seconds, "s")
+    yield Row("scale.final.missed", f"{text}: missed expectations", missed, "of them", 0)
 
 
 @cache
 def measure_match() -> MeasuredMatch:
     """Simulate the match once for both rows."""
-    start, cpu_start = time.monotonic(), time.process_time()
+    start = time.monotonic()
     run = simulate(create_setting(load(_SCENARIO)), Console(stderr=True))
     report = create_report(run, datetime.now(UTC).date())
-    return MeasuredMatch(report, time.monotonic() - start, time.process_time() - cpu_start)
+    return MeasuredMatch(report, time.monotonic() - start)

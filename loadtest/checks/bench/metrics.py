@@ -31,7 +31,7 @@ from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.simulations.gossip.world import World
 
 NODES = 300
-COST_MAX_MS, SIZE_MAX_KB = 20, 300
+SIZE_MAX_KB = 300
 _SCRAPES = 20
 _CLUSTER = "metrics"
 _ISPS = ("jio", "airtel", "vi", "bsnl")
@@ -46,38 +46,34 @@ class Scrapes(NamedTuple):
     """Several scrapes of one node."""
 
     cpu_s: list[float]  # processor time of the node without HTTP
-    response_s: list[float]  # from the request to the last byte
     text: str  # of the last response
 
 
 def scrape() -> Iterator[Row]:
     """`scrape`: GET /metrics of a node in a large cluster."""
     scrapes = asyncio.run(scrape_busy_node(NODES, _SCRAPES))
-    cpu_ms, response_ms = (1000 * statistics.median(each) for each in (scrapes.cpu_s, scrapes.response_s))
+    cpu_ms = 1000 * statistics.median(scrapes.cpu_s)
     size_kb = len(scrapes.text.encode()) / 1000
     yield from rows_about(
         f"GET /metrics of a node with {NODES} members",
         f"scrape.{NODES}",
-        ("cost", f"processor time, median of {_SCRAPES}", cpu_ms, "ms", COST_MAX_MS),
-        ("took", f"response time, median of {_SCRAPES}", response_ms, "ms"),
+        ("cost", f"processor time, median of {_SCRAPES}", cpu_ms, "ms"),
         ("size", "size", size_kb, "kB", SIZE_MAX_KB),
     )
 
 
 async def scrape_busy_node(members: int, count: int) -> Scrapes:
     """Scrape a busy node of a cluster of `members` several times."""
-    cpu_s, response_s, text = [], [], ""
+    cpu_s, text = [], ""
     async with _busy_node(members) as node, create_client() as session:
         for _ in range(count):
             start = time.thread_time()
             exposition(node._collector)
             cpu_s.append(time.thread_time() - start)
-            start = time.perf_counter()
             async with session.get(f"{node.member.admin}/metrics") as response:
                 text = await response.text()
-            response_s.append(time.perf_counter() - start)
             assert response.status == 200, text[:200]
-    return Scrapes(cpu_s, response_s, text)
+    return Scrapes(cpu_s, text)
 
 
 @asynccontextmanager

@@ -19,14 +19,13 @@ from loadtest.checks.bench.http_load import run_wrk
 from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.checks.bench.servers.nginx import cache_for_misses, same_file_everywhere
 from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
-from loadtest.checks.bench.servers.varnish import varnish_cache
 from loadtest.checks.bench.viewers.costs import Server, processes_of, used_us
 from loadtest.checks.bench.viewers.nodes import NODE, metric, paced_origin, server_of
 from loadtest.checks.bench.viewers.players import Players
 from loadtest.load.nodes.client import fetch, wait_until_served
 from loadtest.load.nodes.cluster import Node, run_nodes
 
-# Like the other caches, nginx is to store all that it gets.
+# Like plain nginx, that of the node is to store all that it gets.
 _SETTINGS = {"node.workers": "2", "nginx.max_bytes": "1GiB", "nginx.fill_bytes_s": "4GiB"}
 _ROUNDS, _ROUND_S, _FOLDERS = 7, 3, 500
 _NEW_OBJECTS = """n = 0
@@ -38,21 +37,16 @@ _SUSPICIONS = "edge_gossip_refutations_total"  # a node that runs refutes each
 
 
 def cost() -> Iterator[Row]:
-    """`serve.misses.cost`: objects that nobody has asked for before, beside plain nginx and Varnish."""
-    for name, size, kib, ratio_max, main_max in (
-        ("small", "128 KiB", 128, 6, 260),
-        ("large", "1 MiB", 1024, 3, 480),
-    ):
-        nginx, varnish, node = zip(*_rounds(kib), strict=True)
+    """`serve.misses.cost`: objects that nobody has asked for before, beside plain nginx."""
+    for name, size, kib, ratio_max in (("small", "128 KiB", 128, 6), ("large", "1 MiB", 1024, 3)):
+        nginx, node = zip(*_rounds(kib), strict=True)
         ratio = statistics.median(sum(ours) / sum(plain) for ours, plain in zip(node, nginx, strict=True))
         _, main, *workers = map(statistics.median, zip(*node, strict=True))
         yield from rows_about(
             f"A miss of {size}",
             f"serve.misses.cost.{name}",
-            ("varnish", "time of Varnish", statistics.median(map(sum, varnish)), "µs"),
-            ("time", "time of all processes", statistics.median(map(sum, node)), "µs"),
             ("ratio", "time of all processes over that of plain nginx", ratio, "times", ratio_max),
-            ("main", "time of the main process", main, "µs", main_max),
+            ("main", "time of the main process", main, "µs"),
             ("workers", "time of the workers", sum(workers), "µs"),
             ("share", "share of the busier one of two workers", 100 * max(workers) / sum(workers), "%", 60),
         )
@@ -76,10 +70,9 @@ def _rounds(kib: int) -> list[list[list[float]]]:
     with tempfile.TemporaryDirectory() as name, ExitStack() as stack:
         folder = Path(name)
         origin = stack.enter_context(same_file_everywhere(os.urandom(kib * 1024), folder / "origin")).url
-        caches = (cache_for_misses(origin, folder / "nginx"), varnish_cache(origin, folder / "varnish"))
-        servers = [Server(url, program.pid) for url, program in (stack.enter_context(one) for one in caches)]
+        plain = stack.enter_context(cache_for_misses(origin, folder / "nginx"))
         (node,) = stack.enter_context(run_nodes(origin, [NODE | _SETTINGS]))
-        servers.append(server_of(node))
+        servers = [Server(plain.url, plain.program.pid), server_of(node)]
         for server in servers:
             wait_until_served(f"{server.url}/vod/first.m4s")
         script, rounds = folder / "new.lua", []
@@ -97,7 +90,7 @@ def _measure(server: Server, script: Path) -> list[float]:
 
 
 def _used_us(server: Server) -> list[float]:
-    """Of nginx or Varnish, then of the main process and each worker."""
+    """Of nginx, then of the main process and each worker."""
     return [
         used_us(processes_of(server.cache_pid)),
         *(used_us([one]) for one in processes_of(server.node_pid)),
@@ -132,7 +125,7 @@ async def _watch(node: Node, witness: Node) -> list[tuple[Any, ...]]:
         ("main", "time of the main process for each", main, "µs/s"),
         ("workers", "time of the workers for each", sum(workers), "µs/s"),
         ("share", "share of the busier one of two workers", 100 * max(workers) / sum(workers), "%", 60),
-        ("kill.gap", "time without fills after a worker is killed", gap_s, "s", SEGMENT_S),
+        ("kill.gap", "time without fills after a worker is killed", gap_s, "s"),
         ("kill.stalls", "segments that came too late after that", results.stalls - stalls, "segments", 0),
     ]
 

@@ -58,7 +58,6 @@ def rate() -> Iterator[Row]:
         f"dnsperf with {len(_SUBNETS):,} subnets",
         "dns.rate",
         ("edge", "answers per core", own, "/s", None, False),
-        ("coredns", "answers per core of CoreDNS with a zone file", other, "/s", None, False),
         ("ratio", "answers per core over those of CoreDNS", own / other, "times", 0.5, False),
     )
 
@@ -69,14 +68,13 @@ def flood() -> Iterator[Row]:
         process, rng = _dns_process(nodes[0]), random.Random(1)
         _send_junk(port, rng)  # fills the caches
         before = process.memory_info().rss
-        sent = _send_junk(port, rng)
+        _send_junk(port, rng)
         after = process.memory_info().rss
         _wait_for_answer(port)
         suspicions = sum(fetch(f"{one.admin_url}/v1/events").count(b'"kind":"suspect"') for one in nodes)
     yield from rows_about(
         f"junk for {2 * _FLOOD_S} s at the name server of one of {_ZONES} nodes",
         "dns.flood",
-        ("sent", "datagrams", sent / _FLOOD_S, "/s"),
         ("memory", "memory of the DNS process", after / 2**20, "MiB"),
         ("growth", "its growth in the second half", (after - before) / 2**20, "MiB", 1),
         ("suspected", "suspicions at all nodes", suspicions, "of them", 0),
@@ -142,8 +140,8 @@ def _answers_per_core(server: psutil.Process, port: int, queries: Path) -> float
     return int(answers) / (sum(server.cpu_times()[:2]) - before_s)
 
 
-def _send_junk(port: int, rng: random.Random) -> int:
-    query, sent, end = _query(_SUBNETS[0], rng).to_wire(), 0, time.monotonic() + _FLOOD_S
+def _send_junk(port: int, rng: random.Random) -> None:
+    query, end = _query(_SUBNETS[0], rng).to_wire(), time.monotonic() + _FLOOD_S
     while time.monotonic() < end:
         with socket.socket(type=socket.SOCK_DGRAM) as sock:
             sock.bind((f"127.{rng.randrange(1, 255)}.{rng.randrange(256)}.1", 0))
@@ -152,5 +150,3 @@ def _send_junk(port: int, rng: random.Random) -> int:
                 with_random_name = query[:12] + b"\x08" + junk[:8] + query[12:-3] + junk[-3:]
                 for data in (junk, query[: junk[0] % len(query)] + junk, with_random_name):
                     sock.sendto(data, (_HOST, port))
-                    sent += 1
-    return sent

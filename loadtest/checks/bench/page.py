@@ -11,8 +11,9 @@ from loadtest.checks.bench.summary import SUMMARY, summary_table
 
 Entries = Sequence[Mapping[str, Any]]
 _ABOUT_TARGETS = (
-    "Targets are the same for fast and slow machines. Nodes and load generators share the cores, so large runs\n"
-    "such as `serve.misses.renditions` can overload a slow one."
+    "A target is a ratio within one run, a count, a size, or a figure of a simulation in virtual time (sim).\n"
+    "Real times, rates and shares of a core depend on the machine, and have none. Nodes and load generators share\n"
+    "the cores, so large runs such as `serve.misses.renditions` can still overload a slow machine."
 )
 
 
@@ -27,7 +28,9 @@ def benchmarks_page(entries: Entries) -> str:
         "",
         f"## Missed targets: {len(missed)} of {targets}",
         "",
-        *((_ABOUT_TARGETS, "", *_table(missed), "") if missed else ()),
+        _ABOUT_TARGETS,
+        "",
+        *((*_table(missed), "") if missed else ()),
         "## Summary",
         "",
         *summary_table({one["id"]: one["value"] for one in entries}),

@@ -64,7 +64,7 @@ def measure(backend: str, count: int, quiet_s: float = _QUIET_S) -> Measured:
 
 def _rows(backend: str) -> Iterator[Row]:
     few, many = measure(backend, FEW), measure(backend, MANY)
-    over_few, hits = f"over that of {FEW:,}", f"p99 of {HITS_PER_S} hits a second"
+    over_few = f"over that of {FEW:,}"
     return rows_about(
         f"{MANY:,} purges of URLs on three nodes, {backend}",
         f"purge.{backend}",
@@ -80,10 +80,9 @@ def _rows(backend: str) -> Iterator[Row]:
             "times",
             MANY / FEW,
         ),
-        ("p99", f"{hits} meanwhile", 1000 * many.busy_p99_s, "ms"),
         (
             "p99.ratio",
-            "p99 of hits over that without purges",
+            f"p99 of {HITS_PER_S} hits a second over that without purges",
             many.busy_p99_s / many.quiet_p99_s,
             "times",
             2.0,

@@ -23,7 +23,7 @@ def regions() -> Iterator[Row]:
         ("own.p95", "age of loads in the own region, p95", 1000 * figures.own_p95_s, "ms", 400),
         ("sums.p95", "age of the sums of other regions, p95", figures.sums_p95_s, "s", 2),
         ("sent", "sent per node", figures.sent.bytes / 1000, "kB/s", 48),
-        ("share", "processor time of a node, without the socket", figures.cpu.percent, "% of a core", 2),
+        ("share", "processor time of a node, without the socket", figures.cpu.percent, "% of a core"),
         ("memory", "memory of `edge run`", memory_mb, "MB", 120),
     )
 

@@ -2,13 +2,12 @@
 
 import signal
 import tempfile
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from edge.decide.routing import RouteQuery, Router
+from edge.decide.routing import Router
 from loadtest.checks.bench.gossip_feed import GossipFeed
-from loadtest.checks.bench.http_load import compare_rates, latency_s
+from loadtest.checks.bench.http_load import compare_rates
 from loadtest.checks.bench.routing_processes import measure_balance, measure_dead_nodes
 from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.checks.bench.servers import run_server
@@ -19,8 +18,7 @@ NODES = 300
 _PATHS = 1000
 _LOADS_PER_S = 3000.0
 _CRASH_MAX_S, _DRAIN_MAX_S = 1.5, 0.3  # after these no viewer may be sent to the node
-_SECONDS, _STEP_S = 10.0, 0.005  # virtual time of the decisions
-_DECISIONS_PER_STEP = 50
+_SECONDS, _STEP_S = 10.0, 0.005  # virtual time of `serve.decision`
 _CAPACITY = 400  # of a simulated node; with 100, chance alone would be a tenth of its load
 _RAMP_S = 30  # a faster one would fill a zone's first node before any load report arrives
 _LOAD_AGE_S = 0.35  # as `gossip.regions` measures within a region
@@ -40,38 +38,22 @@ end
 
 
 def decisions() -> Iterator[Row]:
-    """`serve.decision`: processor time of a routing decision while load reports arrive."""
+    """`serve.decision`: how often a router builds its table while load reports arrive."""
     feed = GossipFeed(NODES, _LOADS_PER_S, 0.0)
     router = Router(feed.node.view)
-    # No zone: all nodes compete.
-    queries = [RouteQuery(f"/live/{number}/main.m3u8") for number in range(_PATHS)]
-    steps = round(_SECONDS / _STEP_S)
-    new_paths_s = known_paths_s = 0.0
-    for step in range(steps):
-        now, first = step * _STEP_S, step * _DECISIONS_PER_STEP
-        feed.send_until(now)
-        router.table(now)
-        created = time.thread_time()
-        for number in range(first, first + _DECISIONS_PER_STEP):
-            router.route(queries[number % _PATHS], now)
-        end = time.thread_time()
-        if first < _PATHS:
-            new_paths_s += end - created
-        else:
-            known_paths_s += end - created
-    known_us = 1e6 * known_paths_s / (steps * _DECISIONS_PER_STEP - _PATHS)
+    for step in range(round(_SECONDS / _STEP_S)):
+        feed.send_until(step * _STEP_S)
+        router.table(step * _STEP_S)
     yield from rows_about(
-        f"routing decisions, N={NODES}, {_PATHS:,} paths, {_LOADS_PER_S:,.0f} load reports a second",
+        f"a router, N={NODES}, {_LOADS_PER_S:,.0f} load reports a second, sim",
         "serve.decision",
-        ("memoised", "processor time for a known path", known_us, "µs", 10.0),
-        ("cold", "processor time for a new path", 1e6 * new_paths_s / _PATHS, "µs", 150.0),
         ("views", "new routing tables", router.tables_built / _SECONDS, "/s", 20.0),
         ("loads", "load reports applied", feed.applied / _SECONDS, "/s", _LOADS_PER_S * 0.99, False),
     )
 
 
 def redirects() -> Iterator[Row]:
-    """`serve.redirect`: redirects of one process beside a fixed redirect, and its latency at half of its full rate."""
+    """`serve.redirect`: redirects of one process beside a fixed redirect."""
     query = f"path=/live/{_PLACEHOLDER}/main.m3u8&zone=mumbai"
     with (
         run_server("plain_aiohttp") as baseline,
@@ -82,14 +64,11 @@ def redirects() -> Iterator[Row]:
         script.write_text(_SCRIPT)
         url = f"{router}/v1/route?{query}"
         ratio, rate = compare_rates(url, f"{baseline}/redirect?{query}", script)
-        urls = [url.replace(_PLACEHOLDER, str(number)) for number in range(_PATHS)]
-        p99_s = latency_s(urls, rate / 2, 10)
     yield from rows_about(
         f"redirects by one process, N={NODES}, {_LOADS_PER_S:,.0f} load reports a second",
         "serve.redirect",
         ("ratio", "rate over that of a fixed 302 by plain aiohttp", ratio, "times", 0.5, False),
-        ("rate", "rate", rate, "/s", 8000.0, False),
-        ("p99", "p99 of the latency at half of that rate, open loop", 1000 * p99_s, "ms", 5.0),
+        ("rate", "rate", rate, "/s", None, False),
     )
 
 

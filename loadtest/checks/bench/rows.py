@@ -1,13 +1,25 @@
 """One measured figure of the benchmark, and how it is printed."""
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+_RATIOS = {"", "times", "%", "points"}
+_COUNTS = {"of them", "datagrams", "members", "nodes", "requests", "segments", "suspicions", "viewers"}
+_SIZES = {"B", "kB", "MB", "MiB"}
+# No simulation has virtual processor time, so µs and shares of a core are not among these.
+_TIMES_AND_RATES = {"s", "ms", "/s", "datagrams/s", "packets/s", "kB/s"}
+_SIMULATED = re.compile(r", sim\b")
+
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """One measured figure; without a target it is for information."""
+    """One measured figure; without a target it is for information.
+
+    A target must not depend on the machine's speed. So only a ratio within one run, a count, a size, or a figure in
+    virtual time may have one; the text of the last says ", sim". Raises ValueError for any other target.
+    """
 
     id: str
     figure: str
@@ -15,6 +27,14 @@ class Row:
     unit: str
     target: float | None = None
     lower_is_better: bool = True
+
+    def __post_init__(self) -> None:
+        is_virtual = self.unit in _TIMES_AND_RATES and _SIMULATED.search(self.figure)
+        if self.target is not None and not is_virtual and self.unit not in _RATIOS | _COUNTS | _SIZES:
+            raise ValueError(
+                f"{self.id} has a target in {self.unit!r}, which is no ratio, count, size or virtual time; "
+                "remove the target, or divide by a control of the same run"
+            )
 
     @property
     def holds(self) -> bool | None:

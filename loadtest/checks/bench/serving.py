@@ -28,12 +28,12 @@ def embedded() -> Iterator[Row]:
             path = f"/films/{size_kb * 1000}.mp4"
             url, baseline_url = wait_until_served(node.public_url + path), wait_until_served(origin + path)
             ratio, rate = compare_rates(url, baseline_url)
-            yield from rows_about(
-                f"embedded cache, one process, hits of {size_kb} KB",
-                f"serve.embedded.{size_kb}",
-                ("ratio", "rate over that of a plain aiohttp handler", ratio, "times", 0.5, False),
-                ("rate", "rate", rate, "/s", 2500.0, False),
-            )
+            id_ = f"serve.embedded.{size_kb}"
+            text = f"embedded cache, one process, hits of {size_kb} KB: rate"
+            over_plain = f"{text} over that of a plain aiohttp handler"
+            yield Row(f"{id_}.ratio", over_plain, ratio, "times", 0.5, False)
+            if size_kb == 100:  # to compare with `serve.nginx.rate`
+                yield Row(f"{id_}.rate", text, rate, "/s", None, False)
 
 
 def nginx() -> Iterator[Row]:
@@ -119,10 +119,6 @@ def steering() -> Iterator[Row]:
         url = wait_until_served(node.public_url + path)
         manifest, player_url = fetch(url), f"{url}?_HLS_pathway=bench&_HLS_throughput=5000000"
         with static_file(path, manifest, Path(folder) / "static") as static:
-            ratio, rate = compare_rates(player_url, wait_until_served(static.url + path))
-    yield from rows_about(
-        "steering manifest from nginx's cache",
-        "serve.steering",
-        ("ratio", "rate over that of a static file of the same size", ratio, "times", 0.8, False),
-        ("rate", "rate", rate, "/s", None, False),
-    )
+            ratio, _ = compare_rates(player_url, wait_until_served(static.url + path))
+    text = "steering manifest from nginx's cache: rate over that of a static file of the same size"
+    yield Row("serve.steering.ratio", text, ratio, "times", 0.8, False)

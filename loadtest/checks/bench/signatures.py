@@ -23,7 +23,6 @@ def signed_records() -> Iterator[Row]:
     )
     before, after = (measure_gossip_cpu(all_sign(mode)).percent for mode in ("off", "verify"))
     text = f"processor time of a node, N={NODES}, all loads changing 10 times a second"
-    yield Row("gossip.signed.share", f"{text}, signed", after, "% of a core", 2)
     yield Row("gossip.signed.share.more", f"{text}: increase by signing", 100 * (after / before - 1), "%", 5)
 
 

@@ -75,7 +75,6 @@ def ranges() -> Iterator[Row]:
         "serve.viewers.ranges",
         ("python", _PYTHON, 100 * cost.forwarded_share, "%", 0.0),
         ("ratio", _OVER_VARNISH, cost.all_us / varnish.all_us, "times"),
-        ("time", _TIME, cost.all_us, "µs/s"),
     )
 
 
@@ -122,13 +121,8 @@ def _channels(form: str, ident: str, name: str) -> Iterator[Row]:
     audience = Audience(lambda server: f"{server}/live/{next(numbers)}/{name}", 2 * _CHANNELS)
     with paced_origin(2 * _FULL_KBPS) as origin:
         nginx, cost = _of_nginx(origin, audience), _of_node(origin, audience)
-    ratio = cost.main_us / nginx.all_us
-    yield from rows_about(
-        f"{_CHANNELS} live channels at 4 Mb/s in {form}",
-        ident,
-        ("main", "time of the main process over that of plain nginx", ratio, "times", 0.58),
-        ("time", "time of the main process for each", 2 * cost.main_us, "µs/s"),
-    )
+    text = f"{_CHANNELS} live channels at 4 Mb/s in {form}: time of the main process over that of plain nginx"
+    yield Row(f"{ident}.main", text, cost.main_us / nginx.all_us, "times", 0.58)
 
 
 def _of_node(origin: str, audience: Audience, settings: Mapping[str, str] | None = None) -> Cost:

@@ -64,22 +64,11 @@ def revocation() -> Iterator[Row]:
         uvloop.run(wait_until_joined(nodes))
         for node in nodes:
             reload_nginx(node)
-        began = time.monotonic()
         _revoke_many(nodes[0].admin_url, Path(folder))
-        many_s = time.monotonic() - began
         slowest_s = max(uvloop.run(_refused_after_s(nodes, signed_url)) for _ in range(_TRIALS))
-    yield from rows_about(
-        "three nodes with nginx",
-        "serve.revocation",
-        ("many", f"until all have confirmed {_REVOKED:,} revocations", many_s, "s"),
-        (
-            "refused",
-            f"after these, until all refuse a revoked viewer's hits; slowest of {_TRIALS}",
-            slowest_s,
-            "s",
-            2,
-        ),
-    )
+    subject = f"three nodes with nginx and {_REVOKED:,} revocations"
+    text = f"{subject}: time until all refuse the hits of a viewer who is then revoked; slowest of {_TRIALS}"
+    yield Row("serve.revocation.refused", text, slowest_s, "s")
 
 
 async def _refused_after_s(nodes: Sequence[Node], signed_url: Callable[[str], str]) -> float:
