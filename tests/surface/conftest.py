@@ -1,7 +1,13 @@
 import pytest
 
 from surface.origin import serve_origin
-from surface.processes import RELEASES, export
+from surface.processes import NEWEST, RELEASES, export
+
+
+def pytest_itemcollected(item):
+    """The gate runs the program of the newest release only."""
+    if "released" in item.fixturenames and item.callspec.params["release"] != NEWEST:
+        item.add_marker(pytest.mark.nightly)
 
 
 @pytest.fixture(scope="module", params=RELEASES)

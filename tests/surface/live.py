@@ -46,6 +46,7 @@ PUBLIC = {
     "GET /@SERVICE/PLAYLIST": f"/@1{PLAYLIST}",
     "GET /v1/route/edge-node=NODE/OBJECT": "/v1/route/edge-node=1/live/v240/playlist.m3u8",
     "GET /v1/echo": "/v1/echo",
+    "GET /v1/ready": "/v1/ready",
     "GET OBJECT WITHOUT ITS TOKEN": "/paid/7.m4s",
     "GET OBJECT;URISigningPackage=": PAID.replace("?", ";"),
     "PURGE OBJECT": "/live/gone.m4s",

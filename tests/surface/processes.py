@@ -19,10 +19,13 @@ from wait import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[2]
 STORED = Path(__file__).resolve().parent / "stored"
-COMMITS = {"0.1.0": "6f90251", "0.2.0": "cbe1657", "0.3.0": "957daa3"}
+COMMITS = {"0.1.0": "6f90251", "0.2.0": "cbe1657", "0.3.0": "957daa3", "0.4.0": "62918a10"}
 RELEASES = {version: STORED.with_name(f"released-{version}.json") for version in COMMITS}
 # These have `state.db`, revocations, a shield, and marks in paths. Each has a folder in stored/.
 SINCE_0_3 = [version for version in COMMITS if version not in ("0.1.0", "0.2.0")]
+# These have moves of streams, tokens of other CDNs, zone addresses, DNS, and the health of viewers.
+SINCE_0_4 = SINCE_0_3[1:]
+NEWEST = [*COMMITS][-1]
 NOWHERE = "http://127.0.0.1:1"  # a server that never answers
 TOKEN = "a-token-that-may-do-everything"  # role operate; stored/tokens lists it
 

@@ -12,6 +12,7 @@ from surface.processes import STORED, get, until
 AUTHORITY = "https://video.example.com"  # is only compared with tokens
 KEYS = STORED / "signing.json"  # the keys "HS256" and "ES256"
 NEVER = 4_102_444_800  # the year 2100; nginx compares seals with the real clock
+OTHER_FORMATS = ("akamai", "cloudfront", "cat")
 SETTINGS = {
     "node__zone": "pune",
     "signing__keys_file": str(KEYS),
@@ -31,6 +32,17 @@ def signed(path, subscriber, key="HS256"):
     """A path with a token for all of /paid/."""
     claims = {"exp": NEVER, "cdniv": 1, "cdniuc": claim_for_prefix(f"{AUTHORITY}/paid/"), "sub": subscriber}
     return f"{path}?URISigningPackage={create_token(claims, read_signing_key(str(KEYS), key, 'key'))}"
+
+
+def with_other_tokens(keys_folder, folder):
+    """`SETTINGS`, and for each format of other CDNs a service below /FORMAT/, with the keys FORMAT.keys."""
+    services = (
+        f'[[services]]\nname = "{form}"\npaths = ["/{form}/"]\nsigning = true\nsigning_format = "{form}"\n'
+        f'signing_keys_file = "{keys_folder / form}.keys"\n'
+        for form in OTHER_FORMATS
+    )
+    (folder / "services.toml").write_text("".join(services), "utf-8")
+    return SETTINGS | {"cache__services_file": str(folder / "services.toml")}
 
 
 def begin(one, path):

@@ -6,6 +6,9 @@ The version must be in `COMMITS`, and nginx installed. Nodes of the release get 
 - `configmap.json`: the ConfigMap as that node has sent it to a fake API server;
 - `orders.json`: the time, and the orders that the node listed then. Tests set their clock to it, because orders expire;
 - `sessions.json`: the paths to which a node with nginx led players. Their tokens are valid until 2100;
+- `other-tokens/`: sessions with wrapped tokens of other CDNs, their keys, and a `state.db` with revocations of some;
+- `moves/`: the `state.db` of a node that has moved three streams, and what it listed then;
+- `datagrams.json`: what `datagrams.py` sends;
 - `scenarios/`: the shipped ones that differ from all stored ones;
 - `own-scenarios.json`: how the release has read the files in stored/own-scenarios.
 
@@ -15,18 +18,24 @@ The files of earlier ones stay as they are.
 
 import asyncio
 import json
+import os
 import shutil
 import subprocess
 import sys
 import time
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import wait
+from encoders.conftest import origins_of
+from encoders.packager import Packager, Viewer
 from kubernetes_api.fake_apiserver import FakeApiServer
+from public.signing.logins import LOGINS
 from surface.orders import KUBERNETES, WEEK_S, durable_orders, order, orders_at
 from surface.origin import serve_origin
-from surface.processes import NOWHERE, STORED, alive, ask, export, node, until, until_joined
-from surface.sessions import SETTINGS, begin, flags_of, signed
+from surface.processes import NOWHERE, STORED, alive, ask, export, get, node, until, until_joined
+from surface.sessions import AUTHORITY, NEVER, SETTINGS, begin, flags_of, signed, with_other_tokens
 
 PURGES = (
     {"url": "/vod/by-url.mp4"},
@@ -56,6 +65,9 @@ async def main(version):
         _write(target / "orders.json", {"time": time.time(), "listed": listed})
         _write(target / "configmap.json", server.config_map)
         _write(target / "sessions.json", _begin_sessions(code, folder, flags))
+        _store_other_tokens(code, folder, origin_url, target / "other-tokens")
+        await _store_moves(code, folder, target / "moves")
+        _write(target / "datagrams.json", _printed_by(code, "-m", "surface.datagrams"))
         _store_scenarios(code, target)
 
 
@@ -97,6 +109,51 @@ def _begin_sessions(code, folder, flags):
         return {name: begin(first, path) for name, path in paths.items()}
 
 
+def _store_other_tokens(code, folder, origin_url, target):
+    target.mkdir()
+    paths = {}
+    for form, kind in LOGINS.items():
+        login = kind(folder)
+        shutil.copy(login.file, target / f"{form}.keys")
+        for exp, name in enumerate((form, f"revoked {form}"), NEVER):  # equal tokens would have one id
+            token = login.token(f"/{form}/*", site=AUTHORITY, exp=exp, sub=name.replace(" ", "-"))
+            paths[name] = f"/{form}/main.m3u8?{token}"
+    flags = [*flags_of(with_other_tokens(target, folder)), "--cache-origin", origin_url]
+    with node("first", *flags, nginx_folder=folder / "other", code=code) as first:
+        sessions = {name: begin(first, path) for name, path in paths.items()}
+        order(first, "revocations", {"tokens": [paths[f"revoked {form}"] for form in LOGINS]}, by=(first,))
+    shutil.copy(folder / "other/state.db", target)
+    _write(target / "sessions.json", {"time": time.time(), "sessions": sessions})
+
+
+async def _store_moves(code, folder, target):
+    """One stream freezes, one fails, and one has a backup with other names."""
+    target.mkdir()
+    started_at, streams = int(time.time()) - 200, ("frozen", "dash-failing", "unaligned")
+    primary, backup = packagers = [Packager(name, started_at) for name in "ab"]
+    for one in packagers:
+        await one.start()
+    backup.encoders["unaligned"].prefix = "other-"
+    origins = origins_of(primary, backup)
+    flags = ("--cache-origins", origins, "--node-zone", "pune", "--node-state-path", folder / "moves")
+    with node("first", *flags, code=code) as first:
+        viewers = [Viewer(partial(asyncio.to_thread, get, first.public), name) for name in streams]
+        watching = asyncio.gather(*(one.run() for one in viewers))
+        await wait.until(lambda: all(len(one.sources) > 1 for one in viewers))
+        primary.encoders["frozen"].freeze()
+        primary.encoders["unaligned"].freeze()
+        primary.encoders["dash-failing"].status = 503
+        await wait.until(lambda: all(one.sources[-1] == "b" for one in viewers))
+        for one in viewers:
+            one.leave()
+        await watching
+        listed = ask(first.admin, "/v1/origins").json["streams"]
+    for one in packagers:
+        await one.stop()
+    shutil.copy(folder / "moves/state.db", target)
+    _write(target / "moves.json", {"time": time.time(), "origins": origins, "listed": listed})
+
+
 def _store_scenarios(code, target):
     known = {path.read_bytes() for path in STORED.glob("**/scenarios/*.toml")}
     (target / "scenarios").mkdir()
@@ -105,9 +162,14 @@ def _store_scenarios(code, target):
             shutil.copy(path, target / "scenarios")
     read = {}
     for path in sorted((STORED / "own-scenarios").iterdir()):
-        command = [sys.executable, "-c", READ_SCENARIO, str(path)]
-        read[path.name] = json.loads(subprocess.check_output(command, cwd=code))
+        read[path.name] = _printed_by(code, "-c", READ_SCENARIO, str(path))
     _write(target / "own-scenarios.json", read)
+
+
+def _printed_by(code, *arguments):
+    """The JSON that Python prints with the packages of a release."""
+    environment = os.environ | {"PYTHONPATH": f"{code}:{STORED.parents[1]}"}
+    return json.loads(subprocess.check_output([sys.executable, *arguments], cwd=code, env=environment))
 
 
 def _write(path, value):

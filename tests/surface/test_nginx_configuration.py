@@ -9,7 +9,7 @@ from edge.config import TOKEN_FIELD
 from needs import needs
 from nginx.site import Site, backend
 from public.signing.signer import Signer
-from surface.processes import SINCE_0_3, process, run
+from surface.processes import SINCE_0_3, SINCE_0_4, process, run
 from wait import until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
@@ -28,12 +28,13 @@ async def is_hit(site, path, **fields):
 
 @pytest.mark.parametrize("release", SINCE_0_3, indirect=True)
 async def test_nginx_serves_stores_and_refuses_until_its_reload_and_after_it(
-    released, origin, http, running, tmp_path, monkeypatch, caplog
+    release, released, origin, http, running, tmp_path, monkeypatch, caplog
 ):
     signer = Signer(tmp_path)
     settings = paid_settings(tmp_path, origin, signer, SERVICES) | {"log__access_path": str(tmp_path / "log")}
     site = Site(tmp_path / "shared", origin.url, http, **settings)
-    del site.settings["node__workers"]  # which the release does not know
+    if release not in SINCE_0_4:
+        del site.settings["node__workers"]  # which the release does not know
     flags = [
         f"--{name.replace('__', '-').replace('_', '-')}={value}" for name, value in site.settings.items()
     ]
@@ -55,7 +56,8 @@ async def test_nginx_serves_stores_and_refuses_until_its_reload_and_after_it(
             backend(node).services.version,
             backend(node).secrets.version,
         )
-        assert "nginx has the configuration of an earlier version" in caplog.text
+        is_outdated = "nginx has the configuration of an earlier version" in caplog.text
+        assert is_outdated == (release not in SINCE_0_4)
 
         cookie = {"Cookie": f"{TOKEN_FIELD}={signer.token()}"}
         await until(lambda: is_hit(site, path))
@@ -70,7 +72,7 @@ async def test_nginx_serves_stores_and_refuses_until_its_reload_and_after_it(
 
         await site.stop_nginx()
         await site.start_nginx()
-        answer = await get(site, path)  # the release has stored it for all caches
+        answer = await get(site, path)  # 0.3.0 has stored it for all caches
         assert (answer.cache, answer.headers["Cache-Control"]) == ("hit", "private, max-age=600")
         await node.revoker.order({"subscribers": ["asha"]})
         await until(lambda: is_refused(site, path))

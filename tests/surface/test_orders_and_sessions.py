@@ -12,7 +12,9 @@ from surface.sessions import SETTINGS, begin, flags_of, follow, forgeries, plays
 pytestmark = [pytest.mark.integration, pytest.mark.parametrize("release", SINCE_0_3, indirect=True)]
 
 
-@pytest.fixture(params=["embedded", pytest.param("nginx", marks=needs("nginx"))])
+@pytest.fixture(
+    params=[pytest.param("embedded", marks=pytest.mark.nightly), pytest.param("nginx", marks=needs("nginx"))]
+)
 def backend(request):
     return request.param
 

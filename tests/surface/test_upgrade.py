@@ -9,8 +9,6 @@ import time
 
 import pytest
 
-from edge.model import Address, Status
-from surface import two_nodes
 from surface.orders import order
 from surface.processes import NOWHERE, RELEASES, SINCE_0_3, STORED, alive, ask, node, until, until_joined
 
@@ -121,18 +119,6 @@ def test_todays_node_can_be_the_shield_of_a_released_one(released, origin_url):
         node("old", *flags, "north", seeds=new.gossip, code=released) as old,
     ):
         _until_fills_are_shared(old, new)
-
-
-def test_recorded_datagrams_of_a_released_node_are_understood():
-    """`two_nodes` of the release sent them from the first node to the second."""
-    second, first = two_nodes.build("second", 7710), Address("127.0.0.1", 7700)
-    second.set_seeds([first], 0.0)
-    for now, data in json.loads((STORED / "datagrams.json").read_text("utf-8")):
-        second.receive_datagram(bytes.fromhex(data), first, now)
-    assert second.status_of("first") is Status.ALIVE
-    assert second.load_of("first").streams == 120
-    assert second.view().hot() == (("/live/v240/7.m4s", 12.5, 1),)
-    assert second.next_durable().key == "deploy"
 
 
 def _until_fills_are_shared(one, shield):

@@ -1,4 +1,7 @@
-"""Signed, capped and steered sessions go on during the update to nodes with a zone address and DNS."""
+"""Signed, capped and steered sessions go on during the update to nodes with a zone address and DNS.
+
+Since 0.4.0, the nodes of the release have both as well.
+"""
 
 import json
 import re
@@ -15,7 +18,7 @@ from leaks.catalogue import steering_server
 from needs import needs
 from programs import Process
 from surface.orders import order
-from surface.processes import ROOT, SINCE_0_3, get, node, until, until_joined
+from surface.processes import ROOT, SINCE_0_3, SINCE_0_4, get, node, until, until_joined
 from surface.sessions import SETTINGS, flags_of, signed
 
 pytestmark = [pytest.mark.integration, needs("haproxy", "nginx")]
@@ -81,20 +84,21 @@ class Session:
 
 
 @pytest.mark.parametrize("release", SINCE_0_3, indirect=True)
-@pytest.mark.parametrize("backend", ["embedded", "nginx"])
+@pytest.mark.parametrize("backend", [pytest.param("embedded", marks=pytest.mark.nightly), "nginx"])
 def test_sessions_survive_the_rolling_update_to_a_zone_address(
-    backend, released, origin_url, tmp_path_factory
+    backend, release, released, origin_url, tmp_path_factory
 ):
     folder, port = tmp_path_factory.mktemp("nodes"), reserve_port()
     zone, ports = f"http://127.0.0.1:{port}", {name: reserve_ports(6) for name in "ab"}
     (folder / "haproxy.cfg").write_text(HAPROXY.format(port=port, a=ports["a"][2], b=ports["b"][2]))
     settings = SETTINGS | {"cache__origin": origin_url, "steering__enabled": "true"}
-    nodes, sessions, updated = {}, [], set()
+    had_address, nodes, sessions = release in SINCE_0_4, {}, []
+    in_dns = set(ADDRESSES.values() if had_address else ())
 
     def start(name, code):
         new = {"public__zone_advertise": zone, "dns__domain": DOMAIN, "dns__servers": "192.0.2.1"}
         new |= {"dns__zone_addresses": ADDRESSES[name], "dns__bind": f"127.0.0.1:{ports[name][5]}"}
-        own = settings | (new if code == ROOT else {})
+        own = settings | (new if code == ROOT or had_address else {})
         own |= {} if backend == "nginx" else {"cache__disk_path": folder / name}
         seeds = ",".join(f"127.0.0.1:{one[0]}" for one in ports.values())
         how = {"nginx_folder": folder / name} if backend == "nginx" else {}
@@ -127,13 +131,13 @@ def test_sessions_survive_the_rolling_update_to_a_zone_address(
         until_joined(*nodes.values())
         order(nodes["a"], "monsoon", {"level": 1}, by=tuple(nodes.values()))
         begin_sessions_and_play_all()
-        assert any("edge-node=" in one.playlists["."] for one in sessions)
+        assert had_address or any("edge-node=" in one.playlists["."] for one in sessions)
         for name in ports:
             start(name, ROOT)
             begin_sessions_and_play_all()
-            updated.add(ADDRESSES[name])
+            in_dns.add(ADDRESSES[name])
             until(
-                lambda: set(texts(dns.query.udp(query(), "127.0.0.1", 30, ports["a"][5]))) == updated,
+                lambda: set(texts(dns.query.udp(query(), "127.0.0.1", 30, ports["a"][5]))) == in_dns,
                 "wrong answers",
             )
     assert all(one.steering.startswith(zone) for one in sessions[-8:])
