@@ -6,7 +6,7 @@ from surface.processes import NEWEST, RELEASES, export
 
 def pytest_itemcollected(item):
     """The gate runs the program of the newest release only."""
-    if "released" in item.fixturenames and item.callspec.params["release"] != NEWEST:
+    if {"release", "released"} <= {*item.fixturenames} and item.callspec.params["release"] != NEWEST:
         item.add_marker(pytest.mark.nightly)
 
 
