@@ -4,6 +4,7 @@ import difflib
 import re
 from collections.abc import Mapping
 from dataclasses import MISSING, dataclass, fields
+from functools import cache
 from typing import Any, get_type_hints
 
 from edge.config.checks import check
@@ -83,11 +84,12 @@ class Source:
         return self.name_format.format(flag=field.flag, variable=field.variable, path=field.path)
 
 
-def field_types() -> list[FieldType]:
+@cache
+def field_types() -> tuple[FieldType, ...]:
     """All settings, section by section."""
-    return [
+    return tuple(
         one for section, settings in get_type_hints(Config).items() for one in fields_of(settings, section)
-    ]
+    )
 
 
 def load(*sources: Source) -> Config:
