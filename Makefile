@@ -25,7 +25,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
-.PHONY: help install install-loadtest run monitoring test integration sim check tools ci bench comparison speed swarm fuzz soak chart metrics settings
+.PHONY: help install install-loadtest run monitoring test integration sim check tools ci nightly bench comparison speed swarm fuzz soak chart metrics settings
 .PHONY: dist release image loadtest-image image-test e2e e2e-smoke e2e-kind try-kubernetes clean lock
 
 help:  ## list the targets
@@ -47,18 +47,25 @@ monitoring: $(VENV)/.installed-dev  ## run Prometheus with the alerts next to `m
 test: $(VENV)/.installed-dev  ## the suite for every commit; what could not run is listed at the end
 	@$(PYTEST) --suite=test -n logical --maxprocesses=8 --dist=worksteal $(ARGS)
 
-# No more workers than cores: on a full machine, the timeouts of real players and nodes expire without a fault.
+# No more workers than cores: on a full machine, the timeouts of nodes expire without a fault.
 integration: $(VENV)/.installed-dev  ## nginx, browsers, Helm, Prometheus, network namespaces, the upgrade; needs `make tools`
 	@$(PYTEST) --suite=integration -n logical --maxprocesses=3 --dist=loadgroup $(ARGS)
 
 sim: $(VENV)/.installed-dev  ## larger clusters, faults and whole matches in virtual time, with fixed seeds
 	@$(PYTEST) --suite=sim -n logical --maxprocesses=8 --dist=worksteal $(ARGS)
 
+speed: $(VENV)/.installed-dev  ## real players and limits of speed, one test at a time; needs `make tools` and an idle machine
+	@$(PYTEST) --suite=speed $(ARGS)
+
 tools:  ## install the programs that tests need; as root on Debian, with micromamba
 	@.ci/tools
 
-ci:  ## tools, check, test, sim and integration, with no test skipped
+ci:  ## the gate: tools, check, test, and a real case of each feature from sim, integration and speed
 	@.ci/run
+
+nightly:  ## the rest of sim, integration and speed (ARGS=tests/players for a part); needs `make tools` and an idle machine
+	@EDGE_TEST_NO_SKIP=1 $(MAKE) --keep-going --no-print-directory sim integration speed ARGS="--part=nightly $$ARGS"
+	$(if $(E2E_CLUSTER),$(if $(ARGS),,@.ci/e2e))
 
 check: $(VENV)/.installed-dev  ## format, lint, types, layers, lock files
 	@$(BIN)/ruff format --check
@@ -74,16 +81,13 @@ bench: $(VENV)/.installed-dev  ## print the measured numbers beside their target
 comparison: $(VENV)/.installed-dev  ## edge against nginx behind HAProxy, with real faults (ARGS=--help); as root, needs `make tools`
 	@$(BIN)/python -m loadtest comparison $(ARGS)
 
-speed: $(VENV)/.installed-dev  ## the tests' limits for speed, on an idle machine; needs `make tools`
-	@$(PYTEST) --suite=speed $(ARGS)
-
 swarm: $(VENV)/.installed-dev  ## search with new random faults and inputs (SEED=7 repeats a run; SEEDS=100); needs `make tools`
 	$(BIN)/python -m loadtest swarm --first $(SEED) --seeds $(or $(SEEDS),100)
 	TEST_SEED=$(SEED) $(PYTEST) -n logical -m hypothesis --hypothesis-seed=$(SEED)
 	TEST_SEED=$(SEED) ORIGIN_FAULT_RUNS=60 $(PYTEST) -n logical tests/encoders/test_random_faults.py
 	TEST_SEED=$(SEED) ENCODER_WORKERS=3 $(PYTEST) -n logical tests/encoders
-	TEST_SEED=$(SEED) LEAK_SEEDS=5 DISK_KILLS=200 SCHEMATHESIS_S=120 NETNS_FAULT_S=60 $(PYTEST) \
-	  tests/leaks tests/cache/test_disk_crash.py tests/test_schemathesis.py tests/netns $(ARGS)
+	TEST_SEED=$(SEED) LEAK_SEEDS=5 KILL_ROUNDS=20 DISK_KILLS=200 SCHEMATHESIS_S=120 NETNS_FAULT_S=60 $(PYTEST) \
+	  tests/leaks tests/processes/test_kill_orders.py tests/cache/test_disk_crash.py tests/test_schemathesis.py tests/netns $(ARGS)
 
 fuzz: $(VENV)/.installed-dev  ## a minute of random inputs (ARGS=--help; ARGS='public --seconds 600'); Linux on x86-64
 	@PYTHONPATH=tests $(BIN)/python -m fuzz $(ARGS)

@@ -23,7 +23,7 @@ from nginx.site import RecordedWorker, worker_task
 from running_node import Running
 from wait import PATIENCE_S
 
-pytest_plugins = ["skips"]
+pytest_plugins = ["skips", "speed"]
 
 SEED = int(os.environ.get("TEST_SEED", "0"))  # of all random numbers; `make swarm` tries others
 

@@ -1,63 +1,101 @@
-"""A pytest plugin that divides the tests into the suites of `make test`, `integration`, `sim` and `speed`."""
+"""A pytest plugin that divides the tests twice.
+
+What a test needs gives its suite: `make test`, `sim`, `integration` or `speed`. The marker `nightly` gives its part:
+it runs in `make nightly`, or else in the gate, `.ci/run`. So each test runs in exactly one of the two.
+`nightly(but="nginx")` leaves those cases in the gate that have this text, or one from a list, in their id.
+"""
 
 from pathlib import Path
 
 import pytest
-
-from virtual_time import CLOCK
 
 TESTS = Path(__file__).parent
 # All tests in these folders get the marker. Elsewhere, a test has it itself.
 FOLDERS = {
     "integration": ("helm", "live_demo", "manifests", "netns", "players", "processes"),
     "sim": ("clusters", "encoders", "incidents", "leaks", "loadtest/report", "loadtest/sim", "swarm"),
+    "speed": ("players",),
+    "nightly": ("loadtest/sim",),
 }
-_MARKERS = {TESTS / folder: marker for marker, folders in FOLDERS.items() for folder in folders}
+_REAL_TIME = {TESTS / folder for folder in FOLDERS["integration"]}
 # These begin first: their tests take long and mostly wait, so they would leave the processor idle at the end.
-_SLOW = {TESTS / folder for folder in ("live_demo", "players", "processes")}
+_SLOW = {TESTS / folder for folder in ("live_demo", "netns", "processes")}
 # Tests with these fixtures run one after another in their group: they share the fixture, or it takes much of a core.
-_GROUPS = {"shared_cluster": "nodes", "shared_demo": "nodes", "recorded": "streams", "today": "releases"}
+_GROUPS = {"shared_cluster": "nodes", "shared_demo": "nodes", "today": "releases"}
 
 
 def pytest_addoption(parser):
     parser.addoption(
-        "--suite", choices=("test", *FOLDERS, "speed"), help="run only the tests of this make target"
+        "--suite",
+        choices=("test", "sim", "integration", "speed"),
+        help="run only the tests of this make target",
     )
+    parser.addoption("--part", choices=("gate", "nightly"), help="run only the tests of this part")
 
 
 def pytest_ignore_collect(collection_path, config):
     """`make test` and `make sim` need not import browsers and Helm."""
-    suite = config.option.suite
-    return (suite in ("test", "sim") and _MARKERS.get(collection_path, suite) != suite) or None
+    return (config.option.suite in ("test", "sim") and collection_path in _REAL_TIME) or None
 
 
 def pytest_itemcollected(item):
-    for folder in _MARKERS.keys() & item.path.parents:
-        item.add_marker(_MARKERS[folder])
+    for marker, folders in FOLDERS.items():
+        if any(TESTS / folder in item.path.parents for folder in folders):
+            item.add_marker(marker)
     for fixture in _GROUPS.keys() & item.fixturenames:
         item.add_marker(pytest.mark.xdist_group(_GROUPS[fixture]))
 
 
 def pytest_collection_modifyitems(config, items):
-    if config.option.suite == "speed":
-        items[:] = [
-            item for item in items if "speed_limit" in item.fixturenames or _suite_of(item) == "speed"
-        ]
-    elif config.option.suite and config.args_source != config.ArgsSource.ARGS:
-        items[:] = [item for item in items if _suite_of(item) == config.option.suite]
+    """With a path and without a part, all tests there run, whatever their suite."""
+    suite, part = config.option.suite, config.option.part
+    if not _has_paths(config):
+        _check_gate_cases(items)
+    if suite and (part or not _has_paths(config)):
+        items[:] = [item for item in items if _suite_of(item) == suite]
+    if part:
+        items[:] = [item for item in items if _part_of(item) == part]
     items.sort(key=lambda item: _SLOW.isdisjoint(item.path.parents))
 
 
+def pytest_sessionfinish(session):
+    """`make nightly` gives a path to all suites, and some have no test there."""
+    config = session.config
+    if config.option.part and _has_paths(config) and session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
+        session.exitstatus = pytest.ExitCode.OK
+
+
+def _has_paths(config):
+    return config.args_source == config.ArgsSource.ARGS
+
+
 def _suite_of(item):
-    return next((marker for marker in ("speed", *FOLDERS) if item.get_closest_marker(marker)), "test")
+    for marker in ("speed", "integration", "sim"):
+        if item.get_closest_marker(marker):
+            return marker
+    return "sim" if _part_of(item) == "nightly" else "test"
 
 
-@pytest.fixture
-def speed_limit(pytestconfig):
-    """Checks an upper limit for a duration: in virtual time, and in `make speed`, which needs an idle machine."""
+def _part_of(item):
+    if not item.get_closest_marker("nightly") or any(_is_case(item, one) for one in _gate_cases(item)):
+        return "gate"
+    return "nightly"
 
-    def check(measured, limit):
-        if CLOCK.is_virtual or pytestconfig.option.suite == "speed":
-            assert measured <= limit, f"measured {measured:.3g}; the limit is {limit:.3g}"
 
-    return check
+def _gate_cases(item):
+    marker = item.get_closest_marker("nightly")
+    cases = marker.kwargs.get("but", []) if marker else []
+    return [cases] if isinstance(cases, str) else cases
+
+
+def _is_case(item, text):
+    return text in item.name.partition("[")[2]
+
+
+def _check_gate_cases(items):
+    """A case that is renamed must not leave the gate unnoticed."""
+    named = [(item, text) for item in items for text in _gate_cases(item)]
+    missing = {(item.function, text) for item, text in named}
+    missing -= {(item.function, text) for item, text in named if _is_case(item, text)}
+    for function, text in missing:
+        raise pytest.UsageError(f"{function.__name__} has no case with {text!r} in its id")

@@ -57,6 +57,7 @@ async def view_all(http, nodes, number):
     return max(await asyncio.gather(*(view(node, stream) for stream in range(STREAMS) for node in nodes)))
 
 
+@pytest.mark.nightly
 async def test_a_node_without_a_way_to_the_origin_slows_nobody(nodes, origin, http):
     for stream in range(STREAMS):
         for number in range(12):

@@ -278,6 +278,7 @@ async def test_file_keeps_only_the_latest_purges(running, start, http, tmp_path)
     assert (len(streams), streams.serial) == (10, 50)
 
 
+@pytest.mark.nightly
 async def test_purge_of_a_file_of_urls(start, origin, http, tmp_path):
     pune, agra = await start("pune"), await start("agra")
     await joined(pune, agra)

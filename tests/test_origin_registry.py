@@ -59,6 +59,7 @@ async def listed(node, *names):
     return [tuple(one[name] for name in names) for one in data]
 
 
+@pytest.mark.sim
 @pytest.mark.parametrize("service", ["", "live"])
 async def test_origin_is_added_drained_and_removed(origins, running, http, tmp_path, service):
     first, second = origins

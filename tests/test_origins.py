@@ -52,6 +52,7 @@ async def watch(http, nodes, results, begin):
             results[answer.status] += 1
 
 
+@pytest.mark.sim
 async def test_failure_of_one_origin_is_invisible_to_viewers(origins, running, http):
     settings = {"cache__origins": setting(origins), "node__zone": "west"}
     nodes = await running.start_nodes("pune", "mumbai", **settings)

@@ -3,6 +3,7 @@
 from urllib.parse import urljoin
 
 import m3u8
+import pytest
 
 from http_client import fetch
 from wait import until
@@ -10,6 +11,7 @@ from wait import until
 NAMES = ("pune", "delhi", "chennai")
 
 
+@pytest.mark.nightly
 async def test_stream_plays_on_without_a_node_and_cached_segments_without_the_origin(cluster, http):
     origin = await cluster.start_origin()
     # A busy machine must not look like an overloaded node.

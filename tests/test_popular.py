@@ -65,6 +65,7 @@ async def test_popular_segment_has_several_owners_and_costs_one_origin_request(
     assert not any(node.cache.counters.peer_errors for node in nodes)
 
 
+@pytest.mark.nightly
 async def test_failure_of_the_first_owner_costs_one_more_origin_request(running, origin, http, monkeypatch):
     monkeypatch.setattr(SourceHealth, "patience_s", 30)  # no hedging: the origin holds its response for long
     settings = {"cache__hot_rate": "1", "prewarm__enabled": "false"}

@@ -71,6 +71,7 @@ async def push_out_of_streams(*nodes):
     await asyncio.sleep(2)
 
 
+@pytest.mark.nightly
 async def test_100000_fit_and_survive_a_crash_of_all_nodes(start, running, http, status):
     nodes = [await start("pune"), await start("delhi")]
     await joined(*nodes)
@@ -88,6 +89,7 @@ async def test_100000_fit_and_survive_a_crash_of_all_nodes(start, running, http,
         assert [await status(node, name) for name in ("0-0", "99-999", "100-0")] == [403, 403, 200]
 
 
+@pytest.mark.sim
 async def test_node_that_was_away_learns_of_a_revocation_and_of_an_undo(start, running, http, status):
     pune, delhi = await start("pune"), await start("delhi")
     await revoke(http, pune, subscribers=["alice"])

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.nightly, pytest.mark.integration]
 
 SECONDS = int(os.environ.get("SCHEMATHESIS_S", "0"))
 # By default the number of requests is fixed, so that a busy machine checks as much as an idle one.

@@ -168,6 +168,7 @@ async def test_absolute_paths_in_playlists_lead_to_the_service(site, http, redir
     assert segments == [b"7", b"8"]
 
 
+@pytest.mark.nightly
 async def test_a_changed_file_fails_no_request(site, http):
     """Nodes read the change one after the other, as files do not arrive everywhere at once."""
     new = PretendOrigin()

@@ -180,6 +180,7 @@ def owner_of(nodes, path):
     return max(nodes, key=lambda node: score(path, node.member.name))
 
 
+@pytest.mark.nightly(but="west")
 @pytest.mark.parametrize(("shield_zone", "requests"), [(SHIELD, 1), ("", 3), ("unknown", 3)])
 async def test_origin_gets_one_request_per_segment(zones, origin, http, shield_zone, requests):
     await zones.start(cache__shield_zone=shield_zone)
@@ -192,6 +193,7 @@ async def test_origin_gets_one_request_per_segment(zones, origin, http, shield_z
     assert bool(zones.total("shield_fills")) is (shield_zone == SHIELD)
 
 
+@pytest.mark.nightly
 async def test_blocking_reloads_share_one_request(zones, origin, http):
     await zones.start()
     _, delays_s = await Live(origin).play_at(http, zones.all, 5, is_blocking=True)
@@ -210,14 +212,10 @@ async def test_shield_needs_no_capacity_for_viewers(zones, origin, http):
     )
 
 
+@pytest.mark.sim
+@pytest.mark.nightly(but="killed-False")
 @pytest.mark.parametrize("is_blocking", [False, True])
-@pytest.mark.parametrize(
-    "fault",
-    [
-        "killed",
-        *(pytest.param(one, marks=pytest.mark.sim) for one in ("cut off", "hangs", "slow", "thin link")),
-    ],
-)
+@pytest.mark.parametrize("fault", ["killed", "cut off", "hangs", "slow", "thin link"])
 async def test_viewers_do_not_stall_when_the_shield_fails(zones, origin, http, fault, is_blocking):
     """Players begin three segments from the end, so they need a segment two durations after its publication."""
     await zones.start()
@@ -240,6 +238,7 @@ async def test_viewers_do_not_stall_when_the_shield_fails(zones, origin, http, f
     assert zones.total("shield_bypasses")
 
 
+@pytest.mark.nightly
 @pytest.mark.sim
 async def test_other_node_of_the_shield_takes_over_and_zones_return(zones, origin, http):
     await zones.start(origin__pause_max_s="2")
@@ -255,6 +254,7 @@ async def test_other_node_of_the_shield_takes_over_and_zones_return(zones, origi
     assert live.requests((await live.play_at(http, zones.others, 5))[0]) == [1] * 5
 
 
+@pytest.mark.nightly
 async def test_zones_go_directly_if_the_shield_cannot_reach_the_origin(zones, origin, http):
     await zones.start(in_shield={"cache__origin": "http://127.0.0.1:1"})
     live = Live(origin)

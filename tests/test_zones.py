@@ -69,6 +69,7 @@ async def test_origin_gets_one_request_per_segment_and_zone(origin, zones, http)
     assert not any(node.cache.counters.peer_errors for node in zones)
 
 
+@pytest.mark.nightly
 async def test_failed_node_hardly_adds_origin_requests(origin, zones, running, http):
     for number, path in enumerate(SEGMENTS):
         if number == 10:

@@ -1,4 +1,4 @@
-name: Nightly searches
+name: Nightly
 
 on:
   schedule:
@@ -9,18 +9,18 @@ permissions:
   contents: read
 
 jobs:
-  search:
+  nightly:
     strategy:
       fail-fast: false
       matrix:
         include:
+          - target: nightly
           - target: fuzz
             args: --seconds 1800
           - target: swarm
           - target: soak
-          - target: speed
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 180
     # Debian with git, make and npm. The tests create network namespaces and mount file systems.
     container:
       image: node:22-bookworm
@@ -33,6 +33,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # the upgrade tests run earlier releases
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

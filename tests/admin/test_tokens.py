@@ -91,6 +91,7 @@ def test_error_names_the_line_but_not_the_token(text, problem):
     assert READER not in str(error.value)
 
 
+@pytest.mark.nightly
 @given(
     st.text()
     | st.lists(st.sampled_from(["read", "purge", "a", "b", READER, PURGER, "\n", " "])).map(" ".join)

@@ -9,6 +9,7 @@ import tempfile
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from multidict import CIMultiDict
@@ -102,6 +103,7 @@ class Play:
         assert not since or is_stale(answer)
 
 
+@pytest.mark.nightly
 @settings(max_examples=25)
 @given(steps=STEPS)
 def test_purged_responses_never_come_back_from_disk(steps):

@@ -2,6 +2,7 @@
 
 import time
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -112,8 +113,12 @@ def many():
     return store
 
 
-def test_a_purge_among_100_000_objects_is_fast(speed_limit):
+@pytest.mark.speed
+@pytest.mark.nightly
+def test_no_step_of_a_purge_takes_longer_than_storing_4_percent_of_the_objects():
+    begun = time.thread_time()
     store = many()
+    storing_s = time.thread_time() - begun
     for purge, count in (
         (Purge("prefix", "/live/event07/"), 1_000),
         (Purge("tag", "event-8"), 1_000),
@@ -129,5 +134,5 @@ def test_a_purge_among_100_000_objects_is_fast(speed_limit):
             begun = time.thread_time()
             store.sweep()
             spent.append(time.thread_time() - begun)
-        speed_limit(max(spent), 0.05)
+        assert max(spent) <= 0.04 * storing_s
     assert len(store) == 49_000

@@ -56,6 +56,7 @@ async def test_a_range_costs_the_origin_one_slice(origin, clock, validator):
         assert cache.holds(FILM)
 
 
+@pytest.mark.nightly
 async def test_slices_are_joined_and_stored(origin, clock, film):
     async with edge_cache(origin, clock) as cache, viewer(cache) as get:
         bodies = await asyncio.gather(*(get() for _ in range(5)))

@@ -22,6 +22,7 @@ def memory(node, field):
     return int(re.search(rf"{field}:\s+(\d+) kB", status)[1]) * 1024
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("ranges", [True, False])
 async def test_many_large_objects_at_once_stay_within_the_limits(cluster, http, origin, ranges):
     film = LargeFile(SIZE, has_ranges=ranges)

@@ -50,6 +50,7 @@ def test_progress_of_a_durable_event(members, confirmed_ms, expected):
     assert describe_progress(event) == expected
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("wait", "node_is_gone", "exit_code"),
     [

@@ -19,6 +19,7 @@ from rich.console import Console
 from edge.cli.top_data import SORTS, HitRatio, ServiceRates, build_snapshot, sort_rows
 from edge.cli.top_screen import Outage, TerminalSize, render
 from programs import run_edge
+from speed import least_cpu_s
 from viewer_summaries import WELL, unwell
 from wait import PATIENCE_S, until
 
@@ -139,10 +140,14 @@ def test_screen_fits_the_terminal(data, width, height):
         assert max(map(len, lines)) <= width
 
 
-def test_hidden_nodes_are_counted_by_status(speed_limit):
-    begin = time.process_time()
+@pytest.mark.speed
+@pytest.mark.nightly
+def test_hidden_nodes_cost_little_time():
+    assert least_cpu_s(draw, LARGE, 140, 50) < least_cpu_s(draw, LARGE, 140, None) / 3
+
+
+def test_hidden_nodes_are_counted_by_status():
     lines = draw(LARGE, 140, 50)
-    speed_limit(time.process_time() - begin, 1)
     rows = [line for line in lines if line.startswith("edge-")]
     [hidden] = [line for line in lines if line.startswith("…")]
     assert rows[0].startswith("edge-299")

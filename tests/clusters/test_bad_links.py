@@ -10,6 +10,8 @@ import pytest
 from netns.hosts import DELHI, HOSTS, MUMBAI, OUTSIDE_MUMBAI
 from wait import until
 
+pytestmark = pytest.mark.nightly
+
 FAULT_S, FLAPPING_S, DWELL_S = 15, 120, 10
 RECOVERED_WITHIN_S, DEGRADED_WITHIN_S, CLEAR_WITHIN_S = 15, 90, 180
 

@@ -6,10 +6,14 @@ import time
 from contextlib import suppress
 from itertools import accumulate
 
+import pytest
+
 from clusters.routed_viewers import FIRST_WITHIN_S, RoutedViewers
 from faulty_node import FaultyNode
 from loadtest.load.nodes.client import http_clients
 from wait import until
+
+pytestmark = pytest.mark.nightly
 
 HEALTHY = [f"healthy-{number}" for number in range(8)]
 FAULTY = {

@@ -18,6 +18,8 @@ from edge.wire.frame import DATAGRAM_MAX_BYTES, Decryptor
 from edge.wire.keys import KeyRing
 from edge.wire.messages import Loads, Tops, decode
 
+pytestmark = pytest.mark.nightly
+
 CURRENT_WITHIN_S = 1.0
 
 

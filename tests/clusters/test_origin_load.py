@@ -1,6 +1,10 @@
 """What the origin gets from many viewers."""
 
+import pytest
+
 from wait import until
+
+pytestmark = pytest.mark.nightly
 
 
 def segments(paths):

@@ -1,6 +1,5 @@
 """These tests run with both cache backends."""
 
-import os
 from contextlib import asynccontextmanager
 
 import pytest
@@ -35,7 +34,7 @@ async def started(backend, site, running, http, *, by_script=False, **settings):
         yield Subject(backend, node.member.public, node, http)
         return
     try:
-        await site.start_nginx(by_script=by_script, LOOK_EVERY_S=os.environ.get("LOOK_EVERY_S", "0.25"))
+        await site.start_nginx(by_script=by_script, LOOK_EVERY_S="0.25")
         node = await site.start_node(running)
         await until(lambda: not node.backend.trouble)
         yield Subject(backend, site.url, node, http)

@@ -88,6 +88,7 @@ async def wait_for_space(subject, speed_limit):
     speed_limit(time.monotonic() - since, RECOVERY_MAX_S)
 
 
+@pytest.mark.nightly(but="nginx")
 async def test_more_objects_than_fit_on_the_volume(subject, origin, speed_limit):
     paths = films(0, 3 * VOLUME_MIB * (1 << 20) // BODY_BYTES)
     was_full = False  # nginx may have made space again by the end of the requests
@@ -111,6 +112,7 @@ async def test_more_objects_than_fit_on_the_volume(subject, origin, speed_limit)
     assert all(cache.startswith("hit") for cache in await request_all(subject, fresh))
 
 
+@pytest.mark.nightly
 async def test_volume_that_is_filled_by_another_process(subject, origin, volume, speed_limit):
     held = films(0, 50)
     await store_all(subject, held)

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.integration
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
 
 KILLS = 2
-READY_S = 2.0
+SLOWDOWN_MAX = 1.5  # of a start, compared with that of the empty node
 STORED = [f"/films/{number}.mp4" for number in range(200)]
 VIEWERS = 8
 MEDIA = {"Content-Type": "video/mp4", "Cache-Control": "max-age=3600"}
@@ -62,10 +62,12 @@ async def watch(node, paths, rng):
                 assert answer.body == body_of(path), f"{path} is truncated"
 
 
+@pytest.mark.speed
+@pytest.mark.nightly
 @pytest.mark.parametrize("node", BACKENDS, indirect=True)
-async def test_killed_node_restarts_within_two_seconds_with_all_objects(node, origin, speed_limit):
+async def test_killed_node_restarts_with_all_objects_about_as_fast_as_an_empty_one(node, origin, speed_limit):
     rng, starts = random.Random(9), list[float]()
-    async with node.run():
+    async with node.run() as empty_s:
         for first in range(0, len(STORED), VIEWERS):  # all at once could exceed the write queue
             await asyncio.gather(*(node.get(path) for path in STORED[first : first + VIEWERS]))
         await until(lambda: node.stored() == len(STORED))
@@ -82,8 +84,8 @@ async def test_killed_node_restarts_within_two_seconds_with_all_objects(node, or
             await node.wait_for_write()
             await asyncio.sleep(rng.uniform(0, 0.1))
         await asyncio.gather(*viewers)
-    log.info("ready after %s s", starts)
-    speed_limit(max(starts), READY_S)
+    log.info("ready after %s s; empty after %s s", starts, empty_s)
+    speed_limit(max(starts), SLOWDOWN_MAX * empty_s)
     last = new_paths(KILLS - 1)
     async with node.run():
         found = await asyncio.gather(*(node.get(path) for path in last))

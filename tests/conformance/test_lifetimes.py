@@ -41,6 +41,7 @@ async def test_media_without_a_lifetime_is_stored(subject, origin, name):
     assert origin.counts[f"/live/{name}"] == 1
 
 
+@pytest.mark.nightly(but=["embedded", "nginx-late-an hour"])
 @pytest.mark.parametrize("sent", ["validators", "an hour", "nothing"])
 @pytest.mark.parametrize("first", [0, 400], ids=["early", "late"])
 async def test_restarted_encoder_is_seen_within_two_target_durations(

@@ -41,6 +41,7 @@ async def test_truncated_response_of_the_origin_is_not_stored(subject, origin, d
         assert (answer.status, answer.body) == (200, DATA)
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_slow_origin_causes_a_timeout(subject, origin):
     release = origin.hold(SEGMENT, DATA, {"Cache-Control": "max-age=60"})
     async with asyncio.timeout(15 if CLOCK.is_virtual else PATIENCE_S):

@@ -15,7 +15,7 @@ from aiohttp import web
 from conformance.conftest import BACKENDS, started
 from nginx.site import Site
 
-pytestmark = pytest.mark.sim
+pytestmark = [pytest.mark.nightly, pytest.mark.sim]
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
 
 MAX_BYTES = 20_000_000

@@ -19,6 +19,7 @@ HOUR = {"Cache-Control": "max-age=3600"}
 SHORT = {"cache__fill_timeout_s": "1"}
 
 
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("settings", [SHORT], ids=["fills begin within 1 s"])
 @pytest.mark.parametrize("size", [len(BODY), None], ids=["length known", "chunked"])
 async def test_a_long_transfer_is_not_cut(subject, origin, size):

@@ -143,6 +143,7 @@ async def test_zones_with_and_without_an_address_send_viewers_to_each_other(star
     assert segment.url == delhi.url + SEGMENT
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_viewers_that_a_proxy_spreads_count_once(start, get):
     pune = await start("pune", 3)
 
@@ -161,6 +162,7 @@ async def test_viewers_that_a_proxy_spreads_count_once(start, get):
     await watch(lambda _: [pune.url] * 3, 1 / 3)
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_count_that_falls_because_viewers_are_spread_is_no_fault(start, get):
     pune = await start("pune", 3)
     await asyncio.sleep(1)  # the others have seen the reports without viewers

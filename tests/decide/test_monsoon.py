@@ -215,6 +215,7 @@ def test_a_healthy_time_always_leads_back_to_clear(config, course):
     assert follow(config, [*course, (HEALTHY, recovery_s)])[0].state == (Mode.CLEAR, 0)
 
 
+@pytest.mark.nightly
 @given(CONFIGS, COURSES, st.integers(0, 4))
 def test_an_override_sets_the_level_whatever_is_measured(config, course, level):
     overridden = [(replace(signals, override=override(level)), duration_s) for signals, duration_s in course]

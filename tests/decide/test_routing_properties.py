@@ -86,6 +86,7 @@ def test_answers_and_explanations(cluster, query, policy, pending):
     assert taken == ([answer.node] if answer else [])
 
 
+@pytest.mark.nightly
 @given(clusters(), QUERIES, POLICIES, PENDING)
 def test_a_reused_table_answers_like_a_new_one(cluster, query, policy, pending):
     previous = RoutingTable(cluster, policy, {})
@@ -113,6 +114,7 @@ def test_no_node_gets_more_viewers_than_the_load_bound_allows(loads, load_bound,
         assert viewers[name] <= math.ceil(load_max * capacities[name] + 1e-6)
 
 
+@pytest.mark.nightly
 @pytest.mark.sim
 @settings(max_examples=25)
 @given(st.integers(4, 30), st.integers(0, 29), st.floats(0.2, 0.9))
@@ -129,6 +131,7 @@ def test_losing_a_node_moves_few_viewers(size, lost, load):
     assert moved / len(paths) <= 1 / size + 0.05
 
 
+@pytest.mark.nightly
 @given(clusters(), st.lists(st.tuples(QUERIES, st.floats(0, 0.2)), min_size=1, max_size=30))
 def test_router_builds_few_tables(cluster, queries):
     router, now = Router(lambda: cluster), 100.0
@@ -139,6 +142,7 @@ def test_router_builds_few_tables(cluster, queries):
     assert router.tables_built <= 1 + (now - 100.0) / 0.05
 
 
+@pytest.mark.nightly
 @given(clusters(), PENDING, PENDING, POLICIES, st.lists(QUERIES, max_size=5))
 def test_table_with_replaced_pending_viewers_equals_a_new_one(cluster, before, after, policy, queries):
     table, new = RoutingTable(cluster, policy, before), RoutingTable(cluster, policy, after)
@@ -150,6 +154,7 @@ def test_table_with_replaced_pending_viewers_equals_a_new_one(cluster, before, a
     assert [table.route(query) for query in queries] == [new.route(query) for query in queries]
 
 
+@pytest.mark.nightly
 @given(clusters(), st.data())
 def test_table_made_from_a_previous_one_equals_a_new_one(cluster, data):
     """A node may lose its capacity while another one gets it."""

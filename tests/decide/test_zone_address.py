@@ -133,6 +133,7 @@ def count_together(nodes, now=1.0):
     return sum(one.count(now + 3) for one in nodes)
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(("count", "spread"), [(3, 1.0), (3, 0.0), (3, 0.5), (30, 1.0)])
 def test_spread_viewers_count_once(count, spread):
     """Each viewer sends twenty requests, to random nodes or all to one."""

@@ -97,6 +97,7 @@ async def test_viewers_reach_a_node_at_another_address_than_it_advertises():
     assert not entry.count(".m4s")
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     "limit",
     [{"refused": ("v540", "v720")}, {"headers": {"CMSD-Dynamic": '"pune";mb=600'}}],

@@ -235,6 +235,7 @@ async def test_after_a_restart_of_all_nodes_no_name_is_denied(zones, running):
     assert await zones.for_pune() == texts(await zones.ask("pune")) == [PUNE]
 
 
+@pytest.mark.nightly
 @pytest.mark.integration
 @needs("prometheus")
 async def test_the_panels_show_the_answers(zones, http, tmp_path):

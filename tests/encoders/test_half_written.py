@@ -79,6 +79,7 @@ async def test_an_error_page_replaces_no_segment(origin, clock, page):
         assert cache.counters.fill_errors == {"not_media": 2}
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("ahead", [1, 3], ids=["the next one", "a later one"])
 @pytest.mark.parametrize("early_at", range(3))
 async def test_a_segment_is_checked_again_once_it_is_listed(start_zones, origin, http, early_at, ahead):

@@ -61,6 +61,7 @@ async def test_viewers_go_on_from_the_backup(start_zones, packagers, watch, http
     }
 
 
+@pytest.mark.nightly(but="dash")
 @pytest.mark.parametrize(
     ("stream", "shield", "per_zone"), [("hls", "", 3), ("ll", "west", 2), ("dash", "west", 2)]
 )
@@ -99,6 +100,7 @@ async def test_all_nodes_move_the_whole_stream_and_return_later(
         )  # each node on the way adds to the age
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("stream", "reason", "offset"),
     [
@@ -130,6 +132,7 @@ async def test_a_backup_with_its_own_numbers_serves_new_viewers(
     assert [one["aligned"] for one in nodes[0].streams.status()] == [False]
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(("kind", "reload_at_s"), [("hls", 0.5), ("dash", 0.75)])
 async def test_all_zones_serve_such_a_backup_within_three_target_durations(
     start_zones, packagers, watch, kind, reload_at_s
@@ -183,6 +186,7 @@ async def test_one_failed_request_does_not_change_the_numbers(start_zones, packa
     assert (set(viewer.sources), viewer.went_back, node.streams.moves) == ({"a"}, 0, {})
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(("stream", "offset"), [("hls", 0), ("hls", 40), ("dash", -40)])
 @pytest.mark.parametrize("reason", ["frozen", "gone", "failing", "ended"])
 async def test_a_stream_that_stops_everywhere_stays(start_zones, packagers, watch, stream, reason, offset):
@@ -222,6 +226,7 @@ async def test_no_stream_moves_because_the_pause_of_its_origin_lasts_longer(star
     assert time.time() - viewer.advanced_at < 2 * SEGMENT_S
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("fault", "prefix", "source"), [("silent", "other-", "a"), ("503", "", "b"), ("503", "other-", "b")]
 )
@@ -253,6 +258,7 @@ async def test_the_backup_ends_a_stream_whose_primary_has_died_just_before(start
     await until(lambda: viewer.has_ended, within_s=4 * SEGMENT_S)
 
 
+@pytest.mark.nightly
 async def test_renditions_that_freeze_at_different_origins_do_not_flap(start_zones, packagers, watch):
     primary, backup, _ = packagers
     nodes = await start_zones(["west", "south"], origins_of(primary, backup))
@@ -269,6 +275,7 @@ async def test_renditions_that_freeze_at_different_origins_do_not_flap(start_zon
         viewer.assert_undisturbed(3 * SEGMENT_S)
 
 
+@pytest.mark.nightly
 async def test_a_move_outlives_the_node_that_made_it(start_zones, packagers, watch, running):
     """The primary works again, but with other numbers."""
     primary, backup, _ = packagers
@@ -304,6 +311,7 @@ async def test_draining_the_backup_brings_back_a_stream_that_is_not_aligned(
     assert (node.streams.status(), viewer.errors) == ([], [])
 
 
+@pytest.mark.nightly
 async def test_a_stream_does_not_return_to_a_primary_that_lags(start_zones, packagers, watch):
     primary, backup, _ = packagers
     [node] = await start_zones(["west"], origins_of(primary, backup))
@@ -315,6 +323,7 @@ async def test_a_stream_does_not_return_to_a_primary_that_lags(start_zones, pack
     assert node.streams.moves == {"frozen": 1}
 
 
+@pytest.mark.nightly
 async def test_equal_origins_share_the_streams_but_none_is_split(start_zones, packagers, watch):
     """Their encoders have different names for their segments."""
     streams = [f"hls-{number}" for number in range(16)]

@@ -2,9 +2,13 @@
 
 import asyncio
 
+import pytest
+
 from encoders.packager import SEGMENT_S
 from http_client import fetch
 from running_node import joined
+
+pytestmark = pytest.mark.nightly
 
 
 async def test_old_segments_from_other_nodes_do_not_hide_the_outage(running, packagers, watch, http):

@@ -70,6 +70,7 @@ async def scene(request, start_zones, packagers, watch):
     return rng, origins, stream, viewers
 
 
+@pytest.mark.nightly
 async def test_no_request_fails_while_one_origin_has_no_fault(scene):
     (rng, origins, stream, viewers), history = scene, []
     sound = rng.choice(origins[1:])
@@ -81,6 +82,7 @@ async def test_no_request_fails_while_one_origin_has_no_fault(scene):
         assert_undisturbed(viewers, 3 * SEGMENT_S, history)
 
 
+@pytest.mark.nightly
 async def test_playlists_advance_again_while_one_origin_does(scene):
     """All origins may fail, so viewers may have to change to other numbers."""
     (rng, origins, stream, viewers), history = scene, []

@@ -26,6 +26,7 @@ def cpu_s(target, data, attempts):
 
 
 @pytest.mark.speed
+@pytest.mark.nightly
 @pytest.mark.parametrize("name", TARGETS)
 def test_time_is_linear(name):
     target = TARGETS[name]
@@ -39,6 +40,7 @@ def test_time_is_linear(name):
             assert long_s < TIME_MAX_S, message
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("name", [name for name, target in TARGETS.items() if target.share >= 0.02])
 def test_memory_is_linear(name):
     target = TARGETS[name]

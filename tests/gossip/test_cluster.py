@@ -108,6 +108,7 @@ def test_suspected_node_refutes_when_it_is_reachable_again(network):
     assert network.nodes["5"].counters.refutations > 0
 
 
+@pytest.mark.nightly
 @pytest.mark.sim
 def test_loss_of_a_quarter_of_all_datagrams_makes_no_node_unreachable():
     network = Network(loss=0.25)
@@ -193,6 +194,7 @@ def test_restarted_process_has_its_name_at_another_address_at_once(network):
     assert joined < 1
 
 
+@pytest.mark.nightly
 def test_members_behind_a_partition_are_not_forgotten():
     network = Network(config=GossipConfig(keep_s=10))
     network.start_cluster(6)
@@ -239,6 +241,7 @@ def test_latest_load_reaches_all_nodes():
     )
 
 
+@pytest.mark.nightly
 @pytest.mark.sim
 def test_load_spreads_while_many_nodes_join():
     network = Network()

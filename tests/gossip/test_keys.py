@@ -83,6 +83,7 @@ def test_replacing_the_key_node_by_node_is_safe(network):
     assert network.undecryptable() == 0
 
 
+@pytest.mark.nightly
 def test_unreachable_member_keeps_the_old_key_alive_and_can_return(network):
     network.crash("4")
     network.run_until(lambda: network.all_see("4", Status.UNREACHABLE))
@@ -201,6 +202,7 @@ STEPS = st.lists(
 )
 
 
+@pytest.mark.nightly
 @pytest.mark.sim
 @settings(max_examples=6)
 @given(STEPS, st.sampled_from([0.0, 0.1, 0.3]), st.integers(0, 5))

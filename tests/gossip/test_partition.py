@@ -99,6 +99,7 @@ def test_no_member_becomes_unreachable_and_all_are_alive_within_a_second_of_the_
     assert "healed" in network.event_kinds("1")
 
 
+@pytest.mark.nightly
 @pytest.mark.sim
 def test_long_partition_ends_as_well():
     """After `partition_hold_s` lost members are unreachable. Each side still pings them four times a second."""

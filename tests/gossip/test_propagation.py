@@ -58,6 +58,7 @@ def test_event_is_measured_once_at_each_other_node(world):
     assert not any(count_above(age, 0.5) for age in ages.values())
 
 
+@pytest.mark.nightly
 def test_events_older_than_the_process_are_not_measured(world):
     first, restarted = world.hosts["edge-0"], world.hosts["edge-3"]
     create_event(world, first)

@@ -152,6 +152,7 @@ async def check_that_the_proxy_ends_a_connection(port, *, busy):
             assert await reader.read() == b""
 
 
+@pytest.mark.nightly
 @pytest.mark.integration
 @needs("haproxy")
 async def test_the_proxy_serves_whatever_dns_and_its_checks_say(running, http, tmp_path):

@@ -59,6 +59,7 @@ def files_of(out):
         return top.getnames()
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("builder", BUILDERS)
 def test_builds_are_reproducible_and_get_a_private_authority(builder, base, tree, tmp_path, authority):
     for name, certificates in (

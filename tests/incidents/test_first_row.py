@@ -83,6 +83,7 @@ def reasons(part):
     return [one["reason"] for one in part["reasons"]]
 
 
+@pytest.mark.nightly
 @with_and_without_cmcd
 async def test_a_lost_machine_whose_viewers_stall(match, check, cmcd):
     await match.start()
@@ -93,6 +94,7 @@ async def test_a_lost_machine_whose_viewers_stall(match, check, cmcd):
     ]
 
 
+@pytest.mark.nightly
 @with_and_without_cmcd
 async def test_a_frozen_origin_without_a_backup(match, check, cmcd):
     await match.start()
@@ -103,6 +105,7 @@ async def test_a_frozen_origin_without_a_backup(match, check, cmcd):
     assert summary["streams"]["stuck"] == [{"stream": STREAM, "zones": list(ZONES)}]
 
 
+@pytest.mark.nightly
 @with_and_without_cmcd
 async def test_a_thin_uplink(match, check, cmcd):
     async def thin():
@@ -124,6 +127,7 @@ async def test_wrong_signing_keys(match, check, tmp_path):
     assert summary["refused"]["viewers"] == VIEWERS  # although each has tried several times
 
 
+@pytest.mark.nightly
 async def test_a_wrong_country_rule(match, check, tmp_path):
     services, places = tmp_path / "services.toml", tmp_path / "places.csv"
     rule = '[[services]]\nname = "match"\npaths = ["/live/"]\nallow = ["{}"]\n'
@@ -136,6 +140,7 @@ async def test_a_wrong_country_rule(match, check, tmp_path):
     assert reasons(summary["refused"]) == ["country"]
 
 
+@pytest.mark.nightly
 async def test_a_full_cluster(match, check):
     await match.start(node_capacity=VIEWERS // 2)
     await match.arrive(VIEWERS)
@@ -143,6 +148,7 @@ async def test_a_full_cluster(match, check):
     assert summary["trouble"]["viewers"] == 0
 
 
+@pytest.mark.nightly
 async def test_viewers_who_no_longer_reach_their_node(match, check):
     await match.start()
     await match.arrive(VIEWERS)
@@ -150,6 +156,7 @@ async def test_viewers_who_no_longer_reach_their_node(match, check):
     assert reasons(summary["trouble"]) == ["vanished"]
 
 
+@pytest.mark.nightly
 async def test_a_flash_crowd_is_calm(match, check_calm):
     await match.start()
     await match.arrive(6, cmcd="off")
@@ -157,6 +164,7 @@ async def test_a_flash_crowd_is_calm(match, check_calm):
     assert viewers[-1] == 96
 
 
+@pytest.mark.nightly
 async def test_a_rolling_update_is_calm(match, check_calm):
     async def update():
         for zone in ZONES:
@@ -170,6 +178,7 @@ async def test_a_rolling_update_is_calm(match, check_calm):
     assert (await check_calm(80, update()))[-1] == VIEWERS
 
 
+@pytest.mark.nightly
 async def test_a_lost_machine_whose_viewers_move_is_calm(match, check_calm):
     await match.start()
     await match.arrive(VIEWERS, has_fallback=True)
@@ -177,6 +186,7 @@ async def test_a_lost_machine_whose_viewers_move_is_calm(match, check_calm):
     assert (await check_calm(40, match.cluster.nodes["pune"].crash()))[-1] == VIEWERS
 
 
+@pytest.mark.nightly
 async def test_the_exodus_after_the_last_ball_is_calm(match, check_calm):
     await match.start()
     await match.arrive(90, cmcd="off")
@@ -184,6 +194,7 @@ async def test_the_exodus_after_the_last_ball_is_calm(match, check_calm):
     assert (await check_calm(55, match.leave(90, over_s=30)))[-1] == 0
 
 
+@pytest.mark.nightly
 async def test_the_end_of_a_stream_is_calm(match, check_calm):
     async def end():
         match.is_over = True

@@ -1,7 +1,6 @@
 """Five rules that hold for every deployment, tried with real nodes; four of them with seeded random requests.
 
-The tests judge only what viewers and origins receive. LEAK_SEEDS=20 tries more deployments and requests,
-and each format of tokens in more layouts.
+The tests judge only what viewers and origins receive. LEAK_SEEDS=20 tries more deployments and requests.
 """
 
 import os

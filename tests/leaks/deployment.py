@@ -1,6 +1,5 @@
 """Deployments in which the folder /paid/ of the origin needs a token, and the ways in which viewers ask them."""
 
-import os
 import posixpath
 import re
 import time
@@ -48,8 +47,7 @@ LAYOUTS = {
 }
 _OWN_SERVICE = ("other-sites", "hosted-service", "service")
 LAYOUTS |= {
-    f"{name}-{form}": LAYOUTS[name]._replace(format=form)
-    for name, form in (product if "LEAK_SEEDS" in os.environ else zip)(_OWN_SERVICE, LOGINS)
+    f"{name}-{form}": LAYOUTS[name]._replace(format=form) for name, form in product(_OWN_SERVICE, LOGINS)
 }
 _HOSTS = (
     *(HOST, HOST, None, None, HOST.upper(), f"{HOST}:80", f"{HOST}."),

@@ -8,6 +8,7 @@ from urllib.parse import parse_qsl, urljoin, urlsplit
 from xml.etree import ElementTree
 
 import jwt
+import pytest
 from aiohttp import web
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
@@ -77,6 +78,7 @@ def opened_by(patterns):
     return {name for name in PAID for pattern in spellings if fnmatchcase(name, pattern)}
 
 
+@pytest.mark.nightly(but=["other-sites-akamai", "prefix-0"])
 async def test_no_derived_token_wider_than_its_source(deploy, layout, origin, rng, tmp_path):
     async def serve(_):
         return web.Response(text=MULTIVARIANT, headers={"Cache-Control": "max-age=60"})
@@ -151,6 +153,7 @@ def segment_urls(element, bases, media=None):
         yield from segment_urls(child, bases, media)
 
 
+@pytest.mark.nightly(but="service-and-hosts")
 async def test_token_in_an_mpd_reaches_no_other_host(deploy, origin, rng):
     site = await deploy(tables=f'[[cdns]]\nname = "backup"\nurl = "{CDN}"\n')
     own = (SITE, *(node.url for node in site.nodes))

@@ -3,6 +3,7 @@
 import asyncio
 import re
 
+import pytest
 from aiohttp import web
 
 from http_client import fetch
@@ -38,6 +39,7 @@ async def serve_viewer(request):
     return respond_with_range(request, who, FILM_BYTES if name.endswith(".mp4") else 100_000, headers)
 
 
+@pytest.mark.nightly(but="hosted-service-cloudfront")
 async def test_no_byte_cookie_or_token_of_one_viewer_at_another(deploy, origin, rng, http):
     origin.otherwise = serve_viewer
     site = await deploy(f"forward_headers = {list(FIELDS)}")

@@ -29,6 +29,7 @@ def files_in(answer):
     return set(re.findall(r"<(/\w+/[\w./]+)>", answer.body.decode()))
 
 
+@pytest.mark.nightly(but=["other-sites-0", "service-cat"])
 async def test_no_protected_byte_without_a_valid_token(deploy, origin, rng):
     origin.otherwise = serve_file
     site = await deploy()
@@ -72,6 +73,7 @@ async def test_no_protected_byte_without_a_valid_token(deploy, origin, rng):
             )
 
 
+@pytest.mark.nightly(but="other-sites-0")
 @pytest.mark.parametrize("layout", [name for name, one in LAYOUTS.items() if "paid" in one.services])
 async def test_no_restricted_byte_at_an_excluded_address(deploy, origin, rng):
     origin.otherwise = serve_file

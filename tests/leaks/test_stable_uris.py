@@ -5,12 +5,14 @@ from collections import defaultdict
 from itertools import product
 from urllib.parse import urljoin
 
+import pytest
 from aiohttp import web
 
 from edge.config import TOKEN_FIELD
 from leaks.deployment import HOST
 
 
+@pytest.mark.nightly(but="prefix-0")
 async def test_uri_of_a_segment_never_changes(deploy, origin, rng):
     async def serve(request):
         if request.path.endswith("main.m3u8"):

@@ -11,7 +11,7 @@ from live_demo.page_checks import accessibility_tree, controls_without_name, tex
 from live_demo.simulated_members import CLUSTER, simulated_members
 from needs import CHROMIUM, needs
 
-pytestmark = needs(CHROMIUM)
+pytestmark = [pytest.mark.nightly, needs(CHROMIUM)]
 
 MEMBERS = 40
 CONTRAST_MIN = 4.5  # WCAG 2, level AA

@@ -2,11 +2,12 @@
 
 import pytest
 
-from live_demo.browser import longest_stall_s, play, record_stalls
+from live_demo.browser import play
 from needs import CHROMIUM, needs
+from players.control import stalls_at_most
 from wait import until
 
-pytestmark = needs(CHROMIUM)
+pytestmark = [pytest.mark.speed, needs(CHROMIUM)]
 LEVEL, ALLOWED = 3, {"v240", "v360"}  # at this level, 400 kbit/s are allowed
 SETTLED = 5  # segments in a row; after its first step down, hls.js may try a higher rendition again
 
@@ -38,23 +39,25 @@ async def cap_bitrate(cluster):
     assert status == 202
 
 
-async def test_player_switches_down_without_a_stall(cluster, page, player, requested, speed_limit):
+async def test_player_switches_down_without_a_stall(cluster, page, player, requested):
     errors = []
     page.on("pageerror", lambda error: errors.append(str(error)))
     await page.goto(player)
     await play(page, 1)
     await until(lambda: set(video_tracks(requested)[-1:]) - ALLOWED)
-    await record_stalls(page)
-    await cap_bitrate(cluster)
-    requested.clear()
-    await until(lambda: sum(track in ALLOWED for track in video_tracks(requested)[-SETTLED:]) == SETTLED)
-    await play(page, 1)
+    async with stalls_at_most(1, page):
+        await cap_bitrate(cluster)
+        requested.clear()
+        await until(lambda: sum(track in ALLOWED for track in video_tracks(requested)[-SETTLED:]) == SETTLED)
+        requested.clear()
+        await play(page, 4)
+    assert set() < set(video_tracks(requested)) <= ALLOWED
     assert "; mumbai allows 400 kbit/s" in await page.inner_text("#player-state")
-    speed_limit(await longest_stall_s(page), 1)
     assert await cluster.metric("mumbai", "edge_admission_refused_total", reason="capped") == 0
     assert errors == []
 
 
+@pytest.mark.nightly
 async def test_new_session_is_offered_only_allowed_bitrates(cluster, page, player, requested):
     await cap_bitrate(cluster)
     await page.goto(player)

@@ -4,10 +4,12 @@ import re
 
 import orjson
 import psutil
+import pytest
 
-from live_demo.browser import block_stream, longest_stall_s, play, record_stalls, wait_for
+from live_demo.browser import block_stream, play, wait_for
 from live_demo.demo import Demo, press_fault
 from needs import CHROMIUM, needs
+from players.control import stalls_at_most
 from programs import has_ended, run_edge
 from wait import until
 
@@ -21,6 +23,7 @@ async def test_all_cities_are_listed(demo):
     assert "HOT SEGMENT" in (await run_edge("view", "--admin", demo.url)).output
 
 
+@pytest.mark.nightly
 @needs(CHROMIUM)
 async def test_match_buttons_bring_and_take_viewers(demo, page):
     await block_stream(page)
@@ -41,6 +44,8 @@ async def test_match_buttons_bring_and_take_viewers(demo, page):
     await wait_for(page, "document.querySelector('#match .story').textContent.includes(' fewer than before')")
 
 
+@pytest.mark.speed
+@pytest.mark.nightly
 @needs(CHROMIUM)
 async def test_stream_moves_to_the_backup_when_the_encoder_freezes(demo, page):
     await page.goto(demo.url)
@@ -58,6 +63,8 @@ async def test_stream_moves_to_the_backup_when_the_encoder_freezes(demo, page):
         await page.click("#end-faults")
 
 
+@pytest.mark.speed
+@pytest.mark.nightly
 @needs(CHROMIUM)
 async def test_playback_resumes_with_the_origin(demo, page):
     await page.goto(demo.url)
@@ -76,25 +83,27 @@ async def test_playback_resumes_with_the_origin(demo, page):
     await play(page, 5)
 
 
+@pytest.mark.speed
+@pytest.mark.nightly
 @needs(CHROMIUM)
-async def test_player_goes_on_when_its_node_loses_power(demo, page, speed_limit):
+async def test_player_goes_on_when_its_node_loses_power(demo, page):
     await page.goto(demo.url)
     await play(page, 3)
     lost = (await page.get_attribute("#player", "data-nodes")).split()[0]
     await page.evaluate(
         "document.querySelector('video').addEventListener('emptied', () => (window.hasRestarted = true))"
     )
-    await record_stalls(page)
-    await press_fault(page, f"power {lost}")
-    await play(page, 9)  # more than its buffer
+    async with stalls_at_most(0.5, page):
+        await press_fault(page, f"power {lost}")
+        await play(page, 9)  # more than its buffer
     assert (await page.get_attribute("#player", "data-nodes")).split()[0] != lost
     assert not await page.evaluate("window.hasRestarted")
-    speed_limit(await longest_stall_s(page), 0.5)
     await page.wait_for_selector(f'#nodes tr[data-node="{lost}"][data-status="unreachable"]')
     await page.click("#end-faults")
     await page.wait_for_selector(f'#nodes tr[data-node="{lost}"][data-status="alive"]')
 
 
+@pytest.mark.nightly
 async def test_second_demo_uses_other_ports_and_its_children_end_when_it_is_killed(demo, tmp_path):
     second = Demo(tmp_path, "second")
     try:

@@ -1,9 +1,11 @@
 """The page's list of events tells a partition in one line, in whatever order the node finds the losses."""
 
+import pytest
+
 from live_demo.browser import block_stream
 from needs import CHROMIUM, needs
 
-pytestmark = needs(CHROMIUM)
+pytestmark = [pytest.mark.nightly, needs(CHROMIUM)]
 
 _DRAW = """async (events) => {
   const { EventList } = await import("/page/lists.js");

@@ -100,6 +100,7 @@ async def scroll_and_zoom(page):
 
 
 @pytest.mark.speed
+@pytest.mark.nightly
 async def test_page_stays_smooth_while_updates_arrive(members, page):
     await page.click("#map g[data-place=mumbai]")
     await asyncio.sleep(1)
@@ -110,6 +111,7 @@ async def test_page_stays_smooth_while_updates_arrive(members, page):
     assert updates_per_s >= UPDATES_PER_S
 
 
+@pytest.mark.nightly
 async def test_page_is_usable(members, page):
     """One test, because so many members take long to join."""
     await check_updates_are_compressed(page)

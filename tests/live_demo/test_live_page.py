@@ -7,6 +7,7 @@ import pytest
 from cluster import reserve_address
 from live_demo.browser import block_stream, play, wait_for
 from needs import CHROMIUM, needs
+from players.control import control_beside
 from wait import until
 
 pytestmark = needs(CHROMIUM)
@@ -45,30 +46,29 @@ async def nodes(cluster):
     return cluster.nodes
 
 
+@pytest.mark.speed
+@pytest.mark.nightly
 @pytest.mark.parametrize("engine", ["native", "hlsjs"])
 async def test_player_stays_with_one_node_until_that_fails(cluster, nodes, page, engine):
-    errors, senders, doubted = [], set(), set()
+    errors, senders = [], set()
     page.on("pageerror", lambda error: errors.append(str(error)))
-    await page.add_init_script("window.starts = 0; addEventListener('loadstart', () => starts++, true)")
-    await page.goto(f"{nodes['mumbai'].admin}/?player={engine}")
-    playing = asyncio.create_task(play(page, 5))
-    while not playing.done():
-        members = (await cluster.get("mumbai", "/v1/view"))["members"]
-        senders |= {member["name"] for member in members if member["top"]}
-        doubted |= {member["name"] for member in members if member["status"] != "alive"}
-        await asyncio.sleep(0.2)
-    await playing
+    async with control_beside(page):
+        await page.goto(f"{nodes['mumbai'].admin}/?player={engine}")
+        playing = asyncio.create_task(play(page, 5))
+        while not playing.done():
+            members = (await cluster.get("mumbai", "/v1/view"))["members"]
+            senders |= {member["name"] for member in members if member["top"]}
+            await asyncio.sleep(0.2)
+        await playing
     assert await page.get_attribute("#player", "data-engine") == engine
     assert await page.get_attribute("#player", "data-source") == "public"
-    # One node for each session. On a busy machine the page may start another session, or a node may seem to fail.
-    assert senders
-    assert len(senders - doubted) <= await page.evaluate("starts")
+    assert len(senders) == 1
     if engine == "hlsjs":
-        name, *earlier = (await page.get_attribute("#player", "data-nodes")).split()
-        assert senders <= {name, *earlier}
+        (name,) = senders
+        assert await page.get_attribute("#player", "data-nodes") == name
         await nodes[name].crash()
         await play(page, 8)  # more than its buffer
-        assert (await page.get_attribute("#player", "data-nodes")).split()[0] in set(CITIES) - {name}
+        assert (await page.get_attribute("#player", "data-nodes")).split()[0] in set(CITIES) - senders
     assert await page.is_hidden("#demo")  # only the demo has these buttons
     assert await page.locator("#origins li").count() == 1
     assert errors == []
@@ -92,6 +92,8 @@ async def test_page_shows_failed_nodes_even_its_own(nodes, page):
     await page.wait_for_selector('#nodes tr[data-node="mumbai"]:not([data-status="alive"])')
 
 
+@pytest.mark.speed
+@pytest.mark.nightly
 async def test_player_retries_until_there_is_a_stream(nodes, page):
     await page.route("**/live/main.m3u8", lambda route: route.fulfill(status=502))
     await page.goto(f"{nodes['mumbai'].admin}/?player=native")
@@ -100,6 +102,8 @@ async def test_player_retries_until_there_is_a_stream(nodes, page):
     await play(page, 2)
 
 
+@pytest.mark.speed
+@pytest.mark.nightly
 async def test_player_uses_the_admin_port_until_a_public_port_answers(cluster, page, tmp_path):
     (tmp_path / "tokens").write_text("read page a-token-that-may-only-read\n")
     await cluster.start_origin()

@@ -3,12 +3,14 @@
 import itertools
 import json
 
+import pytest
+
 from live_demo.browser import block_stream, wait_for
 from live_demo.page_checks import overflowing_elements, texts_with_contrast_below
 from needs import CHROMIUM, needs
 from viewer_summaries import WELL, unwell
 
-pytestmark = needs(CHROMIUM)
+pytestmark = [pytest.mark.nightly, needs(CHROMIUM)]
 
 CITIES = ("mumbai", "pune", "delhi")
 # Of each marker: its name, its circle and its label in pixels, and whether its centre is on land or in the box.

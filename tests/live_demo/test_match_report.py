@@ -12,6 +12,7 @@ _OVERFLOW = "document.documentElement.scrollWidth - document.documentElement.cli
 _BACKGROUND = "getComputedStyle(document.body).backgroundColor"
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("create", [simulated, driven])
 async def test_report_needs_no_other_files_and_fits_a_phone(page, create, tmp_path):
     requests, problems = [], []

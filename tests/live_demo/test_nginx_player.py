@@ -4,21 +4,19 @@ The player gets its playlists from the node of its page, and each segment from t
 """
 
 import asyncio
-import logging
 
 import pytest
 
-from live_demo.browser import longest_stall_s, play, record_stalls
+from live_demo.browser import play
 from needs import CHROMIUM, needs
 from nginx.site import Site
+from players.control import stalls_at_most
 
-pytestmark = needs(CHROMIUM, "nginx")
+pytestmark = [pytest.mark.speed, pytest.mark.nightly, needs(CHROMIUM, "nginx")]
 
 CITIES = ("mumbai", "pune", "delhi")
 TWO_SEGMENTS_S = 4.0
 PLAY_S = 10.0  # during a failure; more than the player has buffered
-
-log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
 
 
 @pytest.fixture
@@ -40,39 +38,30 @@ async def sites(cluster, tmp_path):
 
 @pytest.fixture
 async def player(cluster, sites, page):
-    """A page that plays, and records its stalls."""
+    """A page that plays."""
     await page.goto(f"{cluster.nodes['mumbai'].admin}/?player=hlsjs")
     await play(page, 3)
     assert await page.get_attribute("#player", "data-engine") == "hlsjs"
     assert sum([await cluster.metric(name, "edge_nginx_served_total") for name in CITIES]) > 5
-    await record_stalls(page)
     return page
 
 
-async def check_stalls(player, speed_limit):
-    stall_s = await longest_stall_s(player)
-    log.info("the longest stall took %.2f s", stall_s)
-    speed_limit(stall_s, TWO_SEGMENTS_S)
-
-
 @pytest.mark.parametrize("victim", ["pune", "mumbai"], ids=["another node", "the node of the playlists"])
-async def test_playback_continues_when_a_node_and_its_nginx_are_killed(
-    cluster, sites, player, victim, speed_limit
-):
-    await cluster.nodes[victim].crash()
-    await sites[victim].kill_nginx()
-    await play(player, PLAY_S)
-    await check_stalls(player, speed_limit)
+async def test_playback_continues_when_a_node_and_its_nginx_are_killed(cluster, sites, player, victim):
+    async with stalls_at_most(TWO_SEGMENTS_S, player):
+        await cluster.nodes[victim].crash()
+        await sites[victim].kill_nginx()
+        await play(player, PLAY_S)
 
 
-async def test_playback_continues_while_everything_is_purged_every_second(cluster, player, speed_limit):
+async def test_playback_continues_while_everything_is_purged_every_second(cluster, player):
     purged_before = await cluster.metric("delhi", "edge_cache_purges_total")
-    playing = asyncio.create_task(play(player, PLAY_S))
     purges = 0
-    while not playing.done():
-        assert (await cluster.post("pune", "/v1/purge", prefix="/"))[0] == 202
-        purges += 1
-        await asyncio.sleep(1)
-    await playing
+    async with stalls_at_most(TWO_SEGMENTS_S, player):
+        playing = asyncio.create_task(play(player, PLAY_S))
+        while not playing.done():
+            assert (await cluster.post("pune", "/v1/purge", prefix="/"))[0] == 202
+            purges += 1
+            await asyncio.sleep(1)
+        await playing
     assert await cluster.metric("delhi", "edge_cache_purges_total") - purged_before >= purges - 1
-    await check_stalls(player, speed_limit)

@@ -48,6 +48,7 @@ async def enter_token(page, token):
     await page.keyboard.press("Enter")
 
 
+@pytest.mark.nightly
 async def test_token_is_requested_once_and_kept_in_the_tab_only(nodes, page):
     await page.goto(nodes["mumbai"].admin)
     await enter_token(page, "a wrong one")
@@ -89,6 +90,7 @@ async def test_purge_and_override(cluster, nodes, page):
     await wait_for(page, "document.querySelectorAll('#overrides li').length === 0")
 
 
+@pytest.mark.nightly
 async def test_command_without_a_response_has_failed(cluster, page):
     node = await cluster.start_node("mumbai")
     await page.goto(node.admin)

@@ -10,6 +10,7 @@ from contextlib import asynccontextmanager
 from typing import NamedTuple
 
 import orjson
+import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from edge.demo.cities import CITIES
@@ -18,7 +19,7 @@ from live_demo.demo import press_fault
 from needs import CHROMIUM, needs
 from wait import PATIENCE_S, until
 
-pytestmark = needs(CHROMIUM)
+pytestmark = [pytest.mark.speed, pytest.mark.nightly, needs(CHROMIUM)]
 
 REPORTED_WITHIN_S = 2.0  # after mumbai has detected the partition, and between the first report and the last
 START_TOLERANCE_S = 1.5  # the page shows whole seconds

@@ -100,6 +100,7 @@ def test_listed_queries_exist():
     assert queries >= WITHOUT_DATA
 
 
+@pytest.mark.nightly
 async def test_all_panels_have_data_and_all_alerts_are_evaluated(demo, http, tmp_path):
     added = await run_edge(
         "cdns", "add", "spare", f"--url={demo.url}", "--role=failover", f"--admin={demo.url}"
@@ -185,6 +186,7 @@ async def check_panels_with_faults(prometheus, demo):
             origin.resume()
 
 
+@pytest.mark.nightly
 async def test_make_monitoring_prints_its_url_and_ends_with_ctrl_c(demo, http, tmp_path):
     script = str(ROOT / ".ci/monitor.py")
     monitor = Process("monitor", tmp_path, sys.executable, script, f"--admin={demo.url}", "--every-s=1")

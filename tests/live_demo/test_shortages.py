@@ -1,9 +1,11 @@
 """The live page says what is short, as long as the node answers."""
 
+import pytest
+
 from live_demo.browser import block_stream, wait_for
 from needs import CHROMIUM, needs
 
-pytestmark = needs(CHROMIUM)
+pytestmark = [pytest.mark.nightly, needs(CHROMIUM)]
 
 
 async def test_shortages_are_shown_as_text_and_only_while_they_are_current(cluster, page):

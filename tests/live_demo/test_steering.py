@@ -13,8 +13,9 @@ from cluster import reserve_address
 from live_demo.browser import wait_for
 from loadtest.load.nodes.client import http_clients
 from needs import CHROMIUM, needs
+from players.control import control_beside
 
-pytestmark = needs(CHROMIUM)
+pytestmark = [pytest.mark.speed, pytest.mark.nightly, needs(CHROMIUM)]
 
 LIBRARY = Path(__file__).resolve().parents[2] / "edge/admin/page/vendor/hls.min.js"
 ZONES = {"mumbai": "west", "pune": "west", "delhi": "north"}
@@ -63,15 +64,15 @@ async def nodes(cluster, next_address):
 
 
 @pytest.fixture
-async def page(page):
-    """A page with a player."""
+async def page(nodes, page):
+    """A page with a player, beside a control."""
 
     async def respond(_request):
         return web.Response(text=PLAYER.replace("LIBRARY", LIBRARY.read_text()), content_type="text/html")
 
     app = web.Application()
     app.router.add_get("/", respond)
-    async with TestServer(app) as server:
+    async with TestServer(app) as server, control_beside(page):
         await page.goto(str(server.make_url("/")))
         yield page
 

@@ -141,6 +141,7 @@ def write_certificates(folder):
     (folder / "etc/haproxy/pune.pem").write_text("".join(one.read_text() for one in files))
 
 
+@pytest.mark.nightly
 @pytest.mark.integration
 @needs("curl", "unshare", "ip", "jq", "haproxy", "promtool")
 def test_quick_start_and_the_pages_that_build_on_it(reader):

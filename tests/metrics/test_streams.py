@@ -22,6 +22,8 @@ async def origins():
         yield [str((await stack.enter_async_context(one)).make_url("")) for one in servers]
 
 
+@pytest.mark.sim
+@pytest.mark.nightly(but="frozen")
 @pytest.mark.parametrize(("mode", "reason"), [("frozen", "frozen"), ("gone", "gone"), ("down", "failing")])
 async def test_stream_is_stuck_then_moves_and_returns(origins, running, http, mode, reason):
     primary, backup = origins

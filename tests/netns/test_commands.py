@@ -11,7 +11,7 @@ from netns.hosts import HOSTS, MUMBAI, OUTSIDE_MUMBAI
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
 ALL_BUT_BACKUP = "th dport != 7702"  # without the nodes' backup path
 
-pytestmark = needs(*PROGRAMS)
+pytestmark = [pytest.mark.nightly, needs(*PROGRAMS)]
 
 
 async def check_sides(cluster):

@@ -22,7 +22,7 @@ SLOWDOWN_MAX = 2.0
 NOISE_S = 0.05  # of a busy machine
 
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
-pytestmark = [needs(*PROGRAMS), pytest.mark.timeout(420 + 2 * FOR_S)]
+pytestmark = [pytest.mark.speed, pytest.mark.nightly, needs(*PROGRAMS), pytest.mark.timeout(420 + 2 * FOR_S)]
 
 
 def hits(groups, since, until):

@@ -5,6 +5,8 @@ import logging
 import time
 from functools import partial
 
+import pytest
+
 from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from netns.hosts import DELHI, HOSTS, MUMBAI, OUTSIDE_MUMBAI, PUNE, other_hosts
@@ -43,6 +45,7 @@ async def test_disconnected_city_is_detected_and_joins_again(cluster):
     log.info("detected by all after %.1f s; ended for all after %.1f s", detected_s, ended_s)
 
 
+@pytest.mark.nightly
 async def test_city_that_can_only_receive_is_separated(cluster):
     """Probes fail in both directions: either the probe or its answer is lost."""
     cluster.network.drop(sources=MUMBAI, targets=OUTSIDE_MUMBAI)
@@ -55,6 +58,7 @@ async def test_city_that_can_only_receive_is_separated(cluster):
     log.info("joined %.1f s after the repair", await cluster.wait_until_alive())
 
 
+@pytest.mark.nightly
 async def test_three_sides_join_one_after_another(cluster):
     mumbai_fault = cluster.network.disconnect(MUMBAI, OUTSIDE_MUMBAI)
     other_fault = cluster.network.disconnect(PUNE, DELHI)
@@ -70,6 +74,7 @@ async def test_three_sides_join_one_after_another(cluster):
     await wait_until_over(cluster)
 
 
+@pytest.mark.nightly
 async def test_nodes_restarted_during_a_partition_join_as_new_processes(cluster):
     async def incarnations(host):
         members = await cluster.members(host)

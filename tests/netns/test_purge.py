@@ -3,6 +3,8 @@
 import asyncio
 import time
 
+import pytest
+
 from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from netns.hosts import HOSTS, MUMBAI, OUTSIDE_MUMBAI
@@ -10,7 +12,7 @@ from netns.hosts import HOSTS, MUMBAI, OUTSIDE_MUMBAI
 CACHED_S = 5.0  # so that the age tells old copies from new ones
 OBJECTS = {MUMBAI: "/live/v240/init.mp4", OUTSIDE_MUMBAI: "/live/v360/init.mp4"}  # by the side that purges it
 
-pytestmark = needs(*PROGRAMS)
+pytestmark = [pytest.mark.nightly, needs(*PROGRAMS)]
 
 
 async def test_purges_reach_the_other_side_after_a_partition(cluster):

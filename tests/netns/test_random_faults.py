@@ -32,7 +32,12 @@ BUSY_MACHINE_FACTOR = 5.0  # or that many times the p99 before the faults
 
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
 
-pytestmark = [needs(*PROGRAMS), pytest.mark.timeout(420 + QUIET_S + FAULT_S)]
+pytestmark = [
+    pytest.mark.speed,
+    pytest.mark.nightly,
+    needs(*PROGRAMS),
+    pytest.mark.timeout(420 + QUIET_S + FAULT_S),
+]
 
 
 class Fault(NamedTuple):

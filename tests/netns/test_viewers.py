@@ -25,7 +25,7 @@ INSIDE = (*MUMBAI, VIEWER_HOSTS[0])
 OUTSIDE = (*OUTSIDE_MUMBAI, *VIEWER_HOSTS[1:], ORIGIN)
 
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
-pytestmark = [needs(*PROGRAMS), pytest.mark.timeout(420 + FAULT_S)]
+pytestmark = [pytest.mark.nightly, needs(*PROGRAMS), pytest.mark.timeout(420 + FAULT_S)]
 
 
 @pytest.fixture

@@ -2,6 +2,8 @@
 
 import logging
 
+import pytest
+
 from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from netns.hosts import HOSTS, PUNE, other_hosts
@@ -11,7 +13,7 @@ EVENTS = 200  # more than a node sends in datagrams when it can use a connection
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
 TCP = "meta l4proto tcp"
 
-pytestmark = needs(*PROGRAMS)
+pytestmark = [pytest.mark.nightly, needs(*PROGRAMS)]
 
 
 async def test_node_without_tcp_learns_all_events_by_datagrams(cluster):

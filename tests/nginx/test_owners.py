@@ -200,6 +200,7 @@ async def test_workers_trace_their_fills(site, running, collector):  # noqa: F81
     await until(lambda: node._tracing._sender.of_workers["sent"] == 4)
 
 
+@pytest.mark.nightly
 @pytest.mark.worker_processes
 async def test_a_purge_finds_the_file_of_a_worker_that_hangs_before_its_report(site, running, origin, caplog):
     node, path = await site.start_node(running), SEGMENTS[1]
@@ -215,6 +216,7 @@ async def test_a_purge_finds_the_file_of_a_worker_that_hangs_before_its_report(s
     assert (await site.get(path)).body == b"new"
 
 
+@pytest.mark.nightly(but="3-True")
 @pytest.mark.worker_processes
 @pytest.mark.parametrize(("workers", "is_signed"), [(1, False), (WORKERS, False), (WORKERS, True)])
 async def test_requests_that_wait_at_a_dying_worker_are_answered_by_its_successor(

@@ -91,6 +91,7 @@ async def test_viewers_never_get_purged_versions(site, running, origin):
     assert versions.current > 5
 
 
+@pytest.mark.nightly
 async def test_killed_node_leaves_no_truncated_object(site, origin):
     body = random.Random(3).randbytes(2_000_000)
     for path in PATHS:

@@ -116,6 +116,7 @@ def test_posix_shell_accepts_the_script():
     subprocess.run(["/bin/sh", "-n", str(NGINX_SCRIPT)], check=True, timeout=PATIENCE_S)
 
 
+@pytest.mark.nightly
 async def test_viewers_go_to_another_node_while_the_node_hangs(origin, http, running, tmp_path):
     other = await running.start("delhi")
     site = Site(tmp_path / "shared", origin.url, http, gossip__seeds=str(other.member.address))

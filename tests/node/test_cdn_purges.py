@@ -95,6 +95,7 @@ async def edge_purge(node, *arguments):
     return result.exit_code, next(line for line in result.stdout.splitlines() if line.startswith("CDN"))
 
 
+@pytest.mark.sim
 async def test_command_reports_the_outcome_at_the_cdn(running, mock_cdn, file, http):
     pune = await running.start("pune", cache__services_file=file('purge = "http"'))
     mock_cdn.statuses = [503, 429]

@@ -4,20 +4,20 @@
 """
 
 import asyncio
-import os
 import time
 from dataclasses import dataclass, field
 
 import pytest
 
 from conformance.conftest import started
-from live_demo.browser import longest_stall_s, record_stalls
+from live_demo.browser import longest_stall_s
 from needs import CHROMIUM, needs
 from nginx.site import Site
 from players.browser import start_player
+from players.control import control_beside, stalls_at_most
 from players.ladder import DASH, HLS, KBPS_BY_HEIGHT, live_ladder
 
-pytestmark = [pytest.mark.speed, needs("ffmpeg", "nginx", "npm", CHROMIUM)]
+pytestmark = [pytest.mark.nightly, needs("ffmpeg", "nginx", "npm", CHROMIUM)]
 
 PLAYERS = (("hls.js", HLS), ("Shaka Player", HLS), ("Shaka Player", DASH), ("dash.js", DASH))
 STAYING = (
@@ -31,9 +31,7 @@ QUICKER = (
 RATES = list(KBPS_BY_HEIGHT.values())
 CAP_KBPS, SHORT_S, LONG_S = 800, 18, 50
 RETURN_MAX_S = 60
-LINK_MBPS = int(
-    os.environ.get("LINK_MBPS", "20")
-)  # of each viewer, with a delay of 20 ms; 0: loopback as it is
+LINK_MBPS = 20  # of each viewer, with a delay of 20 ms
 
 
 @dataclass
@@ -87,11 +85,10 @@ async def watchers(subject, origin, page, players):
             await page.context.browser.new_page(),
         )
         watcher.page.on("request", watcher.on_request)
-        if LINK_MBPS:
-            devtools = await watcher.page.context.new_cdp_session(watcher.page)
-            link = {"latency": 20, "downloadThroughput": LINK_MBPS * 125_000, "uploadThroughput": -1}
-            await devtools.send("Network.enable")
-            await devtools.send("Network.emulateNetworkConditions", {"offline": False, **link})
+        devtools = await watcher.page.context.new_cdp_session(watcher.page)
+        link = {"latency": 20, "downloadThroughput": LINK_MBPS * 125_000, "uploadThroughput": -1}
+        await devtools.send("Network.enable")
+        await devtools.send("Network.emulateNetworkConditions", {"offline": False, **link})
         await start_player(watcher.page, origin, player, subject.url + path, *options)
         watchers.append(watcher)
     await time_return(watchers, RETURN_MAX_S)
@@ -99,8 +96,6 @@ async def watchers(subject, origin, page, players):
         (one.name, [kbps for _, kbps in one.fetched]) for one in watchers if one.back_s > RETURN_MAX_S
     ] == []
     await asyncio.sleep(10)  # their estimates of the throughput settle
-    for one in watchers:
-        await record_stalls(one.page)
     return watchers
 
 
@@ -117,7 +112,7 @@ async def time_return(watchers, limit_s):
 
 
 async def report(watchers, since):
-    """Print the figures of each player; return the longest stall, seconds."""
+    """Print the figures of each player."""
     stalls_s = [await longest_stall_s(one.page) for one in watchers]
     for one, stall_s in zip(watchers, stalls_s, strict=True):
         print(  # noqa: T201
@@ -126,23 +121,23 @@ async def report(watchers, since):
             f"back {one.back_s:.0f} s after the end; fetched",
             *(kbps for at, kbps in one.fetched if at > since),
         )
-    return max(stalls_s)
 
 
 async def cap_and_time_return(subject, watchers, cap_s):
-    """As `edge monsoon on --level 1 --for …`; returns when the cap began."""
-    since = time.monotonic()
-    subject.node.monsoon.order_override({"level": 1})
-    await asyncio.sleep(cap_s)
-    subject.node.monsoon.order_override({"level": None})
-    await time_return(watchers, RETURN_MAX_S + 30)
+    """As `edge monsoon on --level 1 --for …`; no player may stall. Returns when the cap began."""
+    async with stalls_at_most(1, *(one.page for one in watchers)):
+        since = time.monotonic()
+        subject.node.monsoon.order_override({"level": 1})
+        await asyncio.sleep(cap_s)
+        subject.node.monsoon.order_override({"level": None})
+        await time_return(watchers, RETURN_MAX_S + 30)
+        await report(watchers, since)
     return since
 
 
 @pytest.mark.parametrize("cap_s", [SHORT_S, LONG_S])
 async def test_players_step_down_and_return(subject, watchers, cap_s):
     since = await cap_and_time_return(subject, watchers, cap_s)
-    assert await report(watchers, since) < 1
     for one in watchers:
         assert cap_s == SHORT_S or one.seconds_until(CAP_KBPS, since) < cap_s, one.name
         assert one.back_s <= RETURN_MAX_S, one.name
@@ -152,7 +147,6 @@ async def test_players_step_down_and_return(subject, watchers, cap_s):
 @pytest.mark.parametrize("players", [STAYING + QUICKER], ids=["options"])
 async def test_players_that_stay_high_do_not_stall_and_options_help(subject, watchers):
     since = await cap_and_time_return(subject, watchers, LONG_S)
-    assert await report(watchers, since) < 1
     for one in watchers[len(STAYING) :]:
         assert one.seconds_until(CAP_KBPS, since) < LONG_S, one.name
         assert one.back_s <= RETURN_MAX_S, one.name
@@ -163,11 +157,11 @@ async def test_players_that_stay_high_do_not_stall_and_options_help(subject, wat
     "players", [[("hls.js", HLS), ("hls.js", HLS, {"errorPenaltyExpireMs": 10_000}), ("Shaka Player", HLS)]]
 )
 async def test_after_a_withdrawal_hls_js_needs_an_option(subject, watchers, monkeypatch):
-    since, withdrawn = time.monotonic(), {"/live/media_2.m3u8"}
+    withdrawn = {"/live/media_2.m3u8"}
     fixed = property(lambda _: withdrawn, lambda *_: None)
     monkeypatch.setattr(type(subject.node.serving.audience), "withdrawn", fixed, raising=False)
-    await asyncio.sleep(SHORT_S)
-    withdrawn.clear()
-    await time_return(watchers, RETURN_MAX_S)
-    await report(watchers, since)
+    async with control_beside(watchers[0].page):
+        await asyncio.sleep(SHORT_S)
+        withdrawn.clear()
+        await time_return(watchers, RETURN_MAX_S)
     assert [one.back_s <= RETURN_MAX_S for one in watchers] == [False, True, True]

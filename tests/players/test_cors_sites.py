@@ -12,6 +12,7 @@ pytestmark = needs(CHROMIUM)
 READ = "([url, options]) => fetch(url, options).then(answer => answer.text(), () => 'refused')"
 
 
+@pytest.mark.nightly(but="nginx")
 @pytest.mark.parametrize("backend", BACKENDS)
 async def test_only_a_listed_site_reads(backend, page, origin, running, http, tmp_path):
     origin.serve("/page.html", b"<!doctype html>", {"Content-Type": "text/html"})

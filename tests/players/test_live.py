@@ -37,6 +37,7 @@ async def reload(http, url):
         await asyncio.sleep(SEGMENT_S / 2)
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("server", ["cluster", "nginx"], indirect=True)
 async def test_ffmpeg_reads_a_growing_file_to_its_end(server, encoder):
     await encoder.start("byte-ranges.m3u8", "red")
@@ -44,6 +45,7 @@ async def test_ffmpeg_reads_a_growing_file_to_its_end(server, encoder):
     assert frames == FRAMES
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("server", "playlist", "end"),
     [
@@ -70,6 +72,7 @@ async def test_new_viewer_sees_the_new_programme(server, encoder, playlist, end,
     viewer.cancel()
 
 
+@pytest.mark.nightly
 @needs(CHROMIUM)
 @pytest.mark.parametrize("server", ["cluster"], indirect=True)
 async def test_player_continues_if_the_encoder_continues_its_playlist(server, encoder, origin, page):

@@ -42,9 +42,10 @@ MEASURE_STALLS = """() => {
     [position, before] = [video.currentTime, now];
   }, 100);
 }"""
-OUTAGE_S = int(os.environ.get("OUTAGE_S", "12"))
+OUTAGE_S = 12
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("path", streams.ALL)
 async def test_a_viewer_fetches_all_media_of_a_recorded_stream(recorded, files, origin, path):
     folder = (recorded / path).parent
@@ -84,7 +85,7 @@ async def rehearse(installed, folder, url, *options):
         "loadtest",
         url,
         "--curve=final.csv",
-        "--duration=8s",
+        "--duration=12s",
         "--workers=1",
     ]
     done = await asyncio.to_thread(
@@ -100,9 +101,7 @@ async def rehearse(installed, folder, url, *options):
     assert not done.stderr
     report = json.loads((folder / "build/drive/final/report.json").read_text())
     assert (report["errors"], report["failed_starts"]["count"], report["counts"]["sessions"]) == ({}, 0, 6)
-    playing, starting = report["series"]["viewers"], report["series"]["starting"]
-    assert max(playing) > 0
-    assert max(map(sum, zip(playing, starting, strict=True))) == 6  # the last one comes near the end
+    assert max(report["series"]["viewers"]) == 6
     assert report["bitrate_kbps"] > 0
     assert 0 < report["hit_ratio"] < 1
     return done.stdout, report
@@ -112,6 +111,7 @@ def signing(signer):
     return {"signing__keys_file": str(signer.file), "signing__required_prefixes": "/live/"}
 
 
+@pytest.mark.nightly
 @needs("nginx")
 @pytest.mark.parametrize(("name", "description"), [("main.m3u8", "live HLS"), ("main.mpd", "live DASH")])
 async def test_the_wheel_plays_ffmpeg(installed, encoder, origin, running, http, tmp_path, name, description):
@@ -134,6 +134,7 @@ async def test_the_wheel_plays_ffmpeg(installed, encoder, origin, running, http,
     assert report["origin"]["source"] == "nodes"
 
 
+@pytest.mark.nightly
 @needs("mediamtx", "nginx")
 async def test_the_wheel_plays_mediamtx(installed, mediamtx, running, http, tmp_path):
     signer = Signer(tmp_path)
@@ -171,6 +172,7 @@ def assert_same_limits(config):
             assert ours.retry_delay_s(problem, 0) == retry["retryDelayMs"] / 1000
 
 
+@pytest.mark.nightly
 @needs(CHROMIUM)
 async def test_viewers_stall_as_long_as_hls_js(files, origin, running, page, speed_limit):
     files.mkdir()

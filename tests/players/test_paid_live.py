@@ -38,12 +38,14 @@ async def signed_urls(request, mediamtx, running, http, tmp_path):
         assert not any(count for one in nodes for count in one.node.monsoon.load_shedder.refused.values())
 
 
+@pytest.mark.nightly(but="level 0")
 async def test_hls_js_plays(signed_urls, page, origin):
     await start_player(page, origin, "hls.js", signed_urls[1])
     await play(page, PLAYED_S)
     assert await page.evaluate("errors") == []
 
 
+@pytest.mark.nightly
 async def test_ffmpeg_gets_every_frame_at_every_node(signed_urls):
     frames = (
         "-map",
@@ -63,6 +65,7 @@ async def test_ffmpeg_gets_every_frame_at_every_node(signed_urls):
         assert times == list(range(times[0], times[0] + 25 * PLAYED_S))
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("always_remux", [False])
 @pytest.mark.parametrize("backend", ["embedded", "nginx"])
 async def test_a_stream_that_starts_on_demand_plays(mediamtx, backend, running, http, tmp_path):

@@ -28,11 +28,13 @@ def _recorded(recorded, files):
     files.symlink_to(recorded)
 
 
+@pytest.mark.nightly(but="nginx")
 @pytest.mark.parametrize("path", streams.ALL)
 async def test_ffmpeg_reads_all_frames(server, path):
     assert await streams.count_frames(f"{server}/{path}") == streams.FRAMES
 
 
+@pytest.mark.nightly(but="nginx-hls.js")
 @needs(CHROMIUM)
 @pytest.mark.parametrize(("server", "player", "path"), IN_BROWSERS, indirect=["server"])
 async def test_browser_plays_to_the_end(server, origin, page, player, path):

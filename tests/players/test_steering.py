@@ -95,6 +95,7 @@ async def stream(encoder):
     return start
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("sites", "player", "name"),
     [

@@ -5,6 +5,8 @@ import time
 from contextlib import ExitStack
 from functools import partial
 
+import pytest
+
 from conformance.paid import first_segment, write_services
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
@@ -17,7 +19,7 @@ from public.signing.logins import LOGINS
 from public.signing.signer import Signer
 from wait import until
 
-pytestmark = needs(CHROMIUM, "ffmpeg", "gst-launch-1.0", "nginx", "npm")
+pytestmark = [pytest.mark.nightly, needs(CHROMIUM, "ffmpeg", "gst-launch-1.0", "nginx", "npm")]
 
 MULTIVARIANT = '#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=100000,CODECS="avc1.42c00b"\nmain.m3u8\n'
 PLAYED_S = 8  # more than the playlist has when players start

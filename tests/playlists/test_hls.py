@@ -1,7 +1,5 @@
 """The HLS parser returns the same as the library m3u8, and is much faster."""
 
-import time
-
 import m3u8
 import pytest
 from hypothesis import given
@@ -9,6 +7,7 @@ from hypothesis import strategies as st
 
 from edge.playlists.hls import MediaPlaylist, MultivariantPlaylist
 from edge.playlists.parse import parse_playlist
+from speed import least_cpu_s
 
 HEADER = "#EXTM3U\n#EXT-X-VERSION:9\n#EXT-X-TARGETDURATION:4\n#EXT-X-MEDIA-SEQUENCE:266\n"
 SEGMENTS = "".join(f"#EXTINF:3.84,\nv240/{number}.m4s?token=x\n" for number in range(266, 272))
@@ -147,25 +146,23 @@ def test_junk_raises_nothing_and_is_extended_correctly(lines, first_bytes):
     assert parse_playlist(body, before_body, parse_playlist(before_body)) == whole
 
 
+@pytest.mark.speed
+@pytest.mark.nightly
 @pytest.mark.parametrize(
-    "line", ["#EXT-X-KEY:" + "A" * 1_000_000, "#EXT-X-KEY:\n" * 80_000, "#EXT-X-PART:\n" * 75_000]
+    ("start", "repeated"), [(b"#EXT-X-KEY:", b"A"), (b"", b"#EXT-X-KEY:\n"), (b"", b"#EXT-X-PART:\n")]
 )
-def test_no_playlist_takes_more_than_linear_time(line):
-    began = time.process_time()
-    assert parse_playlist(b"#EXTM3U\n" + line.encode())
-    assert time.process_time() - began < 2
+def test_no_playlist_takes_more_than_linear_time(start, repeated):
+    short, long = (b"#EXTM3U\n" + start + repeated * (size // len(repeated)) for size in (100_000, 1_000_000))
+    assert parse_playlist(long)
+    assert least_cpu_s(parse_playlist, long) < 30 * least_cpu_s(parse_playlist, short)  # quadratic: 100
 
 
 @pytest.mark.speed
+@pytest.mark.nightly
 def test_a_long_live_window_is_parsed_much_faster_than_by_m3u8():
     text = HEADER + "".join(f"#EXTINF:2.000,\n{number}.m4s\n" for number in range(7200))
-
-    def cpu_s(parse):
-        began = time.process_time()
-        assert len(parse(text).segments) == 7200
-        return time.process_time() - began
-
-    assert min(cpu_s(media) for _ in range(5)) < cpu_s(m3u8.loads) / 5  # 5 ms and 95 ms when idle
+    assert len(media(text).segments) == len(m3u8.loads(text).segments) == 7200
+    assert least_cpu_s(media, text) < least_cpu_s(m3u8.loads, text) / 5
 
 
 @pytest.mark.parametrize(

@@ -1,12 +1,14 @@
 """The end of live playlists, and which of two versions is newer."""
 
 import time
+from xml.etree import ElementTree
 
 import pytest
 
 from edge.decide.timelines import Version, compare
 from edge.playlists.parse import parse_playlist
 from edge.playlists.timeline import timeline_of
+from speed import least_cpu_s
 
 NEWER, OUTDATED, RESTARTED = Version
 
@@ -119,9 +121,11 @@ def test_an_mpd_without_a_usable_timeline_has_no_end(entries):
     assert parse_playlist(mpd(track(entries))).end_s is None
 
 
-def test_a_window_of_four_hours_does_not_block_the_event_loop(speed_limit):
+@pytest.mark.speed
+@pytest.mark.nightly
+def test_a_window_of_four_hours_is_read_four_times_as_fast_as_by_an_xml_parser():
+    """It is read in the event loop."""
     entries = '<S t="0" d="20"/>' + '<S d="19"/><S d="21"/>\n' * 3600
     body = mpd("".join(track(entries, kind) for kind in ("video", "audio") * 4))
-    began = time.perf_counter()
     assert parse_playlist(body).end_s == 14_402
-    speed_limit(time.perf_counter() - began, 0.015)
+    assert least_cpu_s(parse_playlist, body) <= least_cpu_s(ElementTree.fromstring, body) / 4

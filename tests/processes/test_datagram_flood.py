@@ -8,6 +8,7 @@ from datetime import datetime
 from statistics import quantiles
 
 import orjson
+import pytest
 
 from faulty_node import FaultyNode
 from wait import until
@@ -59,6 +60,8 @@ async def measure(cluster, phase):
     return p95_s, cpu
 
 
+@pytest.mark.speed
+@pytest.mark.nightly
 async def test_flood_does_not_delay_purges(cluster, running, speed_limit):
     running.node_classes = {FLOODER: FaultyNode}
     await cluster.start_nodes(VICTIM, *OTHERS, node_zone="here", log_format="json")
@@ -75,10 +78,9 @@ async def test_flood_does_not_delay_purges(cluster, running, speed_limit):
     flood_s, flood_cpu = await measure(cluster, "flood")
     sent = flooder.flooded - sent_before
     dropped_share = (await dropped() - dropped_before) / sent
-    assert dropped_share > 0
-    speed_limit(1 - dropped_share, 1 - DROPPED_MIN)  # on a busy machine, the kernel drops some
+    assert dropped_share >= DROPPED_MIN
     speed_limit(flood_s, 2 * max(quiet_s, NOISE_S))
-    speed_limit(flood_cpu - quiet_cpu, CPU_MAX)
+    assert flood_cpu - quiet_cpu <= CPU_MAX
     assert "unreachable" not in (await cluster.statuses(VICTIM)).values()
     flooder.fault = ""
     await victim.wait_for_output(f'"kind":"flood-over".*{re.escape(FLOODER)}')

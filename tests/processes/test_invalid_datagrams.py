@@ -4,12 +4,15 @@ import base64
 import random
 import socket
 
+import pytest
 import zstandard
 
 from edge.wire.compress import Compressor
 from edge.wire.frame import Encryptor
 from edge.wire.keys import KeyRing
 from wait import until
+
+pytestmark = pytest.mark.nightly
 
 KEY, OTHER_KEY = bytes(range(32)), bytes(range(1, 33))
 PAYLOAD = b'[[0,1,"nobody","nobody"]]'

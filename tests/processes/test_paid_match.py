@@ -10,7 +10,7 @@ from manual.shell import open_shell
 from needs import needs
 from wait import PATIENCE_S
 
-pytestmark = needs("nginx", "curl", "unshare", "ip")
+pytestmark = [pytest.mark.speed, pytest.mark.nightly, needs("nginx", "curl", "unshare", "ip")]
 
 
 def steps():

@@ -12,6 +12,8 @@ import pytest
 from programs import Process, has_ended
 from wait import PATIENCE_S, until
 
+pytestmark = pytest.mark.nightly
+
 NODES = 3
 
 
@@ -31,10 +33,10 @@ def test_short_soak_records_samples_of_all_processes(tmp_path):
     assert report["viewers"]["segments"] > 20
     with (tmp_path / "samples.csv").open(newline="") as file:
         rows = list(csv.DictReader(file))
-    names = {"mumbai", "delhi", "bangalore", "origin"}
-    assert {row["node"] for row in rows} == names
-    # A sample may show a process that has only just started.
-    assert {row["node"] for row in rows if int(row["own_bytes"]) > 10_000_000} == names
+    assert {row["node"] for row in rows} == {"mumbai", "delhi", "bangalore", "origin"}
+    started = [row for row in rows if float(row["cpu_s"]) >= 0.5]  # the others still import their modules
+    assert {row["node"] for row in started} == {row["node"] for row in rows}
+    assert min(int(row["own_bytes"]) for row in started) > 10_000_000
     assert max(int(row["life"]) for row in rows if row["node"] == "bangalore") >= 1  # restarted
     for metric in ("edge_cache_stored_bytes", "edge_gossip_durable_events"):
         assert max(float(row[metric] or 0) for row in rows) > 0

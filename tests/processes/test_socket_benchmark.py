@@ -11,9 +11,10 @@ from needs import needs
 from programs import Process, has_ended
 from wait import PATIENCE_S, until
 
-pytestmark = needs("setpriv", "unshare")
+pytestmark = [pytest.mark.nightly, needs("setpriv", "unshare")]
 
 
+@pytest.mark.speed
 def test_figures_are_plausible(speed_limit):
     figures = run(SocketRun(nodes=6, processes=2, seconds=2.0))
     assert 0.3 < figures.age_p95_s <= figures.age_p99_s  # a load changes once a second

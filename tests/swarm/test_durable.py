@@ -12,6 +12,8 @@ from loadtest.checks.swarm.generate import FULL, SMALL, random_scenario
 from loadtest.checks.swarm.mutants import MUTANTS
 from loadtest.checks.swarm.scenario import Crash, CreateEvents, Join, Leave, Partition, Pause, Scenario, Skew
 
+pytestmark = pytest.mark.nightly
+
 LAST_ALONE = (4,), (0, 1, 2, 3)
 
 

@@ -1,10 +1,14 @@
 """Rotation of the cluster's keys over a bad network."""
 
+import pytest
+
 from edge.wire.errors import Drop
 from edge.wire.keys import KEY_BYTES, KeyRing
 from loadtest.simulations.gossip.measure import ChangingLoads
 from loadtest.simulations.gossip.network import LinkQuality
 from loadtest.simulations.gossip.world import World
+
+pytestmark = pytest.mark.nightly
 
 OLD, NEW = (bytes([number]) * KEY_BYTES for number in (1, 2))
 HOSTS = 9

@@ -18,6 +18,8 @@ from loadtest.simulations.liars.lies import (
     start_run,
 )
 
+pytestmark = pytest.mark.nightly
+
 LIAR = f"edge-{NODES - 1}"
 
 

@@ -9,6 +9,8 @@ from loadtest.checks.swarm.misfits import malformed_record
 from loadtest.checks.swarm.scenario import CopyName, Scenario, SendMalformed
 from loadtest.simulations.gossip.measure import joined_cluster
 
+pytestmark = pytest.mark.nightly
+
 
 def test_no_damaged_record_can_be_decoded():
     world = joined_cluster(2)

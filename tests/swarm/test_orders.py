@@ -24,6 +24,8 @@ from loadtest.checks.swarm.scenario import (
 )
 from loadtest.simulations.gossip.world import World
 
+pytestmark = pytest.mark.nightly
+
 
 class Played:
     """A run of three nodes with disks that violates `rules`; `stale` are the hosts that serve a purged object."""

@@ -33,9 +33,7 @@ from loadtest.checks.swarm.scenario import (
 from loadtest.simulations.gossip.internals import core_of
 from loadtest.simulations.gossip.measure import joined_cluster
 
-pytestmark = pytest.mark.timeout(
-    900
-)  # a mutant may need forty scenarios, and CI gives simulations little time
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(900)]
 ROOT = Path(__file__).resolve().parents[2]
 SEEDS_FOR_MUTANTS = 40
 FIRST_SEEDS = {  # that notice a mutant, if it takes long to find them

@@ -107,6 +107,7 @@ async def test_queued_spans_are_sent_at_shutdown(start, collector, http, running
     assert [span.name for span in collector.spans if span.kind == 2] == ["GET /{path}"]
 
 
+@pytest.mark.nightly
 async def test_stalled_collector_does_not_delay_the_shutdown(start, collector, http, running):
     pune = await start("pune")
     collector.response_gate = asyncio.Event()

@@ -33,6 +33,7 @@ from programs import has_ended, output_of
 from wait import PATIENCE_S, until
 
 pytestmark = [
+    pytest.mark.nightly,
     pytest.mark.integration,
     needs(*PROGRAMS),
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
@@ -86,6 +87,7 @@ def test_baseline_caches_whatever_the_query_and_viewers_have_delay(start_baselin
     assert took_s > (2 + 7) * 0.1  # with the handshakes of TCP and TLS
 
 
+@pytest.mark.speed
 def test_thin_link_slows_http_of_one_zone(start_baseline, speed_limit):
     baseline = start_baseline("thin-link", origin_link=0.2)
     path, link_kbps = segment(0), 0.2 * read_ladder().sum_kbps

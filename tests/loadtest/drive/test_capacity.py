@@ -80,6 +80,8 @@ async def test_a_search_may_meet_no_limit_or_find_no_number():
     assert (await search(5000, 3000, 10))["viewers"] is None
 
 
+@pytest.mark.speed
+@pytest.mark.nightly
 @pytest.mark.integration
 def test_the_search_finds_the_capacity_that_a_node_is_set_to(tmp_path):
     settings = {"node.name": "a", "node.capacity": "20", "monsoon.enabled": "false"}

@@ -40,24 +40,16 @@ rung = [{ name = "240p", kbps = 300, share = 0.5 }, { name = "540p", kbps = 900,
 
 
 def passed_run(folder, scenario, options):
-    """The report of a run that met its expectations.
-
-    On a busy machine, viewers need more than ten seconds to start. A run that failed while the load generator had too
-    little of the processor is repeated, four times as long.
-    """
+    """The report of a run that met its expectations. Its output says so if the machine was too slow for it."""
     file, out = folder / "short.toml", folder / "out"
     file.write_text(scenario)
-    for speed in (4, 1):
-        result = CliRunner().invoke(
-            drive_command, [str(file), f"--speed={speed}", f"--out={out}", *options.split()]
-        )
-        if result.exit_code == 0 or "The load generator was too slow" not in result.output:
-            break
+    result = CliRunner().invoke(drive_command, [str(file), "--speed=4", f"--out={out}", *options.split()])
     assert result.exit_code == 0, result.output
     return json.loads((out / "report.json").read_text())
 
 
 @pytest.mark.integration
+@pytest.mark.speed
 def test_viewers_watch_real_nodes(tmp_path):
     report = passed_run(tmp_path, SCENARIO, "--local 3 --viewers 20 --workers 2")
     assert report["failed_outside"] == 0, report["errors"]
@@ -77,6 +69,8 @@ def test_viewers_watch_real_nodes(tmp_path):
 
 
 @pytest.mark.integration
+@pytest.mark.speed
+@pytest.mark.nightly
 def test_an_overflow_cdn_gets_the_viewers_for_whom_nodes_have_no_room(tmp_path):
     scenario = re.sub(r"fault = \[.*?\n\]\n", "", SCENARIO, flags=re.DOTALL)
     report = passed_run(

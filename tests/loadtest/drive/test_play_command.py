@@ -67,6 +67,7 @@ def test_a_missing_extra_is_one_sentence(command):
     assert "pip install '.[loadtest]'" in line
 
 
+@pytest.mark.nightly
 def test_the_load_test_loads_no_simulator():
     program = """
 import runpy, sys

@@ -12,6 +12,8 @@ from needs import needs
 from wait import PATIENCE_S
 
 pytestmark = [
+    pytest.mark.speed,
+    pytest.mark.nightly,
     pytest.mark.integration,
     needs(*PROGRAMS),
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),

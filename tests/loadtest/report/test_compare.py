@@ -9,6 +9,8 @@ from loadtest.simulations.report.command import compare_command
 from loadtest.simulations.report.compare import create_comparison, differences, pair
 from reports import driven, simulated
 
+pytestmark = pytest.mark.nightly
+
 
 def run_command(tmp_path, a, b):
     for name, report in (("a", a), ("b", b)):

@@ -65,6 +65,7 @@ def test_page_of_a_drive_of_an_older_version():
     assert page.plots == 4  # without one of stalls, as there were none
 
 
+@pytest.mark.nightly
 def test_missed_expectations_come_first():
     report = simulated()
     report["verdicts"][0] |= {"holds": False, "found": None}
@@ -72,6 +73,7 @@ def test_missed_expectations_come_first():
     assert text.index("1 of 6 expectations missed") < text.index("<svg")
 
 
+@pytest.mark.nightly
 def test_texts_of_scenarios_are_escaped():
     report = simulated()
     report["title"] = report["sources"][0]["what"] = "<script>alert(1)</script> $x$ & co"
@@ -87,6 +89,7 @@ def test_missing_parts_are_skipped():
     assert Parser(create_page(report)).headings[0].startswith("Passed")
 
 
+@pytest.mark.nightly
 def test_command_creates_the_page_again(tmp_path):
     (tmp_path / "report.json").write_bytes(orjson.dumps(driven()))
     assert CliRunner().invoke(report_command, [str(tmp_path)]).exit_code == 0

@@ -12,6 +12,7 @@ from edge.config.cache import DEFAULT_ORIGIN
 from http_client import fetch
 from loadtest.load.nodes.program import Program
 from needs import CHROMIUM
+from players.encoders.aligned import run_origin
 from players.failover.viewers import open_browser
 from wait import until
 
@@ -48,9 +49,15 @@ async def run_nodes(folder, http, origins, per_zone, **settings):
         yield cluster
 
 
-def run_browser(page_url):
+@asynccontextmanager
+async def run_browser():
     """Yields a function that opens a `Viewer`. No name resolves, so dash.js cannot ask the internet for the time."""
-    return open_browser(shutil.which(CHROMIUM), "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", page_url, "http")
+    rules = "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
+    async with (
+        run_origin() as origin,
+        open_browser(shutil.which(CHROMIUM), rules, origin.url, "http") as open_viewer,
+    ):
+        yield open_viewer
 
 
 async def moved_streams(cluster, name):

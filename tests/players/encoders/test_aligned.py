@@ -1,6 +1,6 @@
 """With aligned encoders, players with their default options do not notice that the primary freezes or loses a stream.
 
-FAILOVER_RUNS=4 repeats it with other moments, Shaka Player, nginx and a shield zone. `-s` shows the figures.
+`-s` shows the figures.
 """
 
 import asyncio
@@ -14,19 +14,23 @@ from players.encoders.aligned import run_origin
 from players.encoders.new_viewer import StartError, load, newest_media
 from players.encoders.nodes import ZONES, moved_streams, run_browser, run_nodes
 from players.failover.origin import SEGMENT_S
-from players.failover.watching import PLAYLISTS, RUNS, Report, wait_until_steady
+from players.failover.watching import PLAYLISTS, Report, wait_until_steady
 from wait import until
 
-pytestmark = [needs("npm", CHROMIUM), pytest.mark.timeout(200 + 150 * RUNS)]
+pytestmark = needs("npm", CHROMIUM)
 
-PLAYERS = [("hls.js", "hls"), ("dash.js", "dash")]
-SETUPS = [pytest.param({}, id="embedded")]
-if RUNS:
-    PLAYERS += [("Shaka Player", "hls"), ("Shaka Player", "dash")]
-    SETUPS += [
-        pytest.param({"cache_backend": "nginx"}, id="nginx", marks=needs("nginx")),
-        pytest.param({"cache_shield_zone": ZONES[0]}, id="shield"),
-    ]
+PLAYERS = [("hls.js", "hls"), ("dash.js", "dash"), ("Shaka Player", "hls"), ("Shaka Player", "dash")]
+FREEZES, GONE = "freezes", "answers 404"
+NGINX, SHIELD = {"cache_backend": "nginx"}, {"cache_shield_zone": ZONES[0]}
+# Settings, faults, how long after the end of a segment they begin, and whether every node has viewers of each stream.
+CASES = [
+    pytest.param({}, (FREEZES,), 1.0, True, id="embedded, crowd"),
+    pytest.param({}, (GONE,), 0.25, False, id="embedded, alone"),
+    pytest.param(NGINX, (FREEZES, GONE), 1.75, True, id="nginx, crowd", marks=needs("nginx")),
+    pytest.param(NGINX, (FREEZES, GONE), 0.75, False, id="nginx, alone", marks=needs("nginx")),
+    pytest.param(SHIELD, (GONE,), 1.25, True, id="shield, crowd"),
+    pytest.param(SHIELD, (FREEZES, GONE), 0.25, False, id="shield, alone"),
+]
 RATE_S = 3 * SEGMENT_S  # over which requests are counted
 MOVE_MAX_S = 5 * SEGMENT_S  # nodes look at a playlist only when a viewer asks for it
 
@@ -40,13 +44,13 @@ class Scene:
         self.move_times_s, self.load_factors = [], []
 
     @asynccontextmanager
-    async def watching(self, run, *, with_crowd):
-        """Play new streams. With a crowd, each stream is also requested at every node."""
-        urls, self.viewers = [node.public for node in self.cluster.nodes.values()], []
+    async def watching(self, *, with_crowd):
+        """Play the streams. With a crowd, each stream is also requested at every node."""
+        urls = [node.public for node in self.cluster.nodes.values()]
         async with asyncio.TaskGroup() as group:
             crowd = []
             for number, (player, protocol) in enumerate(PLAYERS):
-                viewer = await self.open_viewer(player, f"{protocol}-{run}-{number}")
+                viewer = await self.open_viewer(player, f"{protocol}-{number}")
                 path = f"/{viewer.stream}/{PLAYLISTS[protocol]}"
                 await viewer.play(urls[number % len(urls)] + path)
                 self.viewers.append(viewer)
@@ -55,8 +59,6 @@ class Scene:
             yield
             for task in crowd:
                 task.cancel()
-        for viewer in self.viewers:
-            await viewer.page.context.close()
 
     async def measure_rate(self):
         """The requests per second that both origins get from now on."""
@@ -68,7 +70,7 @@ class Scene:
         """Let the primary's streams fail, so long after the end of a segment, and watch what happens."""
         await asyncio.sleep((moment_s - time.time()) % SEGMENT_S)
         for viewer in self.viewers:
-            if fault == "freezes":
+            if fault == FREEZES:
                 self.origins[0].frozen_at[viewer.stream] = time.time()
             else:
                 self.origins[0].gone.add(viewer.stream)
@@ -100,22 +102,22 @@ class Scene:
             await asyncio.sleep(SEGMENT_S / 2)
 
 
-@pytest.mark.parametrize("settings", SETUPS)
-async def test_players_go_on_with_the_backup(tmp_path, http, settings, speed_limit):
+@pytest.mark.nightly(but="embedded, crowd")
+@pytest.mark.parametrize(("settings", "faults", "moment_s", "with_crowd"), CASES)
+async def test_players_go_on_with_the_backup_without_a_stall(
+    tmp_path, http, speed_limit, *, settings, faults, moment_s, with_crowd
+):
     async with (
         run_origin() as primary,
         run_origin() as backup,
         run_nodes(tmp_path, http, (primary.url, backup.url), 3, **settings) as cluster,
-        run_browser(backup.url) as open_viewer,
+        run_browser() as open_viewer,
     ):
         scene = Scene((primary, backup), cluster, open_viewer)
-        for run in range(RUNS or 1):
-            moment_s = SEGMENT_S * (run + 0.5) / (RUNS or 1)
-            # In every second run the players are alone, and in every third the streams are gone without a freeze.
-            async with scene.watching(run, with_crowd=run % 2 == 0):
-                usual_rate = await scene.measure_rate()
-                for fault in ("freezes", "answers 404")[run % 3 == 2 :]:
-                    await scene.fail(fault, moment_s, usual_rate)
+        async with scene.watching(with_crowd=with_crowd):
+            usual_rate = await scene.measure_rate()
+            for fault in faults:
+                await scene.fail(fault, moment_s, usual_rate)
     scene.report.assert_no_stall()
     assert max(scene.load_factors) <= 2
     speed_limit(max(scene.move_times_s), MOVE_MAX_S)

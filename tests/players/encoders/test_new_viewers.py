@@ -1,7 +1,6 @@
 """After the primary's encoder has died, new viewers start from a backup whose encoder is not aligned with it.
 
-FAILOVER_RUNS=1 has four nodes in place of two, adds nginx as the backend and encoders that are further apart, and
-always checks the limit of three target durations. `-s` shows the times.
+`-s` shows the times.
 """
 
 import asyncio
@@ -17,9 +16,8 @@ from players.encoder import SEGMENT_S
 from players.encoders.new_viewer import StartError
 from players.encoders.nodes import run_nodes
 from players.encoders.unaligned import FilesOrigin, MediaMtxOrigin, create_origins, start_encoders, start_from
-from players.failover.watching import RUNS
 
-pytestmark = [needs("ffmpeg"), pytest.mark.timeout(200)]
+pytestmark = [pytest.mark.nightly, needs("ffmpeg")]
 
 # The name of a stream says whether the backup's numbers are lower or higher, and which signal the encoder gets.
 # After SIGTERM, ffmpeg ends its playlist, or makes its MPD static.
@@ -29,9 +27,11 @@ ORIGINS = [
     pytest.param(FilesOrigin, FILES, id="ffmpeg behind nginx", marks=needs("nginx")),
     pytest.param(MediaMtxOrigin, LOW_LATENCY, id="MediaMTX", marks=needs("mediamtx")),
 ]
-SETUPS = [("embedded", 3)]  # the backend, and by how many segments the numbers differ
-if RUNS:
-    SETUPS += [("embedded", 10), *(pytest.param("nginx", apart, marks=needs("nginx")) for apart in (3, 10))]
+# The backend, and by how many segments the numbers differ.
+SETUPS = [
+    *(("embedded", apart) for apart in (3, 10)),
+    *(pytest.param("nginx", apart, marks=needs("nginx")) for apart in (3, 10)),
+]
 EVERY_S = 0.4  # between two new viewers at a node, so a measured time is up to that much too long
 START_MAX_S = 3 * SEGMENT_S + EVERY_S
 GIVE_UP_S = 25
@@ -62,13 +62,13 @@ async def slowest_starts(cluster, origin, streams):
 
 @pytest.mark.parametrize(("backend", "apart"), SETUPS)
 @pytest.mark.parametrize(("kind", "streams"), ORIGINS)
-async def test_new_viewers_start_from_the_backup(
+async def test_new_viewers_start_from_the_backup_within_three_target_durations(
     tmp_path, http, speed_limit, *, kind, streams, backend, apart
 ):
     with ExitStack() as stack:
         primary, backup = origins = await create_origins(kind, tmp_path, stack, streams)
         urls = (primary.url, backup.url)
-        async with run_nodes(tmp_path, http, urls, 2 if RUNS else 1, cache_backend=backend) as cluster:
+        async with run_nodes(tmp_path, http, urls, 2, cache_backend=backend) as cluster:
             await start_encoders(http, origins, streams, apart)
             before = await slowest_starts(cluster, primary, streams)
             assert all(took_s < math.inf for took_s, _ in before.values()), before
@@ -77,6 +77,4 @@ async def test_new_viewers_start_from_the_backup(
             after = await slowest_starts(cluster, backup, streams)
     for stream, (took_s, error) in after.items():
         print(f"\n{stream}: from the backup after {took_s:.1f} s; last failure {error}", end="")  # noqa: T201
-    limit_s = START_MAX_S if RUNS else GIVE_UP_S
-    assert not {stream: error for stream, (took_s, error) in after.items() if took_s > limit_s}
     speed_limit(max(took_s for took_s, _ in after.values()), START_MAX_S)

@@ -1,7 +1,6 @@
 """What viewers who are watching get when a stream moves to an encoder that is not aligned.
 
-It runs only with FAILOVER_RUNS, and `-s` shows a line for each player. Players differ, so it asserts only that all
-streams have moved.
+`-s` shows a line for each player. Players differ, so it asserts only that all streams have moved.
 """
 
 import asyncio
@@ -12,12 +11,10 @@ from contextlib import ExitStack
 import pytest
 
 from needs import CHROMIUM, needs
-from players.encoders.aligned import run_origin
 from players.encoders.nodes import moved_streams, run_browser, run_nodes
 from players.encoders.unaligned import FilesOrigin, MediaMtxOrigin, create_origins, start_encoders
-from players.failover.watching import RUNS
 
-pytestmark = [needs("npm", "ffmpeg", "nginx", "mediamtx", CHROMIUM), pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.nightly, needs("npm", "ffmpeg", "nginx", "mediamtx", CHROMIUM)]
 
 FILES = [
     f"{kind}-{one}"
@@ -75,25 +72,22 @@ async def describe(viewer):
     return f"{viewer}: stood {stood_s:.1f} s, {picture}, {'plays' if at - moved_at < 2 else 'stands'} now; {errors}"
 
 
-if RUNS:
-
-    @pytest.mark.parametrize(("kind", "streams", "apart"), CASES)
-    async def test_streams_move_while_players_watch(tmp_path, http, kind, streams, apart):
-        with ExitStack() as stack:
-            primary, backup = origins = await create_origins(kind, tmp_path, stack, streams)
-            async with (
-                run_nodes(tmp_path, http, (primary.url, backup.url), 1) as cluster,
-                run_origin() as pages,
-                run_browser(pages.url) as open_viewer,
-            ):
-                await start_encoders(http, origins, streams, apart)
-                name, node = next(iter(cluster.nodes.items()))
-                viewers = await start_viewers(open_viewer, node.public, primary, streams)
-                for encoder in primary.encoders.values():
-                    encoder.signal(signal.SIGKILL)
-                cut_at = time.monotonic()
-                print("", *await asyncio.gather(*map(describe, viewers)), sep="\n")  # noqa: T201
-                for viewer in viewers:
-                    lines = [one.describe(cut_at) for one in viewer.requests]
-                    (tmp_path / f"{viewer}.log").write_text("\n".join(lines))
-                assert set(await moved_streams(cluster, name)) == set(streams)
+@pytest.mark.parametrize(("kind", "streams", "apart"), CASES)
+async def test_streams_move_while_players_watch(tmp_path, http, kind, streams, apart):
+    with ExitStack() as stack:
+        primary, backup = origins = await create_origins(kind, tmp_path, stack, streams)
+        async with (
+            run_nodes(tmp_path, http, (primary.url, backup.url), 1) as cluster,
+            run_browser() as open_viewer,
+        ):
+            await start_encoders(http, origins, streams, apart)
+            name, node = next(iter(cluster.nodes.items()))
+            viewers = await start_viewers(open_viewer, node.public, primary, streams)
+            for encoder in primary.encoders.values():
+                encoder.signal(signal.SIGKILL)
+            cut_at = time.monotonic()
+            print("", *await asyncio.gather(*map(describe, viewers)), sep="\n")  # noqa: T201
+            for viewer in viewers:
+                lines = [one.describe(cut_at) for one in viewer.requests]
+                (tmp_path / f"{viewer}.log").write_text("\n".join(lines))
+            assert set(await moved_streams(cluster, name)) == set(streams)

@@ -1,16 +1,17 @@
 """Viewers find their zones through a real resolver, also in a partition and after a zone has lost power.
 
-FAILOVER_RUNS=1 adds hls.js, whose browser keeps an address for a minute, and has the default TTL. `-s` shows the times.
+`-s` shows the times.
 """
 
 import asyncio
-import math
 import re
 import signal
 import sys
 import time
-from contextlib import asynccontextmanager, nullcontext
+from contextlib import asynccontextmanager
 from pathlib import Path
+
+import pytest
 
 from loadtest.load.nodes.network import PROGRAMS, Host
 from needs import CHROMIUM, needs
@@ -30,7 +31,7 @@ HOMES = {VIEWERS: PUNE, IN_MUMBAI: MUMBAI, IN_DELHI: DELHI}
 PLACES = "10.77.8.0/22 pune\n10.77.10.0/24 mumbai\n10.77.11.0/24 delhi\n"
 PATH = "/v1/route/live/video.m3u8"
 ENTRY, OF_PUNE = NAMES = (DOMAIN, f"pune.{DOMAIN}")
-TTL_S = 10 if watching.RUNS else 2
+TTL_S = 10  # the default
 RECOVERY_MAX_S = 150
 
 
@@ -41,7 +42,6 @@ async def three_zones(folder, **more):
     settings = {
         "dns_domain": DOMAIN,
         "dns_servers": ",".join(one.address for one in NAME_SERVERS),
-        "dns_ttl_s": TTL_S,
         "routing_places_file": folder / "places",
         **more,
     }
@@ -135,22 +135,18 @@ class Ffmpeg:
         await until(has_played, RECOVERY_MAX_S, every_s=0.2)
 
 
-async def lose_pune(centre, ffmpegs, players, speed_limit):
+async def lose_pune(centre, ffmpegs, players):
     """Cut its power, and wait until all players have new media."""
 
     async def report(what, waiting):
         await waiting
-        print(f"\n{what} after {(took_s := time.time() - cut_at):.1f} s")  # noqa: T201
-        return took_s
+        print(f"\n{what} after {time.time() - cut_at:.1f} s")  # noqa: T201
 
     await asyncio.gather(*(one.pause_between_segments() for one in ffmpegs))
     cut_at = time.time()
     await centre.cut_power(PUNE)
     for one in ffmpegs:
         one.resume()
-    speed_limit(
-        await report("no answer names Pune", wait_for_answers(centre, DELHI, (MUMBAI, MUMBAI, DELHI))), 3
-    )
     await asyncio.gather(*(report(f"{name} plays again", wait(cut_at)) for name, wait in players.items()))
 
 
@@ -184,12 +180,11 @@ async def test_one_name_leads_to_the_nearest_zone_that_works(tmp_path, speed_lim
         centre.network.repair(cut)
         await wait_for_all_zones(centre)
 
-        ffmpegs = {name: Ffmpeg(centre, name) for name in NAMES}
-        players = {f"ffmpeg at {name}": one.plays_after for name, one in ffmpegs.items()}
-        async with run_browser(centre, {}) if watching.RUNS else nullcontext() as open_viewer:
-            for name in NAMES if watching.RUNS else ():
-                players[f"hls.js at {name}"] = await start_hls_js(open_viewer, name)
-            await lose_pune(centre, ffmpegs.values(), players, speed_limit)
+        cut_at = time.monotonic()
+        await centre.cut_power(PUNE)
+        await wait_for_answers(centre, DELHI, (MUMBAI, MUMBAI, DELHI))
+        print(f"\nno answer names Pune after {(took_s := time.monotonic() - cut_at):.1f} s")  # noqa: T201
+        speed_limit(took_s, 3)
 
         await delegate(centre, (MUMBAI, DELHI))
         await wait_for_findings(
@@ -200,8 +195,20 @@ async def test_one_name_leads_to_the_nearest_zone_that_works(tmp_path, speed_lim
         )
 
 
-async def test_with_steering_players_who_began_at_the_entry_go_on_in_another_zone(tmp_path):
-    report = watching.Report(stall_max_s=0 if watching.RUNS else math.inf)  # as in test_lost_zone.py
+@pytest.mark.nightly
+async def test_without_steering_players_play_again_once_the_name_leads_to_another_zone(tmp_path):
+    async with three_zones(tmp_path) as centre, run_browser(centre, {}) as open_viewer:
+        await until(lambda: all_are_served_at_home(centre))
+        ffmpegs = {name: Ffmpeg(centre, name) for name in NAMES}
+        players = {f"ffmpeg at {name}": one.plays_after for name, one in ffmpegs.items()}
+        for name in NAMES:
+            players[f"hls.js at {name}"] = await start_hls_js(open_viewer, name)
+        await lose_pune(centre, ffmpegs.values(), players)
+
+
+@pytest.mark.nightly
+async def test_with_steering_players_who_began_at_the_entry_go_on_without_a_stall(tmp_path):
+    report = watching.Report()
     async with (
         three_zones(tmp_path, steering_enabled="true") as centre,
         run_browser(centre, {}) as open_viewer,

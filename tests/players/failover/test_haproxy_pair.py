@@ -3,13 +3,15 @@
 import sys
 from functools import partial
 
+import pytest
+
 from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from players.failover.machines import PUBLIC_PORT, VIEWERS, host, run_data_centre
 from programs import Process
 from wait import until
 
-pytestmark = needs("curl", "haproxy", "keepalived", "nginx", "ss", *PROGRAMS)
+pytestmark = [pytest.mark.nightly, needs("curl", "haproxy", "keepalived", "nginx", "ss", *PROGRAMS)]
 
 NODE, FLOATING = host("pune-1", "pune", 1), host("floating", "pune", 100)
 FIRST, SECOND = BALANCERS = (host("balancer-1", "pune", 50), host("balancer-2", "pune", 51))

@@ -1,7 +1,6 @@
 """Players with default options notice no machine that loses power: behind HAProxy, and with keepalived.
 
-Each fault is aimed at a request of one player, and hits the others wherever they are. FAILOVER_RUNS=10 aims ten times
-at each player in both moments; `-s` shows the figures.
+Each fault is aimed at a request of one player, and hits the others wherever they are. `-s` shows the figures.
 """
 
 import asyncio
@@ -16,7 +15,7 @@ from players.failover.machines import host, run_data_centre, zone_url
 from players.failover.viewers import run_browser
 from wait import until
 
-pytestmark = [needs("curl", "npm", CHROMIUM, *PROGRAMS), pytest.mark.timeout(300 + 200 * watching.RUNS)]
+pytestmark = [needs("curl", "npm", CHROMIUM, *PROGRAMS), pytest.mark.timeout(500)]
 
 NODES = tuple(host(f"pune-{number}", "pune", number) for number in (1, 2, 3))
 FLOATING = tuple(host(f"floating-{number}", "pune", 100 + number) for number in (1, 2, 3))
@@ -27,29 +26,25 @@ ALL_AIMS = [(index, in_the_middle) for index in range(len(PLAYERS)) for in_the_m
 SHORT_AIMS = [(0, True), (2, False)]
 
 
-async def lose_machines(centre, address, find_machine, wait_until_whole, report):
+async def lose_machines(centre, address, find_machine, wait_until_whole, report, *, aims):
     """Let players watch at `address` while one machine after the other loses power. Returns their requests."""
-    requests, lost = [], None
+    lost = None
+    await wait_until_whole()
     async with run_browser(centre, {"pune.cdn.test": address}) as open_viewer:
-        await wait_until_whole()
-        for _ in range(watching.RUNS or 1):
-            viewers = await watching.start_viewers(open_viewer, zone_url("pune"), PLAYERS)
-            await watching.wait_until_steady(viewers)
-            for index, in_the_middle in ALL_AIMS if watching.RUNS else SHORT_AIMS:
-                if lost:
-                    await centre.restore_power(lost)
-                    await wait_until_whole()
-                    await asyncio.sleep(1)  # a floating address that moves back resets connections, too
-                    await watching.wait_for_buffers(viewers)
-                lost, request = await watching.cut_power_during_segment(
-                    centre, viewers[index], find_machine, in_the_middle=in_the_middle
-                )
-                moment = watching.MOMENTS[in_the_middle]
-                await report.watch(f"{lost.name} lost power {moment} of {viewers[index].player}", viewers)
-                assert request.outcome != "complete" or request.node != lost.name, "the fault has missed it"
-            for viewer in viewers:
-                requests += viewer.requests
-                await viewer.page.context.close()
+        viewers = await watching.start_viewers(open_viewer, zone_url("pune"), PLAYERS)
+        for index, in_the_middle in aims:
+            if lost:
+                await centre.restore_power(lost)
+                await wait_until_whole()
+                await asyncio.sleep(1)  # a floating address that moves back resets connections, too
+                await watching.wait_for_buffers(viewers)
+            lost, request = await watching.cut_power_during_segment(
+                centre, viewers[index], find_machine, in_the_middle=in_the_middle
+            )
+            moment = watching.MOMENTS[in_the_middle]
+            await report.watch(f"{lost.name} lost power {moment} of {viewers[index].player}", viewers)
+            assert request.outcome != "complete" or request.node != lost.name, "the fault has missed it"
+    requests = [request for viewer in viewers for request in viewer.requests]
     report.assert_no_stall()
     assert not any(request.redirects for request in requests)
     return requests
@@ -63,7 +58,9 @@ async def servers(centre):
 
 
 @needs("haproxy")
-async def test_behind_haproxy(tmp_path):
+@pytest.mark.nightly(but="two faults")
+@pytest.mark.parametrize("aims", [SHORT_AIMS, ALL_AIMS], ids=["two faults", "all"])
+async def test_no_stall_behind_haproxy(tmp_path, aims):
     async with run_data_centre(tmp_path, (*NODES, BALANCER)) as centre:
         centre.start_nodes(NODES, routing_trusted_proxies=BALANCER.address)
         await centre.start_haproxy(BALANCER)
@@ -80,12 +77,18 @@ async def test_behind_haproxy(tmp_path):
             return len(busy) == 1 and busy[0]
 
         await lose_machines(
-            centre, BALANCER.address, lambda: until(only_busy_node), wait_until_whole, watching.Report()
+            centre,
+            BALANCER.address,
+            lambda: until(only_busy_node),
+            wait_until_whole,
+            watching.Report(),
+            aims=aims,
         )
 
 
+@pytest.mark.nightly
 @needs("keepalived", "nginx")
-async def test_with_keepalived(tmp_path):
+async def test_with_keepalived_no_player_stalls_that_sends_a_request(tmp_path):
     async with run_data_centre(tmp_path, NODES, FLOATING) as centre:
         centre.start_nodes(NODES, cache_backend="nginx")
         await centre.start_keepalived(NODES)
@@ -103,5 +106,7 @@ async def test_with_keepalived(tmp_path):
             return NODES[0]
 
         report = watching.Report(needs_traffic=True)
-        requests = await lose_machines(centre, FLOATING[0].address, owner, wait_until_whole, report)
+        requests = await lose_machines(
+            centre, FLOATING[0].address, owner, wait_until_whole, report, aims=ALL_AIMS
+        )
         assert {request.protocol for request in requests if request.status} == {"h2"}

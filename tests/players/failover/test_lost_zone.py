@@ -1,9 +1,8 @@
 """With content steering and the options of docs/players.md, players notice no zone that loses power.
 
-FAILOVER_RUNS=1 aims at each player in both moments, and then shows what players do with their defaults.
+Each fault is aimed at a request of one player, and hits the others wherever they are. `-s` shows the figures.
 """
 
-import math
 import re
 
 import pytest
@@ -15,53 +14,55 @@ from players.failover.machines import VIEWERS, host, run_data_centre, zone_url
 from players.failover.viewers import run_browser
 from wait import until
 
-pytestmark = [needs("curl", "npm", CHROMIUM, *PROGRAMS), pytest.mark.timeout(300 + 400 * watching.RUNS)]
+pytestmark = needs("curl", "npm", CHROMIUM, *PROGRAMS)
 
 # Each zone has one machine, whose address is that of the zone.
 PUNE, MUMBAI = ZONES = (host("pune-1", "pune", 1), host("mumbai-1", "mumbai", 2))
 NAMES = {f"{one.zone}.cdn.test": one.address for one in ZONES}
-ALL_AIMS = [
-    (index, in_the_middle)
-    for index in range(len(watching.STEERED_PLAYERS))
-    for in_the_middle in (True, False)
-]
+# The index of the player, and whether it is in the middle of a segment.
+AIMS = {
+    f"{player}, {protocol}, {moment}": (index, in_the_middle)
+    for index, (player, protocol) in enumerate(watching.STEERED_PLAYERS)
+    for in_the_middle, moment in watching.MOMENTS.items()
+}
 
 
-async def lose_pune(centre, open_viewer, report, aim, *, with_options):
-    """Let new viewers watch in Pune, and cut its power; returns the zones that they use in the end."""
+async def lose_pune(folder, report, aim, *, with_options):
+    """Let viewers watch in Pune, and cut its power; returns them and their states."""
 
     async def pune():
         return PUNE
 
-    await centre.wait_for_nodes()
-    viewers = await watching.start_steered_viewers(
-        open_viewer, zone_url("pune"), PUNE, with_options=with_options
-    )
-    index, in_the_middle = aim
-    await watching.cut_power_during_segment(centre, viewers[index], pune, in_the_middle=in_the_middle)
-    options = "published options" if with_options else "defaults"
-    await report.watch(
-        f"With {options}, pune lost power {watching.MOMENTS[in_the_middle]} of {viewers[index]}", viewers
-    )
-    for viewer in viewers:
-        await viewer.page.context.close()
-    await centre.restore_power(PUNE)
-    return {viewer.latest_node for viewer in viewers}
-
-
-async def test_players_go_on_in_another_zone(tmp_path):
-    async with run_data_centre(tmp_path, ZONES) as centre, run_browser(centre, NAMES) as open_viewer:
+    async with run_data_centre(folder, ZONES) as centre:
         centre.start_nodes(ZONES, steering_enabled="true")
-        # A busy machine answers later than the timeouts allow. With their defaults, two players do not recover at all.
-        report, used = watching.Report(stall_max_s=0 if watching.RUNS else math.inf), set()
-        for aim in ALL_AIMS * watching.RUNS or [(1, True)]:
-            used |= await lose_pune(centre, open_viewer, report, aim, with_options=True)
-        for _ in range(watching.RUNS):
-            await lose_pune(centre, open_viewer, watching.Report(), (0, False), with_options=False)
+        await centre.wait_for_nodes()
+        async with run_browser(centre, NAMES) as open_viewer:
+            viewers = await watching.start_steered_viewers(
+                open_viewer, zone_url("pune"), PUNE, with_options=with_options
+            )
+            index, in_the_middle = aim
+            await watching.cut_power_during_segment(centre, viewers[index], pune, in_the_middle=in_the_middle)
+            fault = f"Pune lost power {watching.MOMENTS[in_the_middle]} of {viewers[index]}"
+            return viewers, await report.watch(fault, viewers)
+
+
+@pytest.mark.nightly(but="hls without audio, in the middle")
+@pytest.mark.parametrize("aim", AIMS.values(), ids=AIMS)
+async def test_players_go_on_in_another_zone_without_a_stall(tmp_path, aim):
+    report = watching.Report()
+    viewers, _ = await lose_pune(tmp_path, report, aim, with_options=True)
     report.assert_no_stall()
-    assert used == {MUMBAI.name}
+    assert {viewer.latest_node for viewer in viewers} == {MUMBAI.name}
 
 
+@pytest.mark.nightly
+async def test_players_stall_without_the_options(tmp_path):
+    """So the manual must still ask for them."""
+    _, states = await lose_pune(tmp_path, watching.Report(), (0, False), with_options=False)
+    assert all(state["stalled_s"] > 0 for state in states)
+
+
+@pytest.mark.nightly
 async def test_shaka_player_keeps_its_second_zone_after_a_change_of_bitrate(tmp_path):
     """Without its request filter, it asks Mumbai for the init segment, and avoids it for a minute after a timeout."""
     async with run_data_centre(tmp_path, ZONES) as centre, run_browser(centre, NAMES) as open_viewer:
@@ -85,7 +86,7 @@ async def test_shaka_player_keeps_its_second_zone_after_a_change_of_bitrate(tmp_
         centre.network.end(fault)
 
         await centre.cut_power(PUNE)
-        report = watching.Report(stall_max_s=math.inf)
+        report = watching.Report()
         await report.watch("After a change of bitrate, pune lost power", [viewer])
     report.assert_no_stall()
     assert viewer.latest_node == MUMBAI.name

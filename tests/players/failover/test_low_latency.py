@@ -13,7 +13,7 @@ from players.failover.viewers import run_browser
 from players.mediamtx import ENCODER, PLAYLIST, SETTINGS
 from wait import until
 
-pytestmark = [pytest.mark.speed, needs("curl", "npm", "haproxy", "mediamtx", "ffmpeg", CHROMIUM, *PROGRAMS)]
+pytestmark = [pytest.mark.nightly, needs("curl", "npm", "haproxy", "mediamtx", "ffmpeg", CHROMIUM, *PROGRAMS)]
 
 NODES = tuple(host(f"pune-{number}", "pune", number) for number in (1, 2, 3))
 BALANCER = host("balancer", "pune", 50)

@@ -1,4 +1,4 @@
-"""Real players in a Chromium on the viewers' host. Records their requests and stalls."""
+"""Real players in a Chromium on the viewers' host. Records their requests and stalls, beside a control."""
 
 import re
 import shlex
@@ -6,17 +6,15 @@ import shutil
 import time
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from pathlib import Path
 
 from playwright.async_api import async_playwright
 
 from needs import CHROMIUM
 from players.browser import library_of
+from players.control import PLAYER, control_at
 from players.failover.machines import VIEWERS
 from players.packages import ROOT
 from wait import PATIENCE_S
-
-PAGE = Path(__file__).with_name("viewer.js")
 
 
 def published_options(player, file="players.md"):
@@ -121,8 +119,8 @@ async def run_browser(centre, names):
 
 
 @asynccontextmanager
-async def open_browser(program, rules, page_url, scheme):
-    """As `run_browser`, with Chromium's rules for host names, and the URL of a page that has a video element."""
+async def open_browser(program, rules, origin_url, scheme):
+    """As `run_browser`, with Chromium's rules for host names. `origin_url` is that of a `LiveOrigin`."""
     flags = ["--disable-gpu", "--autoplay-policy=no-user-gesture-required", "--ignore-certificate-errors"]
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(
@@ -132,14 +130,15 @@ async def open_browser(program, rules, page_url, scheme):
         async def open_viewer(player, stream):
             page = await browser.new_page(viewport={"width": 160, "height": 90})
             page.set_default_timeout(1000 * PATIENCE_S)
-            await page.goto(page_url)
-            for script in (await library_of(player), PAGE):
+            await page.goto(origin_url)
+            for script in (await library_of(player), PLAYER):
                 await page.add_script_tag(path=script)
             viewer = Viewer(player, stream, page, scheme)
             await viewer.record_requests()
             return viewer
 
         try:
-            yield open_viewer
+            async with control_at(browser, origin_url):
+                yield open_viewer
         finally:
             await browser.close()

@@ -1,7 +1,6 @@
 """Starts players, cuts the power while one of them loads a segment, and reports how they get through it."""
 
 import asyncio
-import os
 import time
 from contextlib import suppress
 from urllib.parse import urlsplit
@@ -10,7 +9,6 @@ from players.failover.machines import ROUND_TRIP_S
 from players.failover.origin import PART_OF_A_SEGMENT_BYTES, SEGMENT_S, Hold
 from wait import until
 
-RUNS = int(os.environ.get("FAILOVER_RUNS", "0"))  # for each player and moment; 0 is the short run of CI
 PLAYLISTS = {"hls": "main.m3u8", "hls without audio": "video.m3u8", "dash": "main.mpd"}
 MOMENTS = {False: "during a request", True: "in the middle of a segment"}
 STEERED_PLAYERS = (
@@ -21,31 +19,29 @@ STEERED_PLAYERS = (
     ("dash.js", "dash"),
 )
 _GIVE_UP_S = 30
-# A busy machine of CI can use up a player's margin. A request that waits for the player's timeout stalls it for 4 s.
-_STALL_MAX_S = 0 if RUNS else 1.5
 
 
 async def start_viewers(open_viewer, server, players, *, with_options=False):
     """A playing viewer for each pair of player and format, at the path that the documentation recommends."""
-    viewers = []
-    for number, (player, protocol) in enumerate(players):
-        viewer = await open_viewer(player, f"{protocol.replace(' ', '-')}-{number}")
+    viewers = [  # all pages first: loading a player's script would delay the requests of those who start
+        await open_viewer(player, f"{protocol.replace(' ', '-')}-{number}")
+        for number, (player, protocol) in enumerate(players)
+    ]
+    for viewer, (_, protocol) in zip(viewers, players, strict=True):
         url = f"{server}/v1/route/{viewer.stream}/{PLAYLISTS[protocol]}"
         await viewer.play(url, with_options=with_options)
-        viewers.append(viewer)
+    await wait_until_steady(viewers)
     return viewers
 
 
 async def start_steered_viewers(open_viewer, server, machine, *, with_options):
-    """Viewers who watch at one machine. If it is busy, the short timeouts can make some leave; then all begin anew."""
-    for _ in range(3):
-        viewers = await start_viewers(open_viewer, server, STEERED_PLAYERS, with_options=with_options)
-        await wait_until_steady(viewers)
-        if all(viewer.latest_node == machine.name for viewer in viewers):
-            return viewers
-        for viewer in viewers:
-            await viewer.page.context.close()
-    raise AssertionError(f"players leave {machine.name} without a fault")
+    """All players that follow content steering, watching at one machine."""
+    viewers = await start_viewers(open_viewer, server, STEERED_PLAYERS, with_options=with_options)
+    for viewer in viewers:
+        assert viewer.latest_node == machine.name, (
+            f"{viewer} left without a fault\n{_latest_requests(viewer)}"
+        )
+    return viewers
 
 
 async def wait_until_steady(viewers):
@@ -105,18 +101,18 @@ class Report:
     With `needs_traffic`, a player may stall if it sends no request after the fault: nothing can reset its connection.
     """
 
-    def __init__(self, *, stall_max_s=_STALL_MAX_S, needs_traffic=False):
-        self._stall_max_s, self._needs_traffic = stall_max_s, needs_traffic
+    def __init__(self, *, needs_traffic=False):
+        self._needs_traffic = needs_traffic
         self._failures = []
 
     async def watch(self, fault, viewers):
-        """Watch until each viewer plays media that is newer than the fault, or for 30 s."""
+        """Watch until each viewer plays media that is newer than the fault, or for 30 s; returns their states."""
         cut_at = time.monotonic()
         states = await asyncio.gather(*map(_watch_recovery, viewers))
         print(f"\n{fault}")  # noqa: T201
         for viewer, state in zip(viewers, states, strict=True):
             print(line := _describe(viewer, state), flush=True)  # noqa: T201
-            has_stalled = state["stalled_s"] > self._stall_max_s
+            has_stalled = state["stalled_s"] > 0
             if has_stalled and self._needs_traffic and _was_only_waiting(viewer, cut_at):
                 print("    it waited for answers of the lost node, and sent nothing")  # noqa: T201
             elif has_stalled or state["fatal"] or not state["recovered"]:
@@ -124,6 +120,7 @@ class Report:
                 recent = [one for one in viewer.requests if one.began_at > cut_at - 4][:40]
                 print("\n".join(one.describe(cut_at) for one in recent), flush=True)  # noqa: T201
             await viewer.page.evaluate("resetTotals()")
+        return states
 
     def assert_no_stall(self):
         assert not self._failures, "\n".join(self._failures)
