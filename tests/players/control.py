@@ -15,20 +15,33 @@ from speed import TOO_SLOW
 
 PLAYER = Path(__file__).parent / "failover/viewer.js"
 _CONTROL = f"{TOO_SLOW}: the control, which plays straight from an origin,"
+_SLOWEST_REQUEST_S = (
+    "Math.max(0, ...performance.getEntriesByType('resource').map((one) => one.duration)) / 1000"
+)
+_REQUEST_MAX_S = 0.5  # on their longer paths, the others may then reach the timeouts of docs/players.md
 
 
 @asynccontextmanager
 async def control_at(browser, origin_url):
-    """Yields a page in which hls.js plays from a `LiveOrigin`. Fails at the end if its buffer has run empty."""
+    """Yields a page in which hls.js plays from a `LiveOrigin`.
+
+    Fails at the end if its buffer has run empty. After another failure, it also says if its requests were slow.
+    """
     page = await browser.new_page(viewport={"width": 160, "height": 90})
     await page.goto(origin_url)
     for script in (await library_of("hls.js"), PLAYER):
         await page.add_script_tag(path=script)
     await page.evaluate("url => play('hls.js', url, '')", f"{origin_url}/control/main.m3u8")
     await wait_for(page, "state().first_picture_s && state().buffer_s > 2")
-    await page.evaluate("resetTotals()")
+    await page.evaluate(
+        "resetTotals(); performance.clearResourceTimings(); performance.setResourceTimingBufferSize(1e4)"
+    )
     try:
         yield page
+    except Exception:
+        if (slowest_s := await page.evaluate(_SLOWEST_REQUEST_S)) > _REQUEST_MAX_S:
+            pytest.fail(f"{_CONTROL} waited {slowest_s:.1f} s for a response")
+        raise
     finally:
         state = await page.evaluate("state()")
         await page.context.close()

@@ -188,14 +188,10 @@ def test_command_writes_a_report_and_fails_if_an_expectation_is_missed(tmp_path)
 
 
 def test_benchmark_rows_of_a_match(monkeypatch):
-    match = rows.MeasuredMatch(create_report(played("toss-to-toss"), DAY), 301.0, 200.0)
+    match = rows.MeasuredMatch(create_report(played("toss-to-toss"), DAY), 301.0)
     monkeypatch.setattr(rows, "measure_match", lambda: match)
     assert [row.holds for row in rows.hits()] == [True]
-    assert {row.id: row.holds for row in rows.final()} == {
-        "scale.final": False,
-        "scale.final.processor": None,
-        "scale.final.missed": True,
-    }
+    assert {row.id: row.holds for row in rows.final()} == {"scale.final": None, "scale.final.missed": True}
 
 
 def egress_by_s(name):
