@@ -14,7 +14,6 @@ E2E_NGINX_IMAGE       nginx image, REGISTRY/NAME:TAG, if the cluster cannot pull
 E2E_PROMETHEUS_IMAGE  Prometheus image, if the cluster cannot pull that of the chart
 E2E_GRAFANA_IMAGE     Grafana image or a mock, likewise
 E2E_API_PAUSE_S       how long the API server is paused, seconds (120)
-FAILOVER_RUNS         how often each fault behind Traefik is repeated (1)
 E2E_KEEP=1            keep everything on the cluster after the tests
 """
 

@@ -5,7 +5,8 @@ import shutil
 import signal
 import socket
 import sys
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
 
 from edge.demo.reserved_ports import reserve_ports
 from helm.render import ROOT
@@ -14,6 +15,7 @@ from players.mediamtx import ENCODER, SETTINGS
 from programs import ENVIRONMENT, Process
 
 START_S = 90
+NICE = -15  # weighs as much as 28 other programs
 LOW_LATENCY_PATH = "/low/index.m3u8"
 
 
@@ -27,14 +29,21 @@ def local_address():
 
 @contextmanager
 def running(name, folder, *command, hosts=None):
-    """A `Process` for the time of the block. `hosts` has the address of each name that it can resolve."""
+    """A `Process` for the time of the block. `hosts` has the address of each name that it can resolve.
+
+    It stands for another machine, so it gets the processor before the cluster does. Otherwise viewers stall whenever
+    Helm runs or a pod starts, because their own process does not read the responses.
+    """
     if hosts:
         file = folder / f"{name}.hosts"
         file.write_text("".join(f"{address} {host}\n" for host, address in hosts.items()))
         script = 'mount --bind "$0" /etc/hosts && exec "$@"'
         command = ("unshare", "--mount", "sh", "-c", script, file, *command)
-    process = Process(name, folder, *command, cwd=folder, env=ENVIRONMENT)
+    command = ("nice", f"-n{NICE}", *command)
+    process = Process(name, folder, *command, cwd=folder, env=ENVIRONMENT, start_new_session=True)
     try:
+        with suppress(FileNotFoundError):  # Linux may divide the processor among sessions first
+            Path(f"/proc/{process.popen.pid}/autogroup").write_text(str(NICE))
         yield process
     finally:
         process.kill()
@@ -79,7 +88,10 @@ class Audience(ExitStack):
         return self.enter_context(running(name, self._folder, *command, hosts=self._hosts))
 
     def load_test(self, url, numbers, *options):
-        """One viewer for each number, with its own address. The result stops them, and gives the report."""
+        """One viewer for each number, with its own address. The result stops them, and gives the report.
+
+        `options` may have more URLs, over which the viewers are spread.
+        """
         name = f"viewers-{numbers[0]}"
         (self._folder / f"{name}.txt").write_text("".join(f"198.51.100.{number}\n" for number in numbers))
         command = [sys.executable, "-m", "edge", "loadtest", url, f"--viewers={len(numbers)}"]

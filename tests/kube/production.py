@@ -3,6 +3,8 @@
 import time
 from contextlib import ExitStack, contextmanager
 
+import psutil
+
 from certificates import Authority
 from helm.render import merged
 from kube.commands import CommandError, kubectl, until
@@ -10,10 +12,13 @@ from kube.outside import LOW_LATENCY_PATH, Audience, live_origin, low_latency_or
 from kube.readme import SECTIONS, Reader
 from kube.releases import READY_S, Release
 from kube.traefik import NAMES, Traefik
+from loadtest.load.drive.verdicts import LATENESS_MAX_MS
 
 PODS, VIEWERS, LOW_LATENCY_VIEWERS = 3, 60, 8
+CONTROL_NUMBERS = range(200, 208)
 ROUTE = "https://live.example.com/v1/route"
-STREAM = f"{ROUTE}/live/main.m3u8"
+PATH = "/live/main.m3u8"
+STREAM = ROUTE + PATH
 UPGRADE = "helm upgrade edge helm/edge --reset-then-reuse-values --wait --timeout 10m"
 FEW_RESOURCES = {
     "resources": {"requests": {"cpu": "100m", "memory": "128Mi"}},
@@ -46,6 +51,21 @@ def prepared(namespaces, traefik_image, folder, values=None, *, low_latency=True
         yield Production(namespace, traefik, folder, merged(SCALED_DOWN | here, values or {}))
 
 
+def stalls_in(report):
+    """The stalls of a load test, and what helps to find their cause."""
+    series, stalls = report["series"], report["stalls"]
+    at_s = [round(one) for one, count in zip(series["t_s"], series["stalled"], strict=True) if count]
+    when = f" of {stalls['seconds']:.1f} s in all, seen in the seconds {at_s}" if stalls["count"] else ""
+    return f"{stalls['count']} stalls{when}, timers {report['lateness_ms']['p99']:.0f} ms late (p99)"
+
+
+def assert_no_stall(report):
+    """A process with many viewers may be short of processor time while the control is not. Its timers show that."""
+    is_starved = report["lateness_ms"]["p99"] > LATENESS_MAX_MS
+    cause = "the machine was too slow for the viewers' own process" if is_starved else "viewers stalled"
+    assert report["stalls"]["count"] == 0, f"{cause}: {stalls_in(report)}"
+
+
 class Production:
     """`values` are what the tests add to production.yaml."""
 
@@ -64,6 +84,23 @@ class Production:
         """Viewers who come through the `ingress` or the `gateway`, or who find names in `hosts`."""
         hosts = hosts or dict.fromkeys(NAMES, self.traefik.addresses[route])
         return Audience(self.folder / f"{route}-{time.time_ns()}", hosts, self.authority.ca_file)
+
+    def control(self, audience, note):
+        """Start viewers who play straight from the origins. The result stops them, and fails if they have stalled."""
+        urls = [self.values["origin"]["url"] + PATH]
+        urls += [one["origins"][0] + LOW_LATENCY_PATH for one in self.values.get("services", ())]
+        stop = audience.load_test(urls[0], CONTROL_NUMBERS, *urls[1:])
+        psutil.cpu_percent()  # the next call gives the mean since this one
+
+        def check():
+            report = stop()
+            note(f"control: {stalls_in(report)}; the machine was {psutil.cpu_percent():.0f}% busy")
+            assert len(report["nodes"]) == len(urls), "the control does not watch every origin"
+            assert (report["stalls"]["count"], report["errors"]) == (0, {}), (
+                f"the machine was too slow: viewers who do not use the cluster had {stalls_in(report)}"
+            )
+
+        return check
 
     def wait_for_pods(self, count):
         until(lambda: len(self.release.all_ready()) == count, READY_S, f"{count} pods are ready")
@@ -91,9 +128,10 @@ class Production:
 
     @contextmanager
     def watched(self, note, url=STREAM, *options, may_redirect=False):
-        """Viewers, some with low latency, and ffmpeg play during the block, without a failed request."""
+        """Viewers, some with low latency, and ffmpeg play during the block, without a stall or a failed request."""
         before, count = self.traefik.statuses(), VIEWERS + LOW_LATENCY_VIEWERS
         with self.audience() as audience:
+            check_control = self.control(audience, note)
             reports = [
                 audience.load_test(STREAM, range(VIEWERS), *options),
                 audience.load_test(ROUTE + LOW_LATENCY_PATH, range(VIEWERS, count)),
@@ -105,8 +143,11 @@ class Production:
             self.wait_for_viewers(count + 1)
             took_s, ffmpeg_s = time.time() - began, played_s() - began_at_s
             statuses, (plain, low) = self.traefik.statuses() - before, [report() for report in reports]
-        stalls = f"stalls {plain['stalls']['count']}, with low latency {low['stalls']['count']}"
-        note(f"in {took_s:.0f} s: Traefik {dict(statuses)}, {stalls}, ffmpeg played {ffmpeg_s:.0f} s")
+            note(f"in {took_s:.0f} s: Traefik {dict(statuses)}, ffmpeg played {ffmpeg_s:.0f} s")
+            note(f"viewers: {stalls_in(plain)}; with low latency: {stalls_in(low)}")
+            check_control()
+        assert_no_stall(plain)
+        assert_no_stall(low)
         assert [(one["errors"], one["failed_starts"]["count"]) for one in (plain, low)] == [({}, 0)] * 2
         # 499: a player has changed its mind.
         assert statuses.keys() <= {200, 206, 499, *[302] * may_redirect}

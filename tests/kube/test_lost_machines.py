@@ -1,6 +1,5 @@
 """Faults behind Traefik stall nobody. Signed viewers and hls.js watch through an Ingress or a Gateway."""
 
-import os
 import time
 from contextlib import contextmanager, nullcontext
 
@@ -8,19 +7,15 @@ import pytest
 
 from helm.render import documented_values, merged
 from kube.commands import get, kubectl, until
-from kube.production import STREAM, prepared
+from kube.production import STREAM, assert_no_stall, prepared, stalls_in
 from kube.traefik import ROUTES
 
-RUNS = range(int(os.environ.get("FAILOVER_RUNS") or 1))
 PODS, VIEWERS = 4, 24
 SILENT_S, CUT_S, KILLED_S = 60, 70, 7
 ARRIVE_S, AFTER_S = 15, 5
-RETURN_S = (
-    12  # until Traefik uses only its own proxy again; a paused API server leaves that not ready for a moment
-)
 CASES = [(route, api) for route in ROUTES for api in ("running", "paused")]
 
-pytestmark = [pytest.mark.timeout(600 + 120 * len(RUNS)), pytest.mark.usefixtures("faults")]
+pytestmark = [pytest.mark.timeout(720), pytest.mark.usefixtures("faults")]
 
 
 @pytest.fixture(scope="module")
@@ -37,24 +32,33 @@ def production(namespaces, traefik_image, tmp_path_factory):
 
 @contextmanager
 def undisturbed(production, route, note):
-    """Nobody stalls or gives up during the block. Yields the pods that have viewers, that of hls.js first."""
+    """Nobody stalls or gives up during the block, or while all pods return.
+
+    Yields the pods that have viewers, that of hls.js first.
+    """
     production.wait_for_pods(PODS)
     before = production.traefik.statuses(route)
     with production.audience(route) as audience:
         # The browser first: while it starts, it takes most of a small machine.
         player = audience.hls_js(production.signed_url)
         until(player, 60, "hls.js plays")
+        check_control = production.control(audience, note)
         stop = audience.load_test(STREAM, range(VIEWERS), f"--key-file={production.folder / 'signer.json'}")
         time.sleep(ARRIVE_S)  # pods may still count the viewers of the test before
         production.wait_for_viewers(VIEWERS + 1)
         watched = [pod for pod, viewers in production.counted().items() if viewers]
         began, first = time.time(), player()
         yield sorted(watched, key=lambda pod: pod.name != first["node"])
+        time.sleep(AFTER_S)
+        ready = ["wait", "pods", "--all", "--for=condition=Ready", "--timeout=170s"]
+        kubectl(*ready, "-n", production.release.namespace, timeout_s=180)
         took_s, last, report = time.time() - began, player(), stop()
+        check_control()
     statuses = production.traefik.statuses(route) - before
-    note(f"stalls {report['stalls']['count']}, errors {report['errors']}, Traefik {dict(statuses)}")
+    note(f"{stalls_in(report)}, errors {report['errors']}, Traefik {dict(statuses)}")
     note(f"hls.js stalled {last['stalled_s']:.1f} s, least buffer {last['least_buffer_s']:.1f} s")
-    assert (report["stalls"]["count"], report["counts"].get("gave_up", 0), statuses[302]) == (0, 0, 0)
+    assert_no_stall(report)
+    assert (report["counts"].get("gave_up", 0), statuses[302]) == (0, 0)
     assert report["counts"]["segments"] > VIEWERS * took_s / 2
     assert (last["stalled_s"], last["fatal"]) == (0, [])
     assert last["position_s"] - first["position_s"] > 0.9 * took_s - 2
@@ -65,19 +69,8 @@ def api_server(faults, state):
 
 
 def elsewhere(production, pods):
-    """One pod of each machine, except that of Traefik."""
-    return [*{pod.node: pod for pod in pods if pod.node != production.traefik.machine}.values()]
-
-
-def in_turns(production, pods):
-    """A pod for each run. Viewers go on watching in between, while all pods return."""
-    for run in RUNS:
-        if run:
-            time.sleep(RETURN_S)
-        yield pods[run % len(pods)]
-        time.sleep(AFTER_S)
-        ready = ["wait", "pods", "--all", "--for=condition=Ready", "--timeout=170s"]
-        kubectl(*ready, "-n", production.release.namespace, timeout_s=180)
+    """The first pod that is not on the machine of Traefik."""
+    return next(pod for pod in pods if pod.node != production.traefik.machine)
 
 
 def kill_soon(release, pod, container, pids):
@@ -88,35 +81,32 @@ def kill_soon(release, pod, container, pids):
 
 @pytest.mark.parametrize(("route", "api"), [pytest.param(*CASES[0], marks=pytest.mark.smoke), *CASES[1:]])
 def test_a_machine_is_silent(production, faults, note, route, api):
-    with undisturbed(production, route, note) as pods:
-        for pod in in_turns(production, elsewhere(production, pods)):
-            with api_server(faults, api), faults.silent(pod.node):
-                time.sleep(SILENT_S)
+    with (
+        undisturbed(production, route, note) as pods,
+        api_server(faults, api),
+        faults.silent(elsewhere(production, pods).node),
+    ):
+        time.sleep(SILENT_S)
 
 
 @pytest.mark.parametrize(("route", "api"), CASES)
 def test_a_zone_is_cut_off(production, faults, note, route, api):
     """Another zone, or that of Traefik, which then serves its viewers alone."""
     with undisturbed(production, route, note) as pods:
-        own, others = (
-            next(pod for pod in pods if pod.node == production.traefik.machine),
-            elsewhere(production, pods),
-        )
-        for pod in in_turns(production, [own, *others] if api == "paused" else [*others, own]):
-            zone = production.release.zone(pod)
-            with api_server(faults, api), faults.cut(zone):
-                time.sleep(CUT_S)
+        own = next(pod for pod in pods if pod.node == production.traefik.machine)
+        zone = production.release.zone(own if api == "paused" else elsewhere(production, pods))
+        with api_server(faults, api), faults.cut(zone):
+            time.sleep(CUT_S)
 
 
 @pytest.mark.parametrize(("route", "api"), CASES)
 def test_nginx_is_killed(production, faults, note, route, api):
     release = production.release
-    with undisturbed(production, route, note) as pods:
-        for pod in in_turns(production, pods):
-            kill_soon(release, pod.name, "nginx", "$(cat /var/cache/edge/nginx/nginx.pid)")
-            with api_server(faults, api):
-                time.sleep(KILLED_S)
-    assert all(release.pod(pod.name).restarts > pod.restarts for pod in pods[: len(RUNS)])
+    with undisturbed(production, route, note) as (pod, *_):
+        kill_soon(release, pod.name, "nginx", "$(cat /var/cache/edge/nginx/nginx.pid)")
+        with api_server(faults, api):
+            time.sleep(KILLED_S)
+    assert release.pod(pod.name).restarts > pod.restarts
 
 
 def test_the_proxy_of_the_controller_is_killed(production, note):
@@ -125,5 +115,5 @@ def test_the_proxy_of_the_controller_is_killed(production, note):
     name = proxy["metadata"]["name"]
     with undisturbed(production, "ingress", note):
         kill_soon(release, name, "haproxy-0", "$(cat /proc/1/task/1/children)")
-        time.sleep(KILLED_S + AFTER_S)
+        time.sleep(KILLED_S)
     assert release.restarts(name) == {"haproxy-0": 1, "haproxy-1": 0}
