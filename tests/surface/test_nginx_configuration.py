@@ -12,7 +12,7 @@ from public.signing.signer import Signer
 from surface.processes import SINCE_0_3, SINCE_0_4, process, run
 from wait import until
 
-pytestmark = [pytest.mark.integration, needs("nginx")]
+pytestmark = [pytest.mark.integration, pytest.mark.nightly, needs("nginx")]
 PAGE = "https://www.example.com"
 SERVICES = f"""{LIVE}cors_sites = ["{PAGE}"]
 [[services]]
@@ -65,7 +65,8 @@ async def test_nginx_serves_stores_and_refuses_until_its_reload_and_after_it(
         await until(lambda: is_hit(site, FILM, Host="tv.example.com", Range="bytes=0-9"))
         assert origin.counts[SEGMENT] == 1
         assert (await get(site, path, Origin=PAGE)).headers["Access-Control-Allow-Origin"] == PAGE
-        assert (await get(site, SEGMENT)).body == b"signed URL: missing\n"
+        detail = "" if is_outdated else ": the token is missing"  # nginx of 0.3.0 has a text of its own
+        assert (await get(site, SEGMENT)).body.decode() == f"signed URL: missing{detail}\n"
         assert (await get(site, path, USA)).status == 403
         await until(lambda: node.traffic.requests_total >= 4)
         assert backend(node).totals.totals["nginx_log_junk"] == 0

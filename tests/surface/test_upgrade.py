@@ -55,6 +55,7 @@ def test_stored_keys_identity_and_tokens_are_used(today):
     assert ask(today.admin, "/v1/members", token="").status == 401
 
 
+@pytest.mark.nightly
 def test_a_released_node_and_todays_form_one_cluster(today, release, released, files):
     flags = ("--gossip-keys-file", str(files / "cluster.key"), "--admin-tokens-file", str(files / "tokens"))
     with node("released", *flags, seeds=today.gossip, code=released) as old:
@@ -101,6 +102,7 @@ def test_purges_go_both_ways_during_a_rolling_update(release, released, origin_u
             until(lambda: ask(updated.admin, "/v1/revocations").json["count"] == 1, "the revocation is lost")
 
 
+@pytest.mark.nightly
 def test_released_node_can_be_the_shield(release, released, origin_url):
     """Before 0.3.0 it knows no shield, but asks only the origin for a node of another zone."""
     flags, shield = ("--cache-origin", origin_url, "--node-zone"), ("--cache-shield-zone", "west")
@@ -112,6 +114,7 @@ def test_released_node_can_be_the_shield(release, released, origin_url):
 
 
 @pytest.mark.parametrize("release", SINCE_0_3, indirect=True)
+@pytest.mark.nightly
 def test_todays_node_can_be_the_shield_of_a_released_one(released, origin_url):
     flags = ("--cache-origin", origin_url, "--cache-shield-zone", "west", "--node-zone")
     with (

@@ -21,7 +21,7 @@ from surface.orders import order
 from surface.processes import ROOT, SINCE_0_3, SINCE_0_4, get, node, until, until_joined
 from surface.sessions import SETTINGS, flags_of, signed
 
-pytestmark = [pytest.mark.integration, needs("haproxy", "nginx")]
+pytestmark = [pytest.mark.integration, pytest.mark.nightly, needs("haproxy", "nginx")]
 
 ADDRESSES = {"a": "192.0.2.1", "b": "192.0.2.2"}  # only named in answers
 HAPROXY = """defaults
@@ -84,7 +84,7 @@ class Session:
 
 
 @pytest.mark.parametrize("release", SINCE_0_3, indirect=True)
-@pytest.mark.parametrize("backend", [pytest.param("embedded", marks=pytest.mark.nightly), "nginx"])
+@pytest.mark.parametrize("backend", ["embedded", "nginx"])
 def test_sessions_survive_the_rolling_update_to_a_zone_address(
     backend, release, released, origin_url, tmp_path_factory
 ):
