@@ -1,21 +1,24 @@
-"""Plays a URL with hls.js in Chromium until SIGTERM, and prints the state of failover/viewer.js twice a second."""
+"""Plays a URL with hls.js in Chromium until SIGTERM, and prints the state of failover/viewer.js twice a second.
+
+It fails at the end if the control in the same browser has stalled.
+"""
 
 import asyncio
 import json
 import shutil
 import signal
 import sys
-from pathlib import Path
 
 from needs import CHROMIUM
+from players.encoders.aligned import run_origin
 from players.failover.viewers import open_browser
 
 
-async def main(url, page):
+async def main(url):
     stopped = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
-    page.write_text("<!doctype html><video muted autoplay></video>")
-    async with open_browser(shutil.which(CHROMIUM), "", page.as_uri(), "https") as open_viewer:
+    program = shutil.which(CHROMIUM)
+    async with run_origin() as origin, open_browser(program, "", origin.url, "https") as open_viewer:
         viewer = await open_viewer("hls.js", "live")
         await viewer.play(url)
         await viewer.page.wait_for_function("totals.first_picture_s !== null && state().buffer_s > 3")
@@ -27,4 +30,4 @@ async def main(url, page):
 
 
 if __name__ == "__main__":
-    asyncio.run(main(sys.argv[1], Path("player.html").absolute()))
+    asyncio.run(main(sys.argv[1]))

@@ -122,7 +122,10 @@ class Audience(ExitStack):
     def hls_js(self, url):
         """The result gives its latest state (hls_js.py), or None before it plays."""
         process = self._start("hls.js", sys.executable, "-m", "kube.hls_js", url)
-        self.callback(process.stop)
+
+        @self.callback
+        def stop():
+            assert process.stop() == 0, process.output[-2000:]
 
         def state():
             assert process.running, process.output[-2000:]
