@@ -97,5 +97,7 @@ def _check_gate_cases(items):
     named = [(item, text) for item in items for text in _gate_cases(item)]
     missing = {(item.function, text) for item, text in named}
     missing -= {(item.function, text) for item, text in named if _is_case(item, text)}
-    for function, text in missing:
-        raise pytest.UsageError(f"{function.__name__} has no case with {text!r} in its id")
+    if missing:
+        raise pytest.UsageError(
+            *(f"{test.__name__} has no case with {text!r} in its id" for test, text in missing)
+        )

@@ -73,7 +73,7 @@ async def test_no_protected_byte_without_a_valid_token(deploy, origin, rng):
             )
 
 
-@pytest.mark.nightly(but="other-sites-0")
+@pytest.mark.nightly(but="hosted-service-cat")
 @pytest.mark.parametrize("layout", [name for name, one in LAYOUTS.items() if "paid" in one.services])
 async def test_no_restricted_byte_at_an_excluded_address(deploy, origin, rng):
     origin.otherwise = serve_file
