@@ -77,6 +77,7 @@ def test_a_released_node_and_todays_form_one_cluster(today, release, released, f
         assert _names(today.admin) == ["released", "stored"]
 
 
+@pytest.mark.nightly
 def test_purges_go_both_ways_during_a_rolling_update(release, released, origin_url, tmp_path):
     paths = ("/by-new.mp4", "/by-old.mp4", "/" + 600 * "x" + ".mp4", "/while-away.mp4", "/kept.mp4")
     flags = ("--cache-origin", origin_url, "--cache-peer-fill", "false", "--cache-disk-path")
