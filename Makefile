@@ -47,9 +47,9 @@ monitoring: $(VENV)/.installed-dev  ## run Prometheus with the alerts next to `m
 test: $(VENV)/.installed-dev  ## the suite for every commit; what could not run is listed at the end
 	@$(PYTEST) --suite=test -n logical --maxprocesses=8 --dist=worksteal $(ARGS)
 
-# No more workers than cores: on a full machine, the timeouts of nodes expire without a fault.
+# These tests often wait, so three fit on two cores. With more, the timeouts of nodes expire without a fault.
 integration: $(VENV)/.installed-dev  ## nginx, browsers, Helm, Prometheus, network namespaces, the upgrade; needs `make tools`
-	@$(PYTEST) --suite=integration -n logical --maxprocesses=3 --dist=loadgroup $(ARGS)
+	@$(PYTEST) --suite=integration -n 3 --dist=loadgroup $(ARGS)
 
 sim: $(VENV)/.installed-dev  ## larger clusters, faults and whole matches in virtual time, with fixed seeds
 	@$(PYTEST) --suite=sim -n logical --maxprocesses=8 --dist=worksteal $(ARGS)

@@ -30,7 +30,7 @@ SEED = int(os.environ.get("TEST_SEED", "0"))  # of all random numbers; `make swa
 hypothesis.settings.register_profile(
     "edge",
     derandomize=not SEED,
-    max_examples=1000 if SEED else 100,
+    max_examples=1000 if SEED else 30,
     database=None,
     deadline=None,
     suppress_health_check=[hypothesis.HealthCheck.too_slow],

@@ -27,15 +27,17 @@ _GROUPS = {"shared_cluster": "nodes", "shared_demo": "nodes", "today": "releases
 def pytest_addoption(parser):
     parser.addoption(
         "--suite",
+        action="append",
         choices=("test", "sim", "integration", "speed"),
-        help="run only the tests of this make target",
+        help="run only the tests of these make targets",
     )
     parser.addoption("--part", choices=("gate", "nightly"), help="run only the tests of this part")
 
 
 def pytest_ignore_collect(collection_path, config):
     """`make test` and `make sim` need not import browsers and Helm."""
-    return (config.option.suite in ("test", "sim") and collection_path in _REAL_TIME) or None
+    suites = config.option.suite
+    return (suites and {*suites} <= {"test", "sim"} and collection_path in _REAL_TIME) or None
 
 
 def pytest_itemcollected(item):
@@ -48,11 +50,11 @@ def pytest_itemcollected(item):
 
 def pytest_collection_modifyitems(config, items):
     """With a path and without a part, all tests there run, whatever their suite."""
-    suite, part = config.option.suite, config.option.part
+    suites, part = config.option.suite, config.option.part
     if not _has_paths(config):
         _check_gate_cases(items)
-    if suite and (part or not _has_paths(config)):
-        items[:] = [item for item in items if _suite_of(item) == suite]
+    if suites and (part or not _has_paths(config)):
+        items[:] = [item for item in items if _suite_of(item) in suites]
     if part:
         items[:] = [item for item in items if _part_of(item) == part]
     items.sort(key=lambda item: _SLOW.isdisjoint(item.path.parents))

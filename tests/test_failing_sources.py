@@ -80,6 +80,7 @@ async def test_a_viewer_does_not_get_the_failure_of_another_nodes_request(runnin
             assert (await fetch(http, f"{node.member.public}/live/v{stream}/0.m4s")).status == 200
 
 
+@pytest.mark.sim
 async def test_a_node_whose_fills_fail_gets_no_new_viewers(running, http):
     """Without `cache.peer_fill` no other node can help it."""
     own_origin = PretendOrigin()

@@ -92,7 +92,7 @@ def check_files_of_the_chart(wheel, folder):
     assert found == {path.relative_to(chart): path.read_bytes() for path in sources}
 
 
-@pytest.mark.nightly(but="commit")
+@pytest.mark.nightly
 @pytest.mark.integration
 @needs("git", "npm", "sha256sum")
 @pytest.mark.parametrize("tag", ["", TAG], ids=["commit", "release"])

@@ -46,6 +46,7 @@ def heat_of(node):
     return node.prewarm._popularity.stream_rate(SEGMENTS[-1], time.monotonic())
 
 
+@pytest.mark.sim
 @pytest.mark.parametrize(("hot_rate", "most"), [("1000000", 7), ("1", 4)])
 async def test_popular_segment_has_several_owners_and_costs_one_origin_request(
     running, origin, http, hot_rate, most

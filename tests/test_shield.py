@@ -263,6 +263,7 @@ async def test_zones_go_directly_if_the_shield_cannot_reach_the_origin(zones, or
     assert max(live.requests(numbers)) <= 2
 
 
+@pytest.mark.nightly(but="True-url")
 @pytest.mark.parametrize("soft", [False, True], ids=["hard", "soft"])
 @pytest.mark.parametrize(("what", "value"), [("url", SEGMENT), ("prefix", "/vod/"), ("tag", "match-7")])
 @pytest.mark.parametrize("shield_is_late", [False, True])

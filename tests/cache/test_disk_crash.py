@@ -24,6 +24,7 @@ async def test_kill_9_loses_no_files_and_undoes_no_purges(tmp_path, speed_limit)
     speed_limit(summary["slowest_start_s"], 2)
 
 
+@pytest.mark.nightly
 @needs("mount", "unshare")
 async def test_a_full_volume(tmp_path):
     script = f"{TESTS}/cache/full_disk.py"

@@ -74,6 +74,7 @@ async def test_process_1_reaps_orphans(start):
     assert not psutil.pid_exists(adopted.pid)
 
 
+@pytest.mark.nightly
 async def test_process_1_knows_the_exit_status_of_event_handlers_and_reaps_their_orphans(
     start, http, tmp_path
 ):

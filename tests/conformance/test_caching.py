@@ -37,6 +37,7 @@ async def test_age_includes_the_time_in_other_caches(subject, origin):
     assert age == ("8" if subject.sends_age else None)
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_expired_object_is_revalidated(subject, origin):
     origin.serve(FILM, DATA, {"Cache-Control": "max-age=1, stale-if-error=0", "ETag": '"1"'})
     await subject.get(FILM)

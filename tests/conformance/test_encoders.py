@@ -124,7 +124,7 @@ class Streams:
         assert await get(name) == b"whole"
 
 
-@pytest.mark.nightly(but=["embedded", "nginx-two ranked"])
+@pytest.mark.nightly(but="embedded-two ranked")
 async def test_viewers_get_what_advances_and_is_whole(subject, layout, packagers, watch):  # noqa: F811
     streams = Streams(subject, packagers[: 1 if layout == "one" else 2], watch)
     async with asyncio.TaskGroup() as group:

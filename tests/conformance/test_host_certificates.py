@@ -29,6 +29,7 @@ def serial_in(files):
     return x509.load_pem_x509_certificate(files[0].read_bytes()).serial_number
 
 
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("backend", BACKENDS)
 async def test_certificates_are_selected_renewed_and_removed(
     backend, origin, running, http, authority, tmp_path, monkeypatch, caplog

@@ -31,6 +31,7 @@ def playlist(first, last):
     return (head + "\n".join(lines) + "\n").encode()
 
 
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize(
     "name", [*NAMES, "Fragments(video=0)", "QualityLevels(500000)/Fragments(video=0,format=m3u8-aapl)"]
 )
@@ -41,7 +42,7 @@ async def test_media_without_a_lifetime_is_stored(subject, origin, name):
     assert origin.counts[f"/live/{name}"] == 1
 
 
-@pytest.mark.nightly(but=["embedded", "nginx-late-an hour"])
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("sent", ["validators", "an hour", "nothing"])
 @pytest.mark.parametrize("first", [0, 400], ids=["early", "late"])
 async def test_restarted_encoder_is_seen_within_two_target_durations(
@@ -83,6 +84,7 @@ async def test_restarted_encoder_is_seen_within_two_target_durations(
 LIVE_MPD = b'<?xml version="1.0"?><MPD xmlns="urn:mpeg:dash:schema:mpd:2011" type="dynamic" maxSegmentDuration="PT2S"/>'
 
 
+@pytest.mark.nightly(but=["embedded", "nginx-/live/main.m3u8"])
 @pytest.mark.parametrize(
     ("path", "content_type", "body"),
     [
@@ -111,6 +113,7 @@ async def test_live_playlist_is_used_for_half_a_target_duration(
     speed_limit(time.monotonic() - since, TARGET_S / 2 + 1.2)  # nginx counts whole seconds
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_live_playlist_does_not_go_back(subject, origin):
     """Another origin lags behind (RFC 8216 §6.2.2)."""
     versions = [playlist(7, 9), playlist(6, 8), playlist(8, 10), playlist(7, 9)]
@@ -131,6 +134,7 @@ async def test_live_playlist_does_not_go_back(subject, origin):
     assert seen[-1] == playlist(8, 10)
 
 
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("control", [None, "max-age=60"], ids=["no lifetime", "a minute"])
 async def test_missing_live_object_is_stored_for_half_a_second(subject, origin, control):
     fields = {"Cache-Control": control} if control else {}
@@ -157,6 +161,7 @@ async def test_missing_live_object_is_stored_for_half_a_second(subject, origin, 
     await asyncio.gather(*(check(f"/live/{name}") for name in ("init.mp4", "key.bin", "41.m4s", "2.m4s")))
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_deleted_object_is_missing(subject, origin):
     origin.serve("/a.html", b"here", {"Cache-Control": "max-age=1"})
     assert (await subject.get("/a.html")).body == b"here"

@@ -95,6 +95,7 @@ async def repeating(work):
         await asyncio.wait([task])
 
 
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("settings", [QUICK])
 async def test_failing_origin_changes_nothing_for_what_is_cached_or_works(subject, origin, monkeypatch):
     monkeypatch.setattr(outages, "WINDOW_S", 3.0)
@@ -117,6 +118,7 @@ async def test_failing_origin_changes_nothing_for_what_is_cached_or_works(subjec
             )
 
 
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("settings", [QUICK])
 async def test_partition_caps_nobody(subject, origin, monkeypatch):
     """The signal is a mock; tests/netns has real partitions."""
@@ -131,6 +133,7 @@ async def test_partition_caps_nobody(subject, origin, monkeypatch):
     assert await has_hd(subject, "/film")
 
 
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("settings", [QUICK])
 async def test_slow_segment_is_completed_by_way_of_another_zone(subject, origin, running):
     node, links = subject.node, subject.node.monsoon.links

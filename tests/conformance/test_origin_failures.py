@@ -54,6 +54,7 @@ async def test_slow_origin_causes_a_timeout(subject, origin):
     assert (await subject.get(SEGMENT)).body == DATA
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_stale_object_is_served_while_the_origin_is_down(subject, origin):
     origin.serve(SEGMENT, DATA, MEDIA)
     await subject.get(SEGMENT)
@@ -70,6 +71,7 @@ async def test_stale_object_is_served_while_the_origin_is_down(subject, origin):
             await asyncio.sleep(0.05)
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_soft_purged_objects_are_served_while_the_origin_is_down(subject, origin):
     paths = [f"/live/v240/{number}.m4s" for number in range(OBJECTS)]
     for path in paths:

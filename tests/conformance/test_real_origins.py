@@ -18,6 +18,7 @@ LOW_LATENCY = MEDIA_PLAYLIST.replace(b"DURATION:2", b"DURATION:10\n#EXT-X-MEDIA-
 )
 
 
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("settings", [{"cache__fill_timeout_s": "50"}])
 async def test_the_first_byte_may_take_longer_than_a_pause(subject, origin):
     release = origin.hold(SEGMENT, b"media")
@@ -45,6 +46,7 @@ async def test_a_change_within_the_second_of_last_modified_is_noticed(subject, o
     await until(has_ended, every_s=0.2)
 
 
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("status", [403, 404])
 @pytest.mark.parametrize(
     ("playlist", "body"), [(PLAYLIST, LOW_LATENCY), ("/live/main.mpd", MPD)], ids=["HLS", "DASH"]

@@ -77,6 +77,7 @@ async def test_renewed_token_ends_with_the_first_one(zone, signer):
     await until(partial(all_are, 403, zone, renewed), within_s=30)
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_token_with_many_addresses_is_listed_and_one_of_a_moving_viewer_is_not(zone, signer):
     shared, moving = signer.token(sub="shared"), signer.token(sub="moving")
     paths = [await segment_for(zone[0], shared), f"{SEGMENT}?{TOKEN_FIELD}={shared}"]

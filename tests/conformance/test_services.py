@@ -152,6 +152,7 @@ async def test_hits_are_counted_by_service(subject, origin):
     assert [one.served_bytes for one in counters] == [3 * sizes[LIVE], 2 * sizes[ARCHIVE], 4 * len(b"media")]
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_services_have_their_own_lifetimes(start, origins):
     origins.max_age_s[ARCHIVE] = 1
     origins.write(more="ttl_max_s = 1")
@@ -210,6 +211,7 @@ async def test_cluster_fills_and_purges_the_objects_of_a_service(start, origins,
     assert await view() == paths
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_changed_file_applies_without_a_failed_request(subject, origins):
     """Viewers of other hosts notice nothing."""
     bodies = [await body(subject, host, "/a.ts") for host in (LIVE, ARCHIVE)]
@@ -268,6 +270,7 @@ class TestSigned:
         answers = [await subject.get(f"/a.ts?{TOKEN_FIELD}={token}", Host=LIVE) for token in tokens * 2]
         assert [answer.status for answer in answers] == [200, 403, 200, 403]
 
+    @pytest.mark.nightly(but="embedded")
     async def test_service_can_begin_to_need_tokens(self, subject, origins):
         """Also if the objects are in the cache."""
         signed = origins.file.read_text()

@@ -84,7 +84,7 @@ async def test_responses_without_a_valid_lifetime_are_revalidated(subject, origi
     assert [(await subject.get(FILM)).body for _ in range(3)] == [b"1", b"2", b"3"]
 
 
-@pytest.mark.nightly(but=["embedded", "must-revalidate"])
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize(
     "control",
     [

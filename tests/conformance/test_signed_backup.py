@@ -24,6 +24,7 @@ def settings(packagers, signer):  # noqa: F811
     return origins | {"signing__keys_file": str(signer.file), "signing__required_prefixes": "/dash/"}
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_a_token_holds_for_the_segments_of_the_backup(subject, packagers, signer):  # noqa: F811
     token = signer.token(cdniuc=claim_for_prefix(f"{subject.url}/dash/"))
     viewer = Viewer(lambda target: subject.get(f"{target}?{TOKEN_FIELD}={token}"), "dash")

@@ -100,6 +100,7 @@ async def test_token_for_one_url_opens_no_other(start, login, origin):
         assert (await get(node, signed.replace("7.m4s", "8.m4s", 1))).status == 403
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_purge_takes_the_urls_of_a_player(start, login, origin, http):
     [node], token = await start(), login.token()
     played = await first_segment(node, f"/v1/route{MAIN}?{token}")
@@ -145,6 +146,7 @@ async def test_page_may_send_the_header_field(start):
     assert {name, "*"} & set(answer.headers["Access-Control-Allow-Headers"].lower().split(", "))
 
 
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("login", ["akamai"], indirect=True)
 async def test_node_with_a_wrong_clock_checks_tokens_by_that_of_the_others(start, login):
     (node, *others), now = await start(count=3), int(time.time())

@@ -36,6 +36,7 @@ async def test_a_long_transfer_is_not_cut(subject, origin, size):
     assert origin.counts[SEGMENT] == 1
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_a_silent_transfer_is_cut(subject, origin, speed_limit):
     tap = Tap(len(BODY), HOUR)
     origin.on(SEGMENT, tap)

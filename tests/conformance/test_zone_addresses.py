@@ -177,6 +177,7 @@ async def test_count_that_falls_because_viewers_are_spread_is_no_fault(start, ge
     assert {other.reputation for one in pune.nodes for other in one.node.gossip.view().nodes} == {100}
 
 
+@pytest.mark.nightly(but="embedded")
 async def test_viewers_that_a_proxy_spreads_get_one_cap(start, get):
     pune = await start("pune", 2)
     pune.nodes[0].node.monsoon.order_override({"scope": "node", "name": "pune-0", "level": 1})
@@ -220,6 +221,7 @@ async def test_full_zone_sends_new_viewers_on_and_keeps_its_own(start, get, orig
         assert (answer.status, answer.redirects, url.startswith(f"{pune.url}/live/")) == (200, 0, True), url
 
 
+@pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("is_proxied", [True, False])
 async def test_full_node_keeps_new_viewers_for_its_zone_only_behind_a_proxy(start, get, http, is_proxied):
     pune = await start("pune", 2, node__capacity="8", routing__trusted_proxies="127.0.0.1" * is_proxied)

@@ -21,6 +21,7 @@ def final(second):
     return before + (after - before) * min(1.0, 4 * rest)
 
 
+@pytest.mark.nightly
 @pytest.mark.sim
 @pytest.mark.parametrize("nodes", [3, 12])
 def test_only_new_sessions_are_rejected_when_the_cluster_is_full(nodes):

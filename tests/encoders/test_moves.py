@@ -33,6 +33,7 @@ def announced(node):
     return [one for one in node.gossip.durables() if one.key.startswith(KEY_PREFIX)]
 
 
+@pytest.mark.nightly(but=["hls", "frozen"])
 @pytest.mark.parametrize("reason", FAULTS)
 @pytest.mark.parametrize("stream", FORMATS)
 async def test_viewers_go_on_from_the_backup(start_zones, packagers, watch, http, stream, reason):
@@ -61,7 +62,7 @@ async def test_viewers_go_on_from_the_backup(start_zones, packagers, watch, http
     }
 
 
-@pytest.mark.nightly(but="dash")
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("stream", "shield", "per_zone"), [("hls", "", 3), ("ll", "west", 2), ("dash", "west", 2)]
 )

@@ -15,11 +15,13 @@ def workers():
     return 3
 
 
+@pytest.mark.nightly(but="hls")
 @pytest.mark.parametrize("stream", test_moves.FORMATS)
 async def test_viewers_go_on_from_the_backup(start_zones, packagers, watch, http, stream):
     await test_moves.test_viewers_go_on_from_the_backup(start_zones, packagers, watch, http, stream, "frozen")
 
 
+@pytest.mark.nightly
 async def test_one_failing_stream_does_not_pause_the_origin_in_its_worker(start_zones, packagers, watch):
     await test_moves.test_a_stream_that_stops_everywhere_stays(
         start_zones, packagers, watch, "hls", "failing", 0

@@ -87,6 +87,7 @@ def test_partition_stays_declared_and_acknowledgements_cross_it():
     assert max(sizes) < 200, "acknowledged events are not sent again"
 
 
+@pytest.mark.nightly
 def test_budget_limits_the_bytes_and_new_events_still_arrive():
     cluster = Cluster(GossipConfig(backup_kbps=8))
     first, second = cluster.split()

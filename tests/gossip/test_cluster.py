@@ -120,6 +120,7 @@ def test_loss_of_a_quarter_of_all_datagrams_makes_no_node_unreachable():
         assert "unreachable" not in kinds
 
 
+@pytest.mark.nightly
 @pytest.mark.sim
 @pytest.mark.parametrize("seconds", [3, 60, 300])
 def test_partition_into_halves_heals_by_itself(seconds):
@@ -299,6 +300,7 @@ def spread_purges(count):
     return seconds, len(network.sent) - before
 
 
+@pytest.mark.nightly
 def test_many_urgent_updates_are_forwarded_together():
     few_s, few_datagrams = spread_purges(10)
     many_s, many_datagrams = spread_purges(100)

@@ -86,6 +86,7 @@ def test_member_that_restarts_joins_as_usual(network):
     assert len(lists(network, "5")) == 5, "only its previous process was removed"
 
 
+@pytest.mark.sim
 @pytest.mark.parametrize("names", [("5",), ("4", "5", "6")])
 def test_members_that_were_only_disconnected_return(network, names):
     network.separate(*names)

@@ -3,6 +3,7 @@
 import re
 import subprocess
 
+import pytest
 import yaml
 
 from helm.alerts import CASES, RULES, alerts, checks, promtool_test
@@ -58,6 +59,7 @@ def test_own_labels_and_rules_are_added():
     assert {one["labels"]["team"] for one in found[:-1]} == {"video"}
 
 
+@pytest.mark.nightly
 @needs("promtool")
 def test_alerts_fire_when_they_should(tmp_path):
     rules, tests = tmp_path / "rules.yaml", tmp_path / "tests.yaml"

@@ -29,6 +29,7 @@ CONTAINER = ("spec", "template", "spec", "containers", 0)
 DIGEST = "sha256:" + "0" * 64
 
 
+@pytest.mark.nightly(but="production")
 @pytest.mark.parametrize("kube", [OLDEST, NEWEST])
 @pytest.mark.parametrize(
     "path",

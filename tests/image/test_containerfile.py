@@ -127,6 +127,7 @@ def test_only_sources_are_copied_into_the_build():
     assert not (ROOT / ".containerignore").exists()
 
 
+@pytest.mark.nightly
 def test_the_sbom_lists_this_environment_and_is_reproducible(tmp_path):
     environment = os.environ | {"SOURCE_DATE_EPOCH": str(EPOCH_S)}
     for name in ("one.json", "two.json"):

@@ -216,6 +216,7 @@ async def test_missing_settings_and_credentials_are_rejected(monkeypatch, tmp_pa
             await zone(**changes)
 
 
+@pytest.mark.nightly
 def test_client_library_is_imported_only_if_it_is_used():
     code = "import sys, edge.cli.node; sys.exit('kubernetes' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], timeout=PATIENCE_S, check=False).returncode == 0

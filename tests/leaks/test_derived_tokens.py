@@ -78,7 +78,7 @@ def opened_by(patterns):
     return {name for name in PAID for pattern in spellings if fnmatchcase(name, pattern)}
 
 
-@pytest.mark.nightly(but=["other-sites-akamai", "prefix-0"])
+@pytest.mark.nightly(but="other-sites-akamai")
 async def test_no_derived_token_wider_than_its_source(deploy, layout, origin, rng, tmp_path):
     async def serve(_):
         return web.Response(text=MULTIVARIANT, headers={"Cache-Control": "max-age=60"})

@@ -86,7 +86,7 @@ def settings_for(folder, signer, login, signing, rule):
     return settings
 
 
-@pytest.mark.nightly(but=["signed service-steered-hosts", "signed prefix-unsteered-no service"])
+@pytest.mark.nightly(but="signed service-steered-hosts")
 @pytest.mark.parametrize("backend", BACKENDS)
 @pytest.mark.parametrize(
     ("signing", "steering", "rule", "proxy", "address"),

@@ -29,7 +29,7 @@ def files_in(answer):
     return set(re.findall(r"<(/\w+/[\w./]+)>", answer.body.decode()))
 
 
-@pytest.mark.nightly(but=["other-sites-0", "service-cat"])
+@pytest.mark.nightly(but="other-sites-0")
 async def test_no_protected_byte_without_a_valid_token(deploy, origin, rng):
     origin.otherwise = serve_file
     site = await deploy()

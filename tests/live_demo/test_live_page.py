@@ -125,6 +125,7 @@ async def test_player_uses_the_admin_port_until_a_public_port_answers(cluster, p
     await page.wait_for_selector("#player[data-source=public]")
 
 
+@pytest.mark.nightly
 async def test_player_waits_longer_after_each_restart_without_playback(cluster, page):
     node = await cluster.start_node("mumbai")
     await page.add_init_script(_MANUAL_SECONDS)
@@ -134,6 +135,7 @@ async def test_player_waits_longer_after_each_restart_without_playback(cluster, 
     assert [await page.evaluate("secondsUntilRestart()") for _ in range(3)] == [8, 16, 32]
 
 
+@pytest.mark.nightly
 async def test_page_shows_the_services_with_the_most_requests(cluster, page, tmp_path):
     names = [f"channel-{number}" for number in range(20)]
     tables = [f'[[services]]\nname = "{name}"\nhosts = ["{name}.example"]\n' for name in names]

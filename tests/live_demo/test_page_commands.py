@@ -69,6 +69,7 @@ async def test_token_is_requested_once_and_kept_in_the_tab_only(nodes, page):
     await wait_for(page, f"{report}.includes('Purged url:/live/9.m4s on')")
 
 
+@pytest.mark.nightly
 async def test_purge_and_override(cluster, nodes, page):
     await page.goto(nodes["mumbai"].admin)
     await enter_token(page, TOKEN)

@@ -89,6 +89,7 @@ def playlist(first):
     return f"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MEDIA-SEQUENCE:{first}\n{names}".encode()
 
 
+@pytest.mark.nightly
 async def test_first_viewer_of_a_new_segment_gets_a_hit(site, running, origin, monkeypatch):
     monkeypatch.setattr("edge.nginx.prefetch.WAIT_S", PATIENCE_S)  # the playlist waits, however slow nginx is
     monkeypatch.setattr("edge.nginx.prefetch.HIGH_RATE", 0.0)
@@ -145,6 +146,7 @@ async def retry_times(site):
     return {int((await site.get("/vod/1.m4s")).headers["Retry-After"]) for _ in range(300)}
 
 
+@pytest.mark.nightly
 async def test_at_level_3_nginx_refuses_recorded_paths(origin, http, running, tmp_path):
     origin.serve("/vod/1.m4s", b"film", MEDIA)
     site = Site(tmp_path / "shared", origin.url, http, nginx__recorded="/vod/")

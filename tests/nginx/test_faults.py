@@ -53,6 +53,7 @@ def total(node, name):
     return backend(node).figures().totals[name]
 
 
+@pytest.mark.nightly
 async def test_failover_keeps_service_marks_and_credentials_for_every_kind_of_object(
     origin, http, running, tmp_path
 ):
@@ -116,6 +117,7 @@ async def test_on_a_full_volume_signed_viewers_are_served_and_counted(
         assert total(await reported(node), "nginx_errors") == total(node, "nginx_log_lost_lines") == 0
 
 
+@pytest.mark.nightly
 @needs("mount", "umount")
 async def test_lost_lines_are_counted_if_the_volume_cannot_reserve_space(
     origin, http, running, volume, monkeypatch

@@ -43,6 +43,7 @@ async def all_get(site, path, viewers=VIEWERS):
     return Counter(one.status for one in answers)
 
 
+@pytest.mark.nightly
 async def test_sessions_are_late_and_then_stuck(site, origin, running):
     node, numbers = await site.start_node(running), itertools.count()
     health = node.serving.health

@@ -156,6 +156,7 @@ async def test_the_owner_of_a_segment_knows_the_playlist_of_another_worker(site,
     assert total(await reported(node), "worker_playlist_errors") == 0
 
 
+@pytest.mark.nightly
 async def test_a_node_with_a_late_worker_refuses_recordings_and_serves_live(site, running, origin):
     site.settings |= {"monsoon__dwell_s": "1", "monsoon__smoothing_s": "0.5"}
     node, recording = await site.start_node(running), f"{BELOW}/7.m4s"
@@ -257,6 +258,7 @@ async def test_nginx_does_not_repeat_a_request_that_fails_in_a_worker(site, runn
     assert ((await site.get(f"{folder_of(0)}/8.m4s")).status, len(attempts)) == (503, 1)
 
 
+@pytest.mark.nightly
 async def test_nginx_does_not_repeat_a_request_for_which_it_is_to_serve_stale(site, running, origin):
     node = await site.start_node(running)
     origin.serve("/a.html", b"here", {"Cache-Control": "max-age=1"})
@@ -269,6 +271,7 @@ async def test_nginx_does_not_repeat_a_request_for_which_it_is_to_serve_stale(si
     assert sum((await reported(node)).backend.figures().reasons["worker_requests"].values()) == 2
 
 
+@pytest.mark.nightly
 @pytest.mark.worker_processes
 async def test_the_disk_tier_gets_the_purges_from_while_its_worker_was_dead(site, running, origin, tmp_path):
     """Its objects are those of a node without nginx."""

@@ -32,6 +32,7 @@ async def purged(node, purge):
     return matches
 
 
+@pytest.mark.nightly(but=["tag v240", "prefix /live/v2"])
 @pytest.mark.parametrize(
     ("purge", "left"),
     [
@@ -95,6 +96,7 @@ async def test_soft_purge_serves_stale_once_then_the_new_object(site, running, o
     assert origin.counts[SEGMENT] == 2
 
 
+@pytest.mark.nightly
 async def test_soft_purged_objects_are_served_while_the_origin_is_down(site, running, origin):
     paths = [f"/live/v240/{number}.m4s" for number in range(20)]
     for path in paths:

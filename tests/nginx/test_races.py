@@ -136,6 +136,7 @@ async def test_killed_nginx_keeps_its_cache(site, running, origin):
     assert (await site.get(SEGMENT)).cache.startswith("fwd=uri-miss")
 
 
+@pytest.mark.nightly
 async def test_old_partial_files_of_a_killed_nginx_are_removed(site, running, origin):
     async def stalled(request):
         response = web.StreamResponse(headers=MEDIA)

@@ -56,6 +56,7 @@ async def test_nginx_serves_while_the_node_drains(scripted, running, how):
     assert await asyncio.wait_for(process(scripted).wait(), PATIENCE_S) == 0
 
 
+@pytest.mark.nightly
 async def test_shutdown_waits_for_responses_for_a_limited_time(scripted, running, origin, speed_limit):
     """The viewer does not read a response that is larger than all buffers."""
     origin.serve("/big.m4s", bytes(30_000_000), {"Cache-Control": "max-age=300"})

@@ -208,6 +208,7 @@ async def test_nginx_serves_hits_while_the_node_is_down(site, origin):
     assert origin.counts[SEGMENT] == 1
 
 
+@pytest.mark.nightly
 async def test_nginx_serves_stale_objects_that_the_node_does_not_have(site, running, origin):
     controls = {"/a.html": "max-age=1", "/b.html": "max-age=1, must-revalidate", "/c.html": "max-age=1"}
     node = await site.start_node(running)

@@ -102,6 +102,7 @@ async def test_token_for_one_object_is_not_valid_for_its_folder(viewer, signer):
     assert refusal(await viewer.get(signed(SAME_FOLDER, part))) == "uri"
 
 
+@pytest.mark.nightly
 async def test_stored_answer_expires_with_the_token(viewer, signer):
     ends = int(time.time()) + 1
     token = signer.token(exp=ends)  # plus five seconds of leeway

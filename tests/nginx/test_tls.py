@@ -71,6 +71,7 @@ async def test_kernel_tls_is_used_only_if_the_kernel_has_it(origin, http, author
         await site.stop_nginx()
 
 
+@pytest.mark.nightly
 async def test_prefetch_works_with_tls(site, running, origin, monkeypatch):
     monkeypatch.setattr("edge.nginx.prefetch.HIGH_RATE", 0.0)
     node = await site.start_node(running)

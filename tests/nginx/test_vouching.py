@@ -59,6 +59,7 @@ async def test_after_a_crash_nginx_serves_for_a_limited_time(site, running, orig
     assert await statuses(site) == {503}
 
 
+@pytest.mark.nightly
 @uses_nginx
 async def test_after_a_planned_stop_nginx_serves_nothing_until_the_next_node(site, running, origin):
     await stored_objects(site, running, origin)
@@ -69,6 +70,7 @@ async def test_after_a_planned_stop_nginx_serves_nothing_until_the_next_node(sit
     assert await is_hit(site, SEGMENT)
 
 
+@pytest.mark.nightly
 @uses_nginx
 async def test_nginx_that_does_not_know_a_signed_prefix_serves_nothing_stored(
     site, running, origin, tmp_path, caplog

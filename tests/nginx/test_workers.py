@@ -78,6 +78,7 @@ async def test_a_request_after_a_purge_joins_none_from_before(site, running, ori
     await before
 
 
+@pytest.mark.nightly
 async def test_an_expired_playlist_is_served_for_a_second_while_one_request_fetches_it(site, running, origin):
     """After that second, viewers wait."""
     node = await site.start_node(running)

@@ -61,7 +61,7 @@ def while_dead(row, running, outcome):
     return outcome | UNAVAILABLE | ({} if "/forwarded/" in row.folder else cors) | {"body": outcome["body"]}
 
 
-@pytest.mark.nightly(but=["runs", "drains-0", "is dead-0"])
+@pytest.mark.nightly(but="runs")
 @pytest.mark.integration
 @needs("nginx", "mount", "umount")
 @pytest.mark.parametrize("level", [0, 1, 3])

@@ -38,7 +38,7 @@ async def signed_urls(request, mediamtx, running, http, tmp_path):
         assert not any(count for one in nodes for count in one.node.monsoon.load_shedder.refused.values())
 
 
-@pytest.mark.nightly(but="level 0")
+@pytest.mark.nightly
 async def test_hls_js_plays(signed_urls, page, origin):
     await start_player(page, origin, "hls.js", signed_urls[1])
     await play(page, PLAYED_S)

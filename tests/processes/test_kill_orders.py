@@ -201,7 +201,7 @@ class Operator:
         return {path: int(one.body) for path, one in zip(paths, answers, strict=True)}
 
 
-@pytest.mark.nightly(but="nginx")
+@pytest.mark.nightly
 @pytest.mark.parametrize("backend", ["embedded", pytest.param("nginx", marks=needs("nginx"))])
 async def test_stored_orders_survive_kills(backend, http, origin):
     settings = zoned_settings(3, 1, {"node.state_path": "{folder}/state", **SETTINGS[backend]})

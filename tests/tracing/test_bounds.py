@@ -36,6 +36,7 @@ def python(program):
     )
 
 
+@pytest.mark.nightly
 def test_packages_are_not_imported_while_tracing_is_off():
     assert python(_PRINT_LOADED_MODULES).stdout == "True []\n"
 
@@ -48,6 +49,7 @@ async def test_no_trace_headers_are_sent_while_tracing_is_off(running, origin, h
     assert "edge_tracing" not in (await fetch(http, pune.member.admin + "/metrics")).body.decode()
 
 
+@pytest.mark.nightly
 def test_missing_package_is_reported():
     done = python(_RUN_WITHOUT_PACKAGE)
     assert done.returncode == 2
@@ -92,6 +94,7 @@ def spans(**counts):
     return {f'edge_tracing_spans_total{{outcome="{name}"}} {count}.0' for name, count in counts.items()}
 
 
+@pytest.mark.nightly
 async def test_sample_ratio_0_sends_no_spans(start, collector, origin, http, running):
     pune = await start("pune", tracing__sample_ratio="0")
     assert (await fetch(http, pune.member.public + SEGMENT)).status == 200
@@ -100,6 +103,7 @@ async def test_sample_ratio_0_sends_no_spans(start, collector, origin, http, run
     assert collector.spans == []
 
 
+@pytest.mark.nightly
 async def test_queued_spans_are_sent_at_shutdown(start, collector, http, running):
     pune = await start("pune")
     assert (await fetch(http, pune.member.public + SEGMENT)).status == 200

@@ -99,6 +99,7 @@ def test_wrong_options_are_explained(options, message):
     assert message in str(error)
 
 
+@pytest.mark.nightly
 @pytest.mark.integration
 async def test_a_run_has_its_whole_length_after_a_wait_for_other_machines():
     class SlowMachines:

@@ -53,6 +53,7 @@ def test_merging_one_report_changes_nothing():
     assert merge([one]) == one
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("changes", "message"),
     [
@@ -97,6 +98,7 @@ def test_percentiles_of_a_second_are_those_of_all_workers():
     assert both.p99_ms == pytest.approx(100, rel=0.02)
 
 
+@pytest.mark.nightly
 def test_report_is_read_from_a_folder_or_a_log(tmp_path):
     write_report(report(0), tmp_path)
     assert read(tmp_path) == report(0)
