@@ -17,7 +17,7 @@ from wait import until
 pytestmark = needs(CHROMIUM)
 
 NODES = 300
-FRAMES_PER_S, FRAME_P95_S = 30, 0.034  # two frames of a 60 Hz screen
+SLOWDOWN_MAX = 2.04  # of frames, compared with the page of one node: two frames of a screen in place of one
 UPDATES_PER_S = 1.6  # of two that arrive
 UPDATE_MAX_BYTES = 100_000
 PHONE = {"width": 360, "height": 740}
@@ -101,13 +101,20 @@ async def scroll_and_zoom(page):
 
 @pytest.mark.speed
 @pytest.mark.nightly
-async def test_page_stays_smooth_while_updates_arrive(members, page):
+async def test_page_stays_smooth_while_updates_arrive(cluster, members, page):
+    lone = await cluster.start_node("lone", gossip_seeds="", node_tags="lat=19.07,lon=72.88")
+    large_url = page.url
+    await page.goto(lone.admin)
+    await page.wait_for_selector("body[data-connection=live]")
+    control_per_s, control_p95_s, _ = await scroll_and_zoom(page)
+    await page.goto(large_url)
     await page.click("#map g[data-place=mumbai]")
     await asyncio.sleep(1)
     frames_per_s, p95_s, updates_per_s = await scroll_and_zoom(page)
     log.info("%.1f frames/s, p95 %.0f ms, %.1f updates/s", frames_per_s, 1000 * p95_s, updates_per_s)
-    assert frames_per_s >= FRAMES_PER_S
-    assert p95_s <= FRAME_P95_S
+    log.info("with one node: %.1f frames/s, p95 %.0f ms", control_per_s, 1000 * control_p95_s)
+    assert frames_per_s >= control_per_s / SLOWDOWN_MAX
+    assert p95_s <= SLOWDOWN_MAX * control_p95_s
     assert updates_per_s >= UPDATES_PER_S
 
 
