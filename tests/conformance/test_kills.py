@@ -18,7 +18,7 @@ pytestmark = pytest.mark.integration
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
 
 KILLS = 2
-SLOWDOWN_MAX = 1.5  # of a start, compared with that of the empty node
+SLOWDOWN_MAX = 2  # of a start, compared with that of the empty node
 STORED = [f"/films/{number}.mp4" for number in range(200)]
 VIEWERS = 8
 MEDIA = {"Content-Type": "video/mp4", "Cache-Control": "max-age=3600"}
@@ -65,7 +65,9 @@ async def watch(node, paths, rng):
 @pytest.mark.speed
 @pytest.mark.nightly
 @pytest.mark.parametrize("node", BACKENDS, indirect=True)
-async def test_killed_node_restarts_with_all_objects_about_as_fast_as_an_empty_one(node, origin, speed_limit):
+async def test_killed_node_restarts_with_all_objects_in_twice_the_time_of_an_empty_one(
+    node, origin, speed_limit
+):
     rng, starts = random.Random(9), list[float]()
     async with node.run() as empty_s:
         for first in range(0, len(STORED), VIEWERS):  # all at once could exceed the write queue

@@ -17,7 +17,9 @@ from wait import until
 pytestmark = needs(CHROMIUM)
 
 NODES = 300
-SLOWDOWN_MAX = 2.04  # of frames, compared with the page of one node: two frames of a screen in place of one
+SLOWDOWN_MAX = (
+    2.04  # of frames, compared with the same page without updates: two frames of a screen in place of one
+)
 UPDATES_PER_S = 1.6  # of two that arrive
 UPDATE_MAX_BYTES = 100_000
 PHONE = {"width": 360, "height": 740}
@@ -41,6 +43,7 @@ _RECORD = """() => {
     return [frames, updates];
   };
 }"""
+_STOP_UPDATES = "() => { ReadableStreamDefaultReader.prototype.read = () => new Promise(() => {}); }"
 _ROWS = "[...document.querySelectorAll('#nodes tbody tr')].map((row) => row.dataset.node)"
 _PLACES = "[...document.querySelectorAll('#map g[data-place]')].map((place) => +place.dataset.count)"
 _GAPS_BETWEEN_PLACES = """() => {
@@ -101,18 +104,15 @@ async def scroll_and_zoom(page):
 
 @pytest.mark.speed
 @pytest.mark.nightly
-async def test_page_stays_smooth_while_updates_arrive(cluster, members, page):
-    lone = await cluster.start_node("lone", gossip_seeds="", node_tags="lat=19.07,lon=72.88")
-    large_url = page.url
-    await page.goto(lone.admin)
-    await page.wait_for_selector("body[data-connection=live]")
-    control_per_s, control_p95_s, _ = await scroll_and_zoom(page)
-    await page.goto(large_url)
+async def test_page_stays_smooth_while_updates_arrive(members, page):
     await page.click("#map g[data-place=mumbai]")
     await asyncio.sleep(1)
     frames_per_s, p95_s, updates_per_s = await scroll_and_zoom(page)
     log.info("%.1f frames/s, p95 %.0f ms, %.1f updates/s", frames_per_s, 1000 * p95_s, updates_per_s)
-    log.info("with one node: %.1f frames/s, p95 %.0f ms", control_per_s, 1000 * control_p95_s)
+    await page.evaluate(_STOP_UPDATES)
+    control_per_s, control_p95_s, control_updates_per_s = await scroll_and_zoom(page)
+    log.info("without updates: %.1f frames/s, p95 %.0f ms", control_per_s, 1000 * control_p95_s)
+    assert control_updates_per_s < UPDATES_PER_S / 4
     assert frames_per_s >= control_per_s / SLOWDOWN_MAX
     assert p95_s <= SLOWDOWN_MAX * control_p95_s
     assert updates_per_s >= UPDATES_PER_S
