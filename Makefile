@@ -70,6 +70,7 @@ nightly:  ## the rest of sim, integration and speed (ARGS=tests/players for a pa
 check: $(VENV)/.installed-dev  ## format, lint, types, layers, lock files
 	@$(BIN)/ruff format --check
 	@$(BIN)/ruff check
+	@$(BIN)/python tests/code_rules.py
 	@$(BIN)/mypy $(PACKAGES) manifests/try_kubernetes.py .ci/image.py
 	@$(BIN)/lint-imports --no-logo
 	@! grep -nE '://|^ *-(i|f|-[a-z-]*(index|find-links|host))' requirements*.lock loadtest/requirements.lock \

@@ -1,10 +1,11 @@
-"""Rules about the source code that ruff does not have; tests/test_code_rules.py applies them.
+"""Rules about the source code that ruff does not have; `make check` runs this file in the project's root.
 
 A rule takes a `Source` and yields each violation as (line, message). It reads the syntax tree and imports nothing.
 """
 
 import ast
 import re
+import sys
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -244,3 +245,23 @@ def _imports(tree):
 
 
 RULES = (long_function, possessive_group, own_http_client, impure_core, iterates_over_set, left_over)
+
+
+def read_sources(root, *folders):
+    """The Python files below `folders`, with paths from `root`."""
+    for path in sorted(path for folder in folders for path in (root / folder).rglob("*.py")):
+        yield Source(path.relative_to(root), path.read_text("utf-8"))
+
+
+def violations(root):
+    """A line of text for each violation in a project."""
+    for source in read_sources(root, "edge", "loadtest", "tests"):
+        for rule in RULES:
+            for line, message in rule(source):
+                yield f"{source.path}:{line}: {message}"
+    for source in dead_modules(list(read_sources(root, "edge"))):
+        yield f"{source.path}:1: no other module imports this one"
+
+
+if __name__ == "__main__":
+    sys.exit("\n".join(violations(Path())) or None)

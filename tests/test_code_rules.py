@@ -1,7 +1,8 @@
-"""Rules for source code, `make` targets and lock files, and examples that each rule finds."""
+"""Examples that each rule of code_rules.py finds, and rules for documents, `make` targets and lock files."""
 
 import re
-from functools import cache
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -9,26 +10,24 @@ import pytest
 import code_rules as rules
 from code_rules import Source
 from manual.pages import MARKDOWN
+from wait import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parent.parent
 DECISIONS = "docs/decisions"
 
 
-@cache
-def sources(*folders):
-    """The Python files below `folders`, with paths from the project's root."""
-    paths = sorted(path for folder in folders for path in (ROOT / folder).rglob("*.py"))
-    return [Source(path.relative_to(ROOT), path.read_text("utf-8")) for path in paths]
-
-
-@pytest.mark.parametrize("rule", rules.RULES, ids=lambda rule: rule.__name__)
-def test_source_code_follows_the_rule(rule):
-    found = [
-        f"{source.path}:{line}: {message}"
-        for source in sources("edge", "loadtest", "tests")
-        for line, message in rule(source)
+def test_program_fails_and_names_each_violation(tmp_path):
+    (tmp_path / "edge").mkdir()
+    (tmp_path / "edge/model.py").write_text("import time\nnow = time.time()")
+    command = [sys.executable, rules.__file__]
+    done = subprocess.run(
+        command, cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE_S, check=False
+    )
+    assert done.returncode == 1
+    assert done.stderr.splitlines() == [
+        "edge/model.py:2: time.time in the core: pass time and randomness in",
+        "edge/model.py:1: no other module imports this one",
     ]
-    assert not found, "\n" + "\n".join(found)
 
 
 VIOLATIONS = [
@@ -81,11 +80,10 @@ def test_rules_of_the_core_do_not_apply_elsewhere():
     assert not [*rules.impure_core(source), *rules.iterates_over_set(source)]
 
 
-def test_all_modules_are_used():
+def test_unused_modules_are_found():
     texts = {"edge/a.py": "", "edge/b.py": "import edge.b\nfrom edge import c", "edge/c.py": ""}
     example = [Source(Path(path), text) for path, text in texts.items()]
     assert [source.name for source in rules.dead_modules(example)] == ["edge.a", "edge.b"]
-    assert not [str(source.path) for source in rules.dead_modules(sources("edge"))]
 
 
 def test_all_packages_have_tests():
@@ -140,7 +138,8 @@ def test_nothing_tells_users_to_install_the_project_from_an_index():
     assert installs_by_name("pip install -U 'edge-coordinator[tracing]'")
     assert not installs_by_name("pip install edge_coordinator-1.0-py3-none-any.whl")
     assert not [page for page in MARKDOWN if installs_by_name(page.read_text("utf-8"))]
-    assert not [source.path for source in sources("edge", "loadtest") if installs_by_name(source.text)]
+    sources = rules.read_sources(ROOT, "edge", "loadtest")
+    assert not [source.path for source in sources if installs_by_name(source.text)]
 
 
 LOCKS = [
