@@ -5,6 +5,7 @@ it runs in `make nightly`, or else in the gate, `.ci/run`. So each test runs in 
 `nightly(but="nginx")` leaves those cases in the gate that have this text, or one from a list, in their id.
 """
 
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -17,9 +18,8 @@ FOLDERS = {
     "speed": ("players",),
     "nightly": ("loadtest/sim",),
 }
-_REAL_TIME = {TESTS / folder for folder in FOLDERS["integration"]}
 # These begin first: their tests take long and mostly wait, so they would leave the processor idle at the end.
-_SLOW = {TESTS / folder for folder in ("live_demo", "netns", "processes")}
+_SLOW = ("live_demo", "netns", "processes")
 # Tests with these fixtures run one after another in their group: they share the fixture, or it takes much of a core.
 _GROUPS = {"shared_cluster": "nodes", "shared_demo": "nodes", "today": "releases"}
 
@@ -35,14 +35,17 @@ def pytest_addoption(parser):
 
 
 def pytest_ignore_collect(collection_path, config):
-    """`make test` and `make sim` need not import browsers and Helm."""
-    suites = config.option.suite
-    return (suites and {*suites} <= {"test", "sim"} and collection_path in _REAL_TIME) or None
+    """`make test` and `make sim` need not import browsers and Helm, nor `make test` the simulators."""
+    suites = {*(config.option.suite or ())}
+    if not suites or not suites <= {"test", "sim"} or _has_paths(config):
+        return None
+    others = {"sim", "integration"} - suites
+    return any(_is_below(collection_path, FOLDERS[one]) for one in others) or None
 
 
 def pytest_itemcollected(item):
     for marker, folders in FOLDERS.items():
-        if any(TESTS / folder in item.path.parents for folder in folders):
+        if _is_below(item.path, folders):
             item.add_marker(marker)
     for fixture in _GROUPS.keys() & item.fixturenames:
         item.add_marker(pytest.mark.xdist_group(_GROUPS[fixture]))
@@ -57,7 +60,7 @@ def pytest_collection_modifyitems(config, items):
         items[:] = [item for item in items if _suite_of(item) in suites]
     if part:
         items[:] = [item for item in items if _part_of(item) == part]
-    items.sort(key=lambda item: _SLOW.isdisjoint(item.path.parents))
+    items.sort(key=lambda item: not _is_below(item.path, _SLOW))
 
 
 def pytest_sessionfinish(session):
@@ -65,6 +68,11 @@ def pytest_sessionfinish(session):
     config = session.config
     if config.option.part and _has_paths(config) and session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
         session.exitstatus = pytest.ExitCode.OK
+
+
+@cache
+def _is_below(path, folders):
+    return any(path.is_relative_to(TESTS / folder) for folder in folders)
 
 
 def _has_paths(config):

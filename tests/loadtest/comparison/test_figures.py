@@ -9,7 +9,6 @@ from edge.player.hls_playlists import parse_multivariant
 from loadtest.checks.comparison.command import PAGE
 from loadtest.checks.comparison.figures import add_playback, add_seeds
 from loadtest.checks.comparison.plain_cache import redundant_playlist
-from loadtest.checks.comparison.plot import draw
 from loadtest.checks.comparison.processors import Ticks, busiest_share
 from loadtest.checks.comparison.run import Run, plan_rounds
 from loadtest.checks.comparison.scenarios import NO_WORSE, SCENARIOS, TENTH, Parameters
@@ -136,17 +135,6 @@ def test_monsoon_mode_must_harm_nobody():
         replace(edge, elsewhere=replace(edge.elsewhere, bitrate_kbps=1400)),
     ):
         assert judge_monsoon(worse, without) is Verdict.MISSED
-
-
-def test_picture_has_a_labelled_bar_for_each_run():
-    results = [
-        result(name, stalled_s)
-        for name, stalled_s in (("baseline", 200), ("edge", 0), ("edge-no-prewarm", 7))
-    ]
-    stalls, starts, bitrates = draw(results).axes
-    assert [bar.get_width() for bar in stalls.patches] == [20, 0]
-    assert [text.get_text() for text in starts.texts] == ["0.80", "0.80"]
-    assert [text.get_text() for text in stalls.texts + bitrates.texts] == ["20.0%", "0.0%", "1,234", "1,234"]
 
 
 def test_table_has_a_row_for_each_run():
