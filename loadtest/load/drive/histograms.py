@@ -38,6 +38,8 @@ class Histogram:
 
     def percentile_ms(self, percentile: float) -> float:
         """A percentile in milliseconds; 0 if there is no duration."""
+        if not self.count:  # the library would search all buckets
+            return 0.0
         return float(self._hdr.get_value_at_percentile(percentile)) / 1000
 
     def figures(self) -> dict[str, float]:
