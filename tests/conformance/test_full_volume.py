@@ -16,14 +16,15 @@ from wait import until
 pytestmark = [pytest.mark.integration, needs("mount", "umount")]
 
 VOLUME_MIB = 24
+ROOMY_MIB = 96  # so that the least share of one worker holds all that a test stores
 BODY_BYTES = 100_000
 VIEWERS = 8
 RECOVERY_MAX_S = 15.0  # the embedded cache does not write for ten seconds after a disk was full
 
 
 @pytest.fixture
-def volume(tmp_path):
-    with small_volume(tmp_path / "volume", VOLUME_MIB) as folder:
+def volume(request, tmp_path):
+    with small_volume(tmp_path / "volume", getattr(request, "param", VOLUME_MIB)) as folder:
         yield folder
 
 
@@ -71,17 +72,6 @@ async def request_all(subject, paths):
     return caches
 
 
-async def store_all(subject, paths):
-    """Request new objects until all are stored. On so small a volume, a worker's share may be used up for a moment."""
-    expected = subject.stored + len(paths)
-
-    async def all_stored():
-        await request_all(subject, paths)
-        return subject.stored >= expected
-
-    await until(all_stored)
-
-
 async def wait_for_space(subject, speed_limit):
     since = time.monotonic()
     await until(lambda: not subject.disk_full)
@@ -107,15 +97,21 @@ async def test_more_objects_than_fit_on_the_volume(subject, origin, speed_limit)
     assert subject.stored == 0
     await wait_for_space(subject, speed_limit)
     fresh = films(10_000, 20)
-    await store_all(subject, fresh)
-    assert subject.stored == len(fresh)
+
+    async def all_stored():
+        """The files are removed bit by bit, so the first requests may find less space than they need."""
+        await request_all(subject, fresh)
+        return subject.stored == len(fresh)
+
+    await until(all_stored)
     assert all(cache.startswith("hit") for cache in await request_all(subject, fresh))
 
 
 @pytest.mark.nightly
+@pytest.mark.parametrize("volume", [ROOMY_MIB], indirect=True)
 async def test_volume_that_is_filled_by_another_process(subject, origin, volume, speed_limit):
     held = films(0, 50)
-    await store_all(subject, held)
+    await request_all(subject, held)
     await until(lambda: subject.written == len(held))  # the embedded cache writes after it has responded
     ballast = fill_up(volume)
     if subject.detects_full_volume_late:
@@ -127,4 +123,6 @@ async def test_volume_that_is_filled_by_another_process(subject, origin, volume,
 
     ballast.unlink()
     await wait_for_space(subject, speed_limit)
-    await store_all(subject, films(1000, 20))
+    before = subject.stored
+    await request_all(subject, films(1000, 20))
+    await until(lambda: subject.stored >= before + 20)
