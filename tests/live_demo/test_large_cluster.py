@@ -17,9 +17,7 @@ from wait import until
 pytestmark = needs(CHROMIUM)
 
 NODES = 300
-SLOWDOWN_MAX = (
-    2.04  # of frames, compared with the same page without updates: two frames of a screen in place of one
-)
+SLOWDOWN_MAX = 2.04  # compared with the page without updates: two frames of a screen in place of one
 UPDATES_PER_S = 1.6  # of two that arrive
 UPDATE_MAX_BYTES = 100_000
 PHONE = {"width": 360, "height": 740}

@@ -10,6 +10,7 @@ from edge.public.signing.container import claim_for_prefix
 from live_demo.browser import play
 from needs import CHROMIUM, needs
 from players.browser import start_player
+from players.control import control_beside
 from players.mediamtx import PLAYLIST
 from programs import output_of
 from public.signing.signer import Signer
@@ -38,11 +39,12 @@ async def signed_urls(request, mediamtx, running, http, tmp_path):
         assert not any(count for one in nodes for count in one.node.monsoon.load_shedder.refused.values())
 
 
-@pytest.mark.nightly
+@pytest.mark.nightly(but="level 0")
 async def test_hls_js_plays(signed_urls, page, origin):
-    await start_player(page, origin, "hls.js", signed_urls[1])
-    await play(page, PLAYED_S)
-    assert await page.evaluate("errors") == []
+    async with control_beside(page):
+        await start_player(page, origin, "hls.js", signed_urls[1])
+        await play(page, PLAYED_S)
+        assert await page.evaluate("errors") == []
 
 
 @pytest.mark.nightly
