@@ -1,6 +1,7 @@
 """How long a live segment is to take while a bitrate cap applies, so that players choose a lower rendition themselves.
 
-A segment always takes less time than it plays. So a player that stays at a high rendition does not stall.
+A segment always takes less time than it plays. So a player that stays at a high rendition keeps up with the stream,
+but has up to one segment less in its buffer.
 """
 
 import re
