@@ -248,6 +248,7 @@ async def test_prewarm_metrics(running, origin, http):
 
 async def test_prewarm_and_popular_commands(running, origin, http):
     pune, delhi = await pair(running)
+    began = time.time()
     told = await edge(pune, "prewarm", f"https://cdn.example{HOT}", "/live/v240/9.m4s", "--at", "+1h")
     assert told.count(", all zones: at ") == 2
     assert told.count("; applied by 2 of 2 members") == 2
@@ -259,7 +260,9 @@ async def test_prewarm_and_popular_commands(running, origin, http):
     assert "REQUESTS/S" in shown
     [line] = [line for line in shown.splitlines() if line.startswith(HOT)]
     assert line.split()[3:5] == ["1", "yes"]
-    assert f"/live/v240/9.m4s, all zones: at {time.localtime().tm_year}-" in shown
+    planned = shown.partition("/live/v240/9.m4s, all zones: at ")[2].partition(",")[0]
+    in_an_hour = range(int(began) + 3600, int(time.time()) + 3602)
+    assert planned in {time.strftime("%F %T", time.localtime(at)) for at in in_an_hour}
     assert "planned; by pune" in shown
     assert "delhi has prefetched 1 objects (0.0 MB); viewers requested 0 of them later" in shown
     found = orjson.loads(await edge(delhi, "popular", "--output", "json"))
