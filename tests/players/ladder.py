@@ -45,11 +45,16 @@ async def live_ladder(origin, folder):
     command += [
         *("-map", "1:a", "-c:a", "aac", "-b:a", "64k"),
         *("-f", "dash", "-seg_duration", str(SEGMENT_S), "-window_size", "15", "-hls_playlist", "1"),
-        *("-adaptation_sets", "id=0,streams=v id=1,streams=a", "main.mpd"),
+        # Audio is cut only together with video. ffmpeg writes the playlists after as many cuts as it has video
+        # renditions, so after an extra cut it would always list the highest one a segment late.
+        *("-adaptation_sets", f"id=0,streams=v id=1,seg_duration={SEGMENT_S + 0.1},streams=a", "main.mpd"),
     ]
     process = Process("encoder", folder, *command, cwd=folder)
     try:
         await until((folder / "chunk-stream0-00005.m4s").exists)
+        await until(
+            lambda: len({one.read_text().count("#EXTINF") for one in folder.glob("media_*.m3u8")}) == 1
+        )
         yield
     finally:
         process.kill()
