@@ -17,13 +17,19 @@ class Control(threading.Thread):
     def __init__(self):
         super().__init__(daemon=True)
         self.ended = threading.Event()
-        self.late_s = 0.0  # the most for one sleep
+        self._woke_at = time.perf_counter()
+        self._longest_s = 0.0
 
     def run(self):
-        while not self.ended.is_set():
-            began = time.perf_counter()
-            self.ended.wait(_SLEEP_S)
-            self.late_s = max(self.late_s, time.perf_counter() - began - _SLEEP_S)
+        while not self.ended.wait(_SLEEP_S):
+            now = time.perf_counter()
+            self._longest_s = max(self._longest_s, now - self._woke_at)
+            self._woke_at = now
+
+    @property
+    def late_s(self):
+        """The most for one sleep. The current one counts, because after a pause the test may wake first."""
+        return max(time.perf_counter() - self._woke_at, self._longest_s) - _SLEEP_S
 
 
 @pytest.fixture
