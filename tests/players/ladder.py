@@ -29,6 +29,10 @@ async def live_ladder(origin, folder):
             text=re.sub(r"(?<=:BANDWIDTH=)\d+", lambda bps: str(int(bps[0]) * 11 // 10), text)
         )
 
+    def playlists_end_together():
+        last_numbers = {one.read_text().rpartition("-")[2] for one in folder.glob("media_*.m3u8")}
+        return len(last_numbers) == 1
+
     origin.on(DASH, mpd)
     origin.on(HLS, multivariant)
     folder.mkdir(parents=True)
@@ -52,9 +56,7 @@ async def live_ladder(origin, folder):
     process = Process("encoder", folder, *command, cwd=folder)
     try:
         await until((folder / "chunk-stream0-00005.m4s").exists)
-        await until(
-            lambda: len({one.read_text().count("#EXTINF") for one in folder.glob("media_*.m3u8")}) == 1
-        )
+        await until(playlists_end_together)
         yield
     finally:
         process.kill()
