@@ -196,7 +196,7 @@ class NginxBackend:
             return "nginx does not answer"
         if not self._knew_services and self.services.protection.table.certificate_owners:
             return "nginx has not read the certificates of the services"
-        return "" if self.workers.is_ready else "a worker process is starting"
+        return "" if self.workers.can_serve else "a worker process is starting"
 
     async def start(self) -> None:
         """Open the shared folder. The scan of nginx's cache continues in the background.

@@ -11,7 +11,7 @@ from edge.decide.networks import parse_network
 from edge.decide.sizing import Machine, capacity_warning, size_nginx
 from edge.http import cors, marks
 from edge.http.keys import MEDIA_SUFFIXES, SLICE_BYTES
-from edge.http.request import QUESTION_PREFIX, STEERING_PREFIX
+from edge.http.request import QUESTION_PREFIX, READY_PATH, STEERING_PREFIX
 from edge.model import Address
 from edge.net.machine import read_machine
 from edge.nginx import flags, keys, modules, pacing
@@ -57,6 +57,7 @@ def render(config: Config, machine: Machine | None = None) -> str:
         MEDIA_SUFFIXES=sorted(MEDIA_SUFFIXES),
         PEER_HEADER=PEER_HEADER,
         QUESTION_PREFIX=QUESTION_PREFIX,
+        READY_PATH=READY_PATH,
         REFUSALS=REFUSALS,
         RETRY_AFTER_S=RETRY_AFTER_S,
         SLICE_BYTES=SLICE_BYTES,

@@ -7,6 +7,7 @@ import pickle
 import signal
 import subprocess
 import sys
+from contextlib import asynccontextmanager
 from urllib.parse import unquote
 
 import pytest
@@ -18,9 +19,20 @@ from edge.cache.purge import Purge
 from edge.config import TOKEN_FIELD
 from edge.net.children import send_message
 from edge.nginx.owners import owner_of
+from edge.nginx.workers import pool
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, cached_files, caches_of, flags_seen, only_file, reported, total, workers_of
+from nginx.site import (
+    Site,
+    cached_files,
+    caches_of,
+    flags_seen,
+    nodes_for_viewers,
+    only_file,
+    reported,
+    total,
+    workers_of,
+)
 from nginx.test_faults import signing
 from nginx.test_steering import MPD
 from public.signing.signer import Signer
@@ -244,6 +256,35 @@ async def test_requests_that_wait_at_a_dying_worker_are_answered_by_its_successo
         assert got == [{one} for one in bodies.values()]
     finally:
         await site.stop_nginx()
+
+
+async def test_node_stays_ready_while_workers_restart_unless_they_stay_away(site, running, monkeypatch):
+    node = await site.start_node(running)
+    workers, may_start, start = node.backend.workers, asyncio.Event(), pool.child_process
+
+    @asynccontextmanager
+    async def start_later(*arguments):
+        await may_start.wait()
+        async with start(*arguments) as pid:
+            yield pid
+
+    async def readiness():
+        return (await site.get("/v1/ready")).body
+
+    await until(lambda: nodes_for_viewers(node))
+    monkeypatch.setattr(pool, "child_process", start_later)
+    for channel in workers._channels.values():
+        channel.close()
+    await until(lambda: workers.restarts == WORKERS)
+    assert await readiness() == b"ready\n"
+    node._publisher.publish()
+    assert nodes_for_viewers(node)
+    monkeypatch.setattr(pool, "ABSENCE_MAX_S", 0.0)
+    assert await readiness() == b"a worker process is starting\n"
+    await until(lambda: not nodes_for_viewers(node))
+    may_start.set()
+    await until(lambda: workers.is_ready)
+    assert await readiness() == b"ready\n"
 
 
 async def test_nginx_does_not_repeat_a_request_that_fails_in_a_worker(site, running, origin, monkeypatch):

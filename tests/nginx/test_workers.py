@@ -168,7 +168,7 @@ async def test_several_processes_count_each_viewer_once_and_are_replaced(
             os.kill(pid, signal.SIGKILL)
         await until(lambda: workers.restarts == 2)
         assert (await site.get(PLAYLIST)).status == 200  # has waited for the new one
-        await until(lambda: nodes_for_viewers(node))
+        await until(lambda: workers.is_ready and nodes_for_viewers(node))
         pids += workers.pids.values()
         await running.stop("pune")
         assert not [pid for pid in pids if os.path.exists(f"/proc/{pid}")]  # noqa: PTH110, ASYNC240

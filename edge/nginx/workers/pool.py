@@ -44,6 +44,7 @@ from edge.nginx.write_log import WriteLogReader
 log = logging.getLogger(__name__)
 
 _INFORM_EVERY_S, _INFORM_AT_LEAST_S = 0.1, 1.0
+ABSENCE_MAX_S = 5.0  # a restart takes about one second, and a blocked worker is killed after two
 
 
 class Coordinator(Protocol):
@@ -89,6 +90,7 @@ class WorkerPool:
         self._is_sending = self._may_have_changed = False
         self.pids: dict[int, int] = {}  # by number of the worker
         self.reports: dict[int, Report] = {}  # the last one of each that runs
+        self._reported_at: dict[int, float] = {}  # also of those that have ended
         self.restarts = 0
 
     @property
@@ -100,6 +102,15 @@ class WorkerPool:
     def is_ready(self) -> bool:
         """Whether all of them work."""
         return len(self.reports) == len(self._tasks) > 0
+
+    @property
+    def can_serve(self) -> bool:
+        """Whether each of them works, or did within `ABSENCE_MAX_S`. Its requests then wait for its successor."""
+        since = time.monotonic() - ABSENCE_MAX_S
+        return bool(self._tasks) and all(
+            number in self.reports or self._reported_at.get(number, -math.inf) > since
+            for number in range(len(self._tasks))
+        )
 
     async def start(self, node: Coordinator) -> bool:
         """Start the first worker, which every nginx needs. Return whether its disk tier has objects.
@@ -265,6 +276,7 @@ class WorkerPool:
             while True:
                 async with asyncio.timeout(SILENCE_MAX_S):
                     self.reports[number] = await channel.receive()
+                self._reported_at[number] = time.monotonic()
                 self.read_writes()
                 self._node.on_report(number, self.reports[number])
 
