@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.integration, needs("haproxy")]
 
 
 class Server:
-    """Answers as a node does. A response to /slow ends when `finish` is set."""
+    """Answers as a node does. A response to /slow ends when `finish` is set. With `ready` None, checks hang."""
 
     def __init__(self, host):
         self.host, self.url = host, ""
@@ -29,6 +29,8 @@ class Server:
 
     async def respond(self, request):
         if request.path == "/v1/ready":
+            if self.ready is None:
+                await asyncio.Future()
             return web.Response(status=200 if self.ready == "ready\n" else 503, text=self.ready)
         self.requests.append(request)
         if request.path == "/slow":
@@ -52,10 +54,12 @@ class Zone:
         runner = web.ServerRunner(web.Server(server.respond), shutdown_timeout=0.1)
         await runner.setup()
         self._stack.push_async_callback(runner.cleanup)
-        await web.TCPSite(runner, host, 0, ssl_context=tls).start()
+        site = web.TCPSite(runner, host, 0, ssl_context=tls)
+        await site.start()
         self._stack.callback(
             (await asyncio.start_server(server.respond_as_agent, host, self.agent_port)).close
         )
+        server.stop_listening = site.stop
         server.url = f"{'https' if tls else 'http'}://{host}:{runner.addresses[0][1]}"
         return server
 
@@ -132,12 +136,37 @@ async def test_draining_node_finishes_its_responses_and_gets_no_new_requests(zon
     assert await slow == (200, draining.host)
 
 
-async def test_request_at_a_node_that_fails_its_checks_is_ended(zone, pair):
+@pytest.mark.parametrize(
+    "answer", ["this node cannot serve the object now\n", pytest.param("", marks=pytest.mark.nightly)]
+)
+async def test_node_that_is_not_ready_finishes_its_responses_and_gets_no_new_requests(zone, pair, answer):
+    slow = asyncio.create_task(zone.get("/slow"))
+    unready = await until(lambda: next((one for one in pair if one.requests), None))
+    (other,) = set(pair) - {unready}
+    unready.ready = answer
+    await asyncio.sleep(1)  # several checks, and the agent still says "ready"
+    assert not other.requests  # the client would repeat a request that was cut
+    await zone.wait_for("status", *("NOLB" if one is unready else "UP" for one in pair))
+    assert await zone.answers() == {(200, other.host)}
+    unready.finish.set()
+    assert await slow == (200, unready.host)
+    unready.ready = "ready\n"
+    await zone.wait_for("status", "UP", "UP")
+
+
+@pytest.mark.nightly(but="refuses")
+@pytest.mark.parametrize("fault", ["refuses", "hangs", "hangs when not ready"])
+async def test_request_at_a_node_that_does_not_answer_its_checks_is_ended(zone, pair, fault):
     slow = asyncio.create_task(zone.get("/slow"))
     failed = await until(lambda: next((one for one in pair if one.requests), None))
     (other,) = set(pair) - {failed}
     other.finish.set()
-    failed.ready = "the node does not answer\n"
+    if fault == "hangs when not ready":
+        failed.ready = "joining\n"
+        await zone.wait_for("status", *("NOLB" if one is failed else "UP" for one in pair))
+    failed.ready = None
+    if fault == "refuses":
+        await failed.stop_listening()
     with suppress(aiohttp.ServerDisconnectedError):
         assert await asyncio.wait_for(slow, 30) != (200, failed.host)
     assert await zone.answers() == {(200, other.host)}
@@ -157,7 +186,7 @@ async def test_full_nodes_and_unready_nodes_still_get_requests(zone, pair):
     assert {status for status, _ in await zone.answers()} == {200}
     for one in pair:
         one.ready = "starting\n"
-    await zone.wait_for("status", "DOWN", "DOWN")
+    await zone.wait_for("status", "NOLB", "NOLB")
     assert await zone.get("/v1/ready") == (503, "no node is ready\n")
     assert {status for status, _ in await zone.answers()} == {200}
 
@@ -167,7 +196,7 @@ async def test_other_zone_gets_requests_only_while_no_node_is_ready(zone):
     await zone.start([node.url], backups=[backup.url])
     assert await zone.answers() == {(200, node.host)}
     node.ready = "starting\n"
-    await zone.wait_for("status", "DOWN")
+    await zone.wait_for("status", "NOLB")
     assert await zone.answers() == {(200, backup.host)}
     assert (await zone.get("/v1/ready"))[0] == 503
 

@@ -80,9 +80,10 @@ backend pods
     # All proxies choose the same pod.
     default-server hash-key addr
 .endif
-    # A pod that drains passes the check, so that its responses are not cut. Its agent stops new requests.
+    # Only a pod that does not answer is down, which cuts its responses. One that is not ready gets no new requests
+    # (L7OKC, shown as NOLB). If it drains, its agent stops them.
     option httpchk GET /v1/ready
-    http-check expect rstring ^(ready|draining)
+    http-check expect error-status L7OKC rstring ^(ready|draining)
     default-server check inter 500ms fastinter 50ms fall 3 rise 2 on-marked-down shutdown-sessions
     default-server weight 100 agent-check agent-port {{ int .Values.proxy.agentPort }} agent-inter 1s
     # DNS also lists pods that start. They are disabled until their agent answers.
