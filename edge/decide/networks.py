@@ -112,3 +112,11 @@ def parse_networks(texts: tuple[str, ...], field: str) -> PrefixTable[bool]:
     for index, text in enumerate(texts):
         table.add(parse_network(text, f"{field}[{index}]"), True)
     return table
+
+
+def client_network(address: str) -> str:
+    """What one client can choose its addresses from: an IPv4 address, or an IPv6 network of 64 bits."""
+    if ":" not in address or (parsed := parse_address(address)) is None:
+        return address
+    version, number = parsed
+    return str(ipaddress.IPv4Address(number)) if version == 4 else f"{number >> 64:x}/64"

@@ -12,12 +12,12 @@ import ssl
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
-from ipaddress import ip_network
 from itertools import islice
 from typing import Any, NamedTuple, TypeVar, cast
 
 from aiohttp import web
 
+from edge.decide.networks import client_network
 from edge.net.proxy_protocol import read_client_address
 
 log = logging.getLogger(__name__)
@@ -329,11 +329,3 @@ def _accept_waiting(sock: socket.socket) -> Iterator[tuple[socket.socket, Any]]:
             accepted, address = sock.accept()
             accepted.setblocking(False)
             yield accepted, address
-
-
-def client_network(address: str) -> str:
-    """What one client can choose its addresses from: an IPv4 address, or an IPv6 network of 64 bits."""
-    address = address.removeprefix("::ffff:") if "." in address else address  # IPv4 at a socket for both
-    if ":" not in address:
-        return address
-    return str(ip_network((address.partition("%")[0], 64), strict=False))

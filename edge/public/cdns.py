@@ -10,6 +10,7 @@ from edge.config import TOKEN_FIELD
 from edge.config.cdns import Cdn
 from edge.config.services import ServiceTable
 from edge.decide.cdns import CdnQuery, CdnSelector, Membership, Need
+from edge.decide.networks import client_network
 from edge.http.keys import BadTargetError, normal_path
 from edge.http.marks import split_marks
 from edge.http.request import Request
@@ -150,7 +151,7 @@ class CdnRedirects:
             return
         reports = {f"{PATHWAY_PREFIX}{state.cdn.name}": state.reports for state in self.selector.states}
         found = reports.get(report.pathway, self.selector.node_reports)
-        found.add(report.player, request.address, report.kbps, time.monotonic())
+        found.add(report.player, client_network(request.address), report.kbps, time.monotonic())
 
     def _current_cluster(self) -> _Cluster:
         """What choices depend on, computed once for each view."""

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from edge.config import QualityConfig
+from edge.decide.networks import client_network
 from edge.decide.quality import BitrateCaps, CapPolicy, Place, PlaceStats
 from edge.decide.routing import Place as RoutingPlace
 from edge.gossip import GossipNode
@@ -164,4 +165,4 @@ def sample_of(cmcd: Cmcd, address: str) -> Sample | None:
     """What the CMCD data of a request say about video; None if they say nothing."""
     if cmcd.ot not in _MEDIA or not (cmcd.br or cmcd.mtp or cmcd.bs or cmcd.sid):
         return None
-    return Sample(cmcd.sid, cmcd.br, cmcd.mtp, cmcd.bs, address)
+    return Sample(cmcd.sid, cmcd.br, cmcd.mtp, cmcd.bs, client_network(address))

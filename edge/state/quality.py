@@ -29,7 +29,7 @@ class Sample(NamedTuple):
     br: int | None  # encoded bitrate, kb/s
     mtp: int | None  # measured throughput, kb/s
     stalled: bool  # whether the player's buffer was empty
-    address: str = ""  # of the player
+    address: str = ""  # of the player; empty in simulations, where each stall counts
 
 
 class PlaceMeter:
@@ -39,8 +39,8 @@ class PlaceMeter:
         self._requests = self._stalls = 0.0
         self._kbps_sum = self._kbps_count = 0.0
         self._bins = [0.0] * _BINS
-        self._sessions: dict[str, str] = {}  # with their addresses
-        self._previous_sessions: dict[str, str] = {}
+        self._sessions: dict[str, None] = {}
+        self._previous_sessions: dict[str, None] = {}
         self._stalled: dict[str, None] = {}  # addresses whose players stalled
         self._previous_stalled: dict[str, None] = {}
         self._window_start = -math.inf
@@ -58,9 +58,9 @@ class PlaceMeter:
         if sample.mtp:
             self._bins[max(0, bisect.bisect_right(_EDGES, sample.mtp) - 1)] += 1
         if sample.session and len(self._sessions) < SESSIONS_MAX:
-            self._sessions[sample.session] = sample.address
-            if sample.stalled:
-                self._stalled[sample.address] = None
+            self._sessions[sample.session] = None
+        if sample.stalled and len(self._stalled) < STALLED_ADDRESSES_MIN:
+            self._stalled[sample.address] = None
 
     def decay(self, factor: float) -> None:
         """Multiply all sums by `factor`."""
@@ -90,11 +90,9 @@ class PlaceMeter:
         )
 
     def _are_stalls_confirmed(self) -> bool:
-        """Whether players at several addresses stalled, if there are so many: one alone must not lower the quality."""
-        stalled = len(self._stalled | self._previous_stalled)
-        if stalled >= STALLED_ADDRESSES_MIN or not stalled:
-            return True
-        return stalled >= len({*self._sessions.values(), *self._previous_sessions.values()})
+        """Whether players at several addresses stalled. One may be the only one that reports, among many viewers."""
+        stalled = self._stalled | self._previous_stalled
+        return len(stalled) >= STALLED_ADDRESSES_MIN or "" in stalled
 
     def _lower_quartile_kbps(self) -> int:
         total = sum(self._bins)

@@ -53,11 +53,13 @@ async def test_bitrate_cap_applies_to_new_and_running_sessions(site, running):
 
 
 async def test_cmcd_data_of_hits_is_evaluated(site, running):
-    site.settings |= {"node__zone": "mumbai", "node__isp": "jio"}
+    site.settings |= {"node__zone": "mumbai", "node__isp": "jio", "routing__trusted_proxies": "127.0.0.1"}
+    await site.stop_nginx()  # it logs X-Forwarded-For only if there are trusted proxies
+    await site.start_nginx()
     node = await site.start_node(running)
     for number in range(3):
         cmcd = f"br%3D2400%2Cbs%2Cmtp%3D2100%2Cot%3Dv%2Csid%3D%22q{number}%22"
-        assert (await site.get(f"{SEGMENT}?CMCD={cmcd}")).status == 200
+        assert (await site.get(f"{SEGMENT}?CMCD={cmcd}", X_Forwarded_For=f"192.0.2.{number}")).status == 200
         fields = {
             "CMCD_Object": "br=2400,ot=v",
             "CMCD_Request": "mtp=2100",

@@ -198,7 +198,10 @@ async def test_all_nodes_together_stay_within_the_bound(running, ask, tmp_path):
         "_DASH_pathway=%22b,cdn-near%22&_DASH_throughput=%229000000,1000000%22",
     ],
 )
-async def test_a_cdn_with_slow_players_comes_last(running, ask, http, tmp_path, report):
+@pytest.mark.parametrize(("network", "first"), [("192.0.2.", "far"), ("2001:db8::", "near")])
+async def test_a_cdn_with_slow_players_comes_last_unless_they_are_one_client(
+    running, ask, http, tmp_path, report, network, first
+):
     file = write(
         tmp_path / "services.toml",
         "".join(
@@ -217,11 +220,11 @@ async def test_a_cdn_with_slow_players_comes_last(running, ask, http, tmp_path, 
     assert (await ask(pune, "b"))[2] == "near; no node has capacity"
     for number in range(40):  # players at `near`, then at nodes
         query = report if number % 2 else "_HLS_pathway=pune&_HLS_throughput=9000000"
-        headers = {"X-Forwarded-For": f"192.0.2.{number}", "User-Agent": str(number)}
+        headers = {"X-Forwarded-For": f"{network}{number}", "User-Agent": str(number)}
         url = f"{pune.member.public}/v1/steering/hls/west/0?{query}"
         assert (await http.get(url, headers=headers)).status == 200
     pune.cdns.selector._compared_at = 0
-    assert (await ask(pune, "c"))[2] == "far; no node has capacity"
+    assert (await ask(pune, "c"))[2] == f"{first}; no node has capacity"
 
 
 @pytest.mark.parametrize("path", [MAIN, f"/v1/route?path={MAIN}", f"/v1/route{MAIN}"])

@@ -1,5 +1,6 @@
 """Playback quality on running nodes."""
 
+import asyncio
 import time
 
 import orjson
@@ -18,7 +19,12 @@ from programs import run_edge
 from public.test_sessions import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
 from wait import until
 
-PLACE = {"node__zone": "mumbai", "node__isp": "jio", "quality__hold_s": "1"}
+PLACE = {
+    "node__zone": "mumbai",
+    "node__isp": "jio",
+    "quality__hold_s": "1",
+    "routing__trusted_proxies": "127.0.0.1",
+}
 
 
 @pytest.fixture
@@ -30,11 +36,12 @@ def origin(origin):
     return origin
 
 
-async def watch(http, node, count=6, said=""):
+async def watch(http, node, count=6, said="", address="192.0.2.{}"):
     """Players request a segment, with `said` added to their CMCD data."""
     for number in range(count):
         query = f"?CMCD=br%3D2400%2Cmtp%3D2100%2Cot%3Dv%2Csid%3D%22secret-{number}%22{said}"
-        assert (await fetch(http, URL(f"{node.member.public}{SEGMENT}{query}", encoded=True))).status == 200
+        url = URL(f"{node.member.public}{SEGMENT}{query}", encoded=True)
+        assert (await fetch(http, url, headers={"X-Forwarded-For": address.format(number)})).status == 200
 
 
 async def test_rebuffering_at_one_node_caps_the_bitrate_in_the_zone(running, http, monkeypatch):
@@ -67,6 +74,16 @@ async def test_rebuffering_at_one_node_caps_the_bitrate_in_the_zone(running, htt
     assert told
     assert b"secret" not in b"".join(received)
     assert b"secret" not in encode(told)
+
+
+@pytest.mark.parametrize("address", ["192.0.2.1", "2001:db8::{}", "no:address"])
+async def test_one_client_caps_nobody_even_if_no_other_player_reports(running, http, address):
+    mumbai = await running.start("mumbai", **PLACE)
+    await watch(http, mumbai, said="%2Cbs", address=address)
+    await asyncio.sleep(10)
+    assert mumbai.serving.audience.quality.caps.stats["mumbai", ""].sessions == 6
+    answer = await fetch(http, mumbai.member.public + MAIN)
+    assert (answer.body, answer.headers.get("CMSD-Dynamic")) == (MULTIVARIANT, None)
 
 
 async def test_quality_command_and_metrics(running, http):

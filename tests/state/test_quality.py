@@ -104,3 +104,12 @@ def test_stalls_at_few_of_many_addresses_are_not_reported(meter, stalled_address
             )
             meter.add("mumbai", "", stalled, 1.0)
     assert meter.summary(1.0)[0].stalls == pytest.approx(stalls, abs=10)
+
+
+@pytest.mark.parametrize(("others", "session"), [(SESSIONS_MAX, "late"), (10, "")])
+def test_stalls_of_one_address_are_not_reported_if_its_session_is_not_counted(meter, others, session):
+    for number in range(others):
+        meter.add("mumbai", "", sample(f"s{number}")._replace(address=f"10.0.0.{number}"), 1.0)
+    for _ in range(16):
+        meter.add("mumbai", "", sample(session, stalled=True)._replace(address="10.1.0.1"), 1.0)
+    assert meter.summary(1.0)[0].stalls == 0
