@@ -11,9 +11,9 @@ from edge.cache.counters import CacheCounters
 from edge.cache.live import LiveStreams
 from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
-from edge.cache.streams import Streams
 from edge.cache.upstream.origin import Origins
 from edge.cache.upstream.remedies import Remedies
+from edge.cache.upstream.streams import Streams
 from edge.config import MonsoonConfig
 from edge.config.services import SCOPE, ServiceTable
 from edge.decide.sightings import Stuck
@@ -46,8 +46,8 @@ class NodeCache(ABC):
         self._name, self._clock = origins.client.name, origins.clock
         self.counters, self.purges = CacheCounters(), PurgeLog()
         self.live = LiveStreams(self._clock, self.services.text_of)
-        self.remedies = Remedies(monsoon, self.live)
         self.streams = Streams(self._clock, wall, self._on_new_numbers)
+        self.remedies = Remedies(monsoon, self.live, self.streams)
         # Gets each purge that the cache makes itself, because paths have new content.
         self.on_new_content: Callable[[Purge], object] = lambda _: None
 

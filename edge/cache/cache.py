@@ -28,13 +28,21 @@ from edge.http.body import BrokenBodyError, ChangedBodyError, LargeBody
 from edge.http.explain import explain_not_stored, reason_not_stored
 from edge.http.keys import MEDIA, CacheKey, Kind, is_slice
 from edge.http.observer import NO_OBSERVER, Observer
-from edge.http.ranges import ByteSpan, UnsatisfiableError, bytes_needed, is_not_modified, requested_range
+from edge.http.ranges import (
+    ByteSpan,
+    UnsatisfiableError,
+    bytes_needed,
+    is_not_modified,
+    requested_range,
+    size_for_range,
+)
 from edge.http.request import Client, Request
 from edge.http.response import Completeness, Response, StoredResponse, failure_response, text_response
 from edge.http.variants import fits, variant_key
 
 LOOP_MAX_BYTES = 1024  # of a CDN-Loop field; a longer one has passed far too many caches
 _EARLY = Completeness.EARLY
+_WHOLE_BYTES = 10**15  # more than any copy has: only the origin knows whether a file is complete
 _ROUNDING_S = 0.001  # of times that were on disk
 _PIECEWISE_BYTES = 1024 * 1024  # larger media is sent in pieces
 
@@ -84,8 +92,21 @@ class EdgeCache(NodeCache):
             stored = _if_fitting(request, self.store.get(variant.text) if variant else stored)
         if stored is None or isinstance(stored.body, LargeBody):
             return None
-        is_hit = look_up(request, stored, self.remedies.stale_policy(key), now) is Lookup.HIT
+        policy, size_min = self.remedies.stale_policy(key), self._size_min(request, stored)
+        is_hit = look_up(request, stored, policy, now, size_min=size_min) is Lookup.HIT
         return self._hit(request, stored, now) if is_hit else None
+
+    def _size_min(self, request: Request, stored: StoredResponse | None) -> int:
+        """See `Fetch`. A viewer may have a newer playlist than this node, so any range counts."""
+        if request.client is Client.PEER:
+            return peer.size_min_in(request.headers)
+        if "Range" not in request.headers:
+            return _WHOLE_BYTES if self.live.is_incomplete(request.key.target) else 0
+        is_unlisted = stored is not None and stored.completeness is not Completeness.LISTED
+        may_grow = self.live.is_growing(request.key.target) or (
+            is_unlisted and self.live.is_live(request.key)
+        )
+        return size_for_range(request) if may_grow else 0
 
     def _for_peer(self, request: Request, stored: StoredResponse | None) -> StoredResponse | None:
         """Learn what another node knows of the object. It may have a playlist that this one lacks."""
@@ -113,13 +134,16 @@ class EdgeCache(NodeCache):
         if stored and (variant := _variant_key(request, key, stored)):
             return await self._find(request, variant)
         stored, now, policy = _if_fitting(request, stored), self._clock(), self.remedies.stale_policy(key)
-        found = look_up(request, stored, policy, now, is_popular=key.text in self._retained)
+        size_min = self._size_min(request, stored)
+        found = look_up(
+            request, stored, policy, now, is_popular=key.text in self._retained, size_min=size_min
+        )
         if stored and found is Lookup.HIT:
             self.counters.disk_hits += from_disk
             return self._hit(request, stored, now)
         if stored and stored.stale_from <= self._gap_at:
             found = Lookup.REVALIDATE
-        fetch = self._fetch_for(request, key)
+        fetch = self._fetch_for(request, key, size_min)
         if refusal := self._refusal(request, fetch):
             return refusal
         if stored and found in (Lookup.STALE_SERVE, Lookup.STALE_REFRESH):
@@ -152,11 +176,11 @@ class EdgeCache(NodeCache):
             explain_not_stored(request, response.headers, reason_not_stored(request, outcome.response))
         return response
 
-    def _fetch_for(self, request: Request, key: CacheKey) -> Fetch:
+    def _fetch_for(self, request: Request, key: CacheKey, size_min: int = 0) -> Fetch:
         from_peer, value = request.client is Client.PEER, request.headers.get("CDN-Loop", "")
         cdn_loop = CdnLoop.of(value if value.isascii() and value.isprintable() else "", from_peer=from_peer)
         reload_s = self.live.reload_s(key.target) if key.is_blocking_reload else math.inf
-        fetch = Fetch(key, request.forwarded, cdn_loop, bytes_needed(request), reload_s=reload_s)
+        fetch = Fetch(key, request.forwarded, cdn_loop, bytes_needed(request), size_min, reload_s=reload_s)
         if from_peer:
             fetch = replace(
                 fetch, expected=peer.expected_by(request.headers), source=peer.source_in(request.headers)
@@ -314,7 +338,7 @@ class EdgeCache(NodeCache):
         await self.fills.close()
         await self._sources.playlists.close()
         await self.remedies.links.close()
-        await self.origins.client.close()
+        await self.origins.close()
         await self.store.close()
 
 

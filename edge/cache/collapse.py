@@ -49,6 +49,12 @@ class _RecentFailure(NamedTuple):
     until: float  # the fill is not repeated before
     failure: Failure
     cause: Fetch
+    is_for_all: bool  # False: the header fields of one viewer may have caused it
+
+    def answers(self, fetch: Fetch, now: float) -> bool:
+        """Whether a request gets it in place of a new fill."""
+        is_alike = self.is_for_all or self.cause.forwarded == fetch.forwarded
+        return now < self.until and is_alike and _applies_to(self.failure, self.cause, fetch)
 
 
 class Fills:
@@ -132,7 +138,7 @@ class Fills:
                 fill.on_listed(fetch)
             return fill
         recent = self._failures.get(key.text)
-        if recent and recent.until > self._clock() and _applies_to(recent.failure, recent.cause, fetch):
+        if recent and recent.answers(fetch, self._clock()):
             return recent.failure
         claim = Claim(key.service.name, priority)
         limits = (self._limit, self._reloads) if key.is_blocking_reload else (self._limit,)
@@ -216,9 +222,7 @@ class Fills:
             # A prefetch may have failed only because it had to wait for the fills of viewers.
             is_for_all = fill.is_shared and fill.claim.priority is not Priority.PREFETCH
             if is_for_all and fill.is_current and outcome not in (Failure.NOT_CACHED, Failure.CIRCULAR):
-                self._failures.put(
-                    key.text, _RecentFailure(now + self._settings.failure_memory_s, outcome, fetch)
-                )
+                self._remember_failure(fetch, outcome, started_at)
         elif not outcome.response.personal:
             self._personal_until.pop(_personal_key(fetch), None)
             if outcome.stored and outcome.response.playlist:
@@ -227,6 +231,17 @@ class Fills:
                 self._refresh_mpd(fetch)
         elif fill.is_current:
             self._personal_until.put(_personal_key(fetch), now + self._settings.hit_for_miss_s)
+
+    def _remember_failure(self, fetch: Fetch, failure: Failure, started_at: float) -> None:
+        """It counts for other viewers, too, if it follows one with other header fields."""
+        before = self._failures.get(fetch.key.text)
+        is_second = (
+            before is not None and started_at < before.until and before.cause.forwarded != fetch.forwarded
+        )
+        until = self._clock() + self._settings.failure_memory_s
+        self._failures.put(
+            fetch.key.text, _RecentFailure(until, failure, fetch, is_second or not failure.is_status)
+        )
 
     def _is_personal(self, fetch: Fetch) -> bool:
         """Hit-for-miss: whether the last response for this key could not be shared. Then requests are not collapsed."""
@@ -277,8 +292,11 @@ def next_step(fetch: Fetch, fill: Fill, outcome: Outcome, purges: int, *, is_fir
     if not _applies_to(outcome, fill.fetch, fetch):
         return Step.JOIN_AGAIN
     if isinstance(outcome, Failure):
-        return Step.USE
+        is_of_other_viewer = outcome.is_status and fill.fetch.forwarded != fetch.forwarded
+        return Step.JOIN_AGAIN if is_of_other_viewer and is_first else Step.USE
     response = outcome.response
+    if response.is_shorter_than(fetch.size_min) and (is_first or fill.fetch.size_min < fetch.size_min):
+        return Step.JOIN_AGAIN  # the file may have grown since that fill began
     # If the response is another variant, the caller looks up the right one, whose fill can be shared again.
     is_usable = fits(response, fetch.forwarded) or variant_key(fetch.key, response, fetch.forwarded)
     return Step.USE if is_usable and not response.personal else Step.FETCH_ALONE

@@ -2,7 +2,7 @@
 
 The table has seconds by one of these keys:
 
-    /live/v240/#.m4s   the pattern of numbered segments (`edge.cache.live.split_number`)
+    /live/v240/#.m4s   the pattern of numbered segments (`edge.cache.segment_names.split_number`)
     /live/v240         the folder of other media of an HLS playlist, such as parts
     /live/             the folder of an MPD without a timeline, for all media in and below it
 """

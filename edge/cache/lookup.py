@@ -31,10 +31,13 @@ def look_up(
     now: float,
     *,
     is_popular: bool = False,
+    size_min: int = 0,
 ) -> Lookup:
-    """What to do with the stored response for a request."""
+    """What to do with the stored response for a request; for `size_min` see `Fetch`."""
     if stored is None:
         return Lookup.MISS
+    if size_min and stored.is_shorter_than(size_min):
+        return Lookup.PARTIAL
     if (ttl_s := stored.ttl_s(now)) > 0:
         may_have_grown = "Range" in request.headers and now - stored.stored_at >= _GROWTH_CHECK_S
         return Lookup.PARTIAL if may_have_grown and lacks_range(request, stored) else Lookup.HIT

@@ -19,11 +19,12 @@ from edge.cache.lifetime import (
     playlist_lifetimes_s,
     viewer_cache_control,
 )
-from edge.cache.live import Content, LiveStreams
+from edge.cache.live import LiveStreams
 from edge.cache.purge import has_tags, parse_tags
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.fetch import MISSING, Fetch, UpstreamResponse
 from edge.cache.upstream.peer import is_stale_copy
+from edge.cache.windows import Content
 from edge.decide.timelines import has_advanced
 from edge.http.cors import CORS, credentials_fields
 from edge.http.fields import field_lines, joined_field, unmodified_s
@@ -94,7 +95,9 @@ class ResponseBuilder:
             life = replace(life, fresh_s=min(max(life.fresh_s, min_s), key.service.ttl_max_s))
         completeness = completeness if status == 200 else Completeness.UNKNOWN
         if life and completeness is Completeness.EARLY:
-            life = Lifetime(min(life.fresh_s, LIVE_NEGATIVE_S))
+            # Another encoder may have other content under a name that no playlist has listed.
+            is_foreign = fetch.source.origin not in ("", response.origin) and not fetch.is_listed
+            life = _USE_ONCE if is_foreign else Lifetime(min(life.fresh_s, LIVE_NEGATIVE_S))
         if life and listed:
             headers["Cache-Control"] = viewer_cache_control(headers.get("Cache-Control", ""), life)
         stored = StoredResponse(

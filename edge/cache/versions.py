@@ -9,12 +9,13 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from edge.cache.live import LiveStreams, folder_of
+from edge.cache.live import LiveStreams
 from edge.cache.purge import Purge
+from edge.cache.segment_names import folder_of
 from edge.cache.storing import NewResponse
-from edge.cache.streams import Streams
 from edge.cache.tiers import TieredStore
-from edge.cache.upstream.fetch import MISSING, Fetch, Source, UpstreamResponse
+from edge.cache.upstream.fetch import MISSING, Fetch, Listing, Source, UpstreamResponse
+from edge.cache.upstream.streams import Streams
 from edge.decide.timelines import Version, compare
 from edge.http.keys import CacheKey, linked_target
 from edge.http.response import Completeness, StoredResponse
@@ -48,7 +49,9 @@ class Versions:
     def describe(self, fetch: Fetch) -> Fetch:
         """A request with what playlists say of its object. What another node has said counts if that knows more."""
         own, (stream, origin, _) = self.live.expected(fetch.key), fetch.source
-        is_own_better = own is not None and not fetch.is_listed
+        is_own_better = own is not None and (
+            fetch.expected is None or (own.is_listed and not fetch.is_listed)
+        )
         if origin and not (is_own_better and own and own.is_listed):
             source = self.streams.media_source(stream, origin)
         else:
@@ -77,7 +80,7 @@ class Versions:
         if version is Version.OUTDATED and before.stale_from == math.inf:
             age_s = min(before.age_s(now), response.age_s(now))
             return NewResponse(replace(before, stored_at=now, initial_age_s=age_s), storable=True)
-        if version is Version.RESTARTED:
+        if version is Version.RESTARTED and self.streams.speaks_for_path(key):
             self.streams.on_new_numbers(folder_of(key.path))
         return new
 
@@ -88,7 +91,8 @@ class Versions:
         self.streams.learn(key.target, playlist.playlist, playlist.origin, [*listed, *inits])
         source = self.streams.media_source(self.streams.name_of(key.path), playlist.origin)
         for stored in filter(None, map(self._store.peek, listed)):
-            self.confirm(stored, source)
+            if not (stored.completeness is Completeness.EARLY and self.live.is_upcoming(stored.key)):
+                self.confirm(stored, source)
         for stored in filter(None, map(self._store.peek, inits)):
             self.confirm_init(stored, source)
         return listed
@@ -97,7 +101,8 @@ class Versions:
         """What is known of the response to a request."""
         if response.completeness is not Completeness.UNKNOWN:
             return response.completeness
-        is_early = fetch.is_listed or self.live.is_upcoming(fetch.key.target)
+        is_growing = fetch.expected is not None and fetch.expected.listing is Listing.GROWING
+        is_early = fetch.is_listed or is_growing or self.live.is_upcoming(fetch.key.target)
         return Completeness.EARLY if is_early else Completeness.UNKNOWN
 
     def is_overtaken(self, fetch: Fetch, new: StoredResponse, stale: StoredResponse | None) -> bool:

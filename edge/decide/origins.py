@@ -4,9 +4,12 @@ Of the origins with the lowest priority number that has a usable one, weighted r
 all nodes request a path from the same origin, and its cache is used well. All objects of a live stream come from one
 origin, which `edge.decide.playlist_watch` chooses.
 
-Each origin has a circuit breaker. With health checks configured, an origin that fails them is not used, and a paused
-one is tried by a check instead of a viewer's request. If no origin is usable, the one whose last failure is oldest is
-used, so that they take turns and a recovery is noticed.
+Each origin has a circuit breaker. A viewer can make requests fail by their URL, and one stream may be off air. So it
+opens only if no connection is possible, or if a probe fails too: the node's own requests for paths that have worked.
+
+With health checks configured, an origin that fails them is not used, and a paused one is tried by a check instead of a
+viewer's request. If no origin is usable, the one whose last failure is oldest is used, so that they take turns and a
+recovery is noticed.
 """
 
 import math
@@ -19,6 +22,8 @@ from edge.config.origins import OriginConfig, OriginServer
 from edge.decide.circuit_breaker import CircuitBreaker
 from edge.decide.rendezvous import score
 
+_PROBE_EVERY_S = 5.0  # while they succeed
+_PROBED_MAX = 3  # streams
 _MEAN_SHARE = 0.1  # of the latest value in moving means
 
 
@@ -30,6 +35,7 @@ class Health(NamedTuple):
     failures_in_row: int
     pauses_in_row: int
     paused_until: float | None
+    good_paths: dict[str, str]
 
 
 @dataclass(slots=True, eq=False)
@@ -42,6 +48,8 @@ class OriginState(CircuitBreaker):
     last_success: float = -math.inf
     failing_since: float = -math.inf
     last_reason: str = ""
+    good_paths: dict[str, str] = field(default_factory=dict)  # the last one of its latest streams
+    probe_at: float = -math.inf  # the next one is not sent before
     requests: int = 0
     checks: int = 0
     checks_failed: int = 0
@@ -60,6 +68,11 @@ class OriginState(CircuitBreaker):
         mean_s = delay_s if self.latency_s is None else self.latency_s
         self.latency_s = mean_s + _MEAN_SHARE * (delay_s - mean_s)
 
+    def add_good_paths(self, paths: dict[str, str]) -> None:
+        """It has served these, by stream."""
+        earlier = [pair for pair in self.good_paths.items() if pair[0] not in paths]
+        self.good_paths = dict([*earlier, *paths.items()][-_PROBED_MAX:])
+
     def take_report(self) -> "OriginState | None":
         """A copy, if the origin was used since the last call. The counts of requests begin again at 0."""
         if not (self.has_news or self.requests):
@@ -75,7 +88,8 @@ class OriginState(CircuitBreaker):
             self.failures_by_reason[reason] = self.failures_by_reason.get(reason, 0) + count
         if not report.has_news:
             return
-        self.error_ratio, self.latency_s = report.error_ratio, report.latency_s
+        if max(report.last_success, report.last_failure) > -math.inf:
+            self.error_ratio, self.latency_s = report.error_ratio, report.latency_s
         if report.last_failure > self.last_failure:
             self.last_failure, self.last_reason = report.last_failure, report.last_reason
         self.merge(report.health)
@@ -84,20 +98,26 @@ class OriginState(CircuitBreaker):
     def health(self) -> Health:
         """For `merge`."""
         return Health(
-            self.last_success, self.failing_since, self.failures_in_row, self.pauses_in_row, self.paused_until
+            self.last_success,
+            self.failing_since,
+            self.failures_in_row,
+            self.pauses_in_row,
+            self.paused_until,
+            self.good_paths,
         )
 
     def merge(self, other: Health) -> None:
         """Learn from another process: a success in either ends a row of failures, and else the longer pause counts."""
         if other.last_success > max(self.last_success, self.failing_since):
             self.on_success()
+        self.add_good_paths(other.good_paths)
         self.last_success = max(self.last_success, other.last_success)
         is_worse = (other.paused_until or 0, other.failures_in_row) > (
             self.paused_until or 0,
             self.failures_in_row,
         )
         if is_worse and other.failing_since > self.last_success:
-            _, self.failing_since, self.failures_in_row, self.pauses_in_row, self.paused_until = other
+            _, self.failing_since, self.failures_in_row, self.pauses_in_row, self.paused_until, _ = other
 
 
 class OriginPool:
@@ -166,14 +186,52 @@ class OriginPool:
         state.has_news, state.last_success = True, now
         state.on_success()
 
-    def on_failure(self, state: OriginState, reason: str, now: float) -> None:
-        """A fill failed because of the origin."""
+    def on_failure(self, state: OriginState, reason: str, now: float, *, is_confirmed: bool = True) -> None:
+        """A request has failed. Unless that is confirmed, its URL may be the cause, and `begin_probe` has to follow."""
         state.failures_by_reason[reason] = state.failures_by_reason.get(reason, 0) + 1
         state.last_failure, state.last_reason = now, reason
         state.error_ratio += _MEAN_SHARE * (1 - state.error_ratio)
         state.has_news = True
         state.failing_since = state.failing_since if state.failures_in_row else now
-        state.record_failure(now, self._config, self._rng)
+        if is_confirmed:
+            state.record_failure(now, self._config, self._rng)
+        else:
+            state.failures_in_row += 1
+
+    def on_delivered(self, name: str, stream: str, path: str) -> None:
+        """An object of an origin has arrived, perhaps through another node. Probes may ask for it."""
+        if state := self.named(name):
+            state.has_news |= stream not in state.good_paths
+            state.add_good_paths({stream: path})
+
+    def is_suspect(self, state: OriginState) -> bool:
+        """Whether enough requests have failed in a row for a pause."""
+        return state.failures_in_row >= self._config.failures
+
+    def begin_probe(self, state: OriginState, now: float) -> bool:
+        """Whether to send a probe now, because its failure would begin a pause."""
+        due_at = max(state.probe_at, state.paused_until or -math.inf)
+        if not self.is_suspect(state) or now < due_at:
+            return False
+        state.probe_at = now + _PROBE_EVERY_S
+        return True
+
+    def probe_paths(self, state: OriginState) -> list[str]:
+        """Paths that an origin has served, or else another one has."""
+        return next(([*one.good_paths.values()] for one in (state, *self.states) if one.good_paths), [])
+
+    def on_failed_probe(self, state: OriginState, now: float) -> None:
+        """All requests of a probe have failed. That counts unless a fill has succeeded meanwhile."""
+        if self.is_suspect(state) and now >= (state.paused_until or now):
+            state.has_news = True
+            state.pause(now, self._config, self._rng)
+        state.probe_at = now
+        state.on_abort()
+
+    @property
+    def is_down(self) -> bool:
+        """Whether no origin works."""
+        return not any(self.is_up(one) for one in self.states if not one.is_drained)
 
     def on_abort(self, state: OriginState) -> None:
         """A fill ended without telling whether the origin is healthy."""

@@ -1,7 +1,7 @@
 """For which streams and services the origin fails, judged by the recent fills.
 
-A stream is a folder. One stream that works shows that the origins of its service work, and that this node reaches them.
-So a channel that is off air, or a player that retries it, says nothing about the other channels.
+One stream that works shows that the origins of its service work, and that this node reaches them. So a channel that is
+off air says nothing about the other channels. Objects that belong to no known stream count by their folder.
 """
 
 import math
@@ -22,10 +22,10 @@ _HOLD_DWELLS = 2.0  # an origin that has just returned may fail again
 
 
 class Stream(NamedTuple):
-    """A folder of a service."""
+    """A stream of a service."""
 
     service: str  # its name; empty for all that belongs to none
-    folder: str = ""  # with the last slash; empty: the whole service
+    name: str = ""  # a path, or a folder with its last slash; empty: the whole service
 
 
 class FillCounts(NamedTuple):
@@ -58,13 +58,18 @@ class Outages:
         self.failed_share = 0.0  # of the fills in the window, for the stream with the smallest share
 
     @property
+    def has_any(self) -> bool:
+        """Whether anything has an outage."""
+        return bool(self._until)
+
+    @property
     def streams(self) -> list[Stream]:
         """What has an outage, sorted."""
         return sorted(self._until)
 
-    def on_fill(self, service: str, path: str, *, failed: bool) -> None:
-        """A fill has ended; `failed` if the origin or the way to it was at fault."""
-        self._count(_stream_of(service, path), 1, failed)
+    def on_fill(self, service: str, path: str, stream: str = "", *, failed: bool) -> None:
+        """A fill has ended, of a stream if that is known; `failed` if the origin or the way to it was at fault."""
+        self._count(_stream_of(service, path, stream), 1, failed)
 
     def take_fills(self) -> FillCounts:
         """The fills since the last call, which another process may judge in place of this one."""
@@ -80,10 +85,9 @@ class Outages:
         """Take over the outages that another process has found."""
         self._until = dict.fromkeys(streams, math.inf)
 
-    def covers(self, service: str, path: str) -> bool:
+    def covers(self, service: str, path: str, stream: str = "") -> bool:
         """Whether the stream of a path, or all of its service, has an outage."""
-        until = self._until
-        return bool(until) and (Stream(service) in until or _stream_of(service, path) in until)
+        return Stream(service) in self._until or _stream_of(service, path, stream) in self._until
 
     def is_failing(self, now: float) -> bool:
         """Whether no stream works at this node, so that viewers should use other nodes."""
@@ -95,7 +99,7 @@ class Outages:
         streams, services = self._shares()
         self._until = {stream: until for stream, until in self._until.items() if until > now}
         for stream, (share, failures) in (services | streams).items():
-            is_service = not stream.folder
+            is_service = not stream.name
             if share >= self._share_min and failures >= FILLS_MIN:
                 if is_service or len(self._until) < STREAMS_MAX or stream in self._until:
                     self._until[stream] = now + self._hold_s
@@ -137,12 +141,12 @@ class Outages:
             if count < FILLS_MIN:
                 continue
             share, service = failed[stream] / count, Stream(stream.service)
-            if stream.folder:
+            if stream.name:
                 streams[stream] = _Share(share, failed[stream])
             if service not in services or share < services[service].share:
                 services[service] = _Share(share, failures[stream.service])
         return streams, services
 
 
-def _stream_of(service: str, path: str) -> Stream:
-    return Stream(service, path[: path.rfind("/") + 1])
+def _stream_of(service: str, path: str, stream: str) -> Stream:
+    return Stream(service, stream or path[: path.rfind("/") + 1])

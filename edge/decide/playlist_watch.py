@@ -8,6 +8,9 @@ The playlist comes from one origin, the current one. If that is in trouble, the 
    aligned or not. So a stream that pauses or ends everywhere stays where it is.
 3. The node that has moved it lets it return once the usual origin has been sound and aligned for `RETURN_S`.
 
+Only video and audio take these steps, and only for a trouble that is the stream's. If a viewer has chosen the query or
+the header fields of the requests, a request of the node's own has to show the same trouble (`on_own_request`).
+
 A watch follows the moves of others, except to an origin that it has lately found in trouble itself. So two renditions
 or zones that disagree do not send the stream back and forth. Times are seconds of the caller's monotonic clock.
 """
@@ -17,16 +20,25 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from edge.decide.sightings import Served, Sighting
+from edge.decide.sightings import Served, Sighting, Stuck
 from edge.decide.stream_moves import Move, Reason
-from edge.decide.timelines import DEAD_TARGETS, Timeline, Version, continues, may_have_own_numbers
+from edge.decide.timelines import (
+    BREAK_MAX_S,
+    DEAD_TARGETS,
+    Timeline,
+    Version,
+    continues,
+    may_have_own_numbers,
+)
 
 RETURN_S = 30.0
 CHECK_MAX_S = 5.0  # between two checks of an origin that is needed
 _OTHERS_MAX = 3  # origins in one check
 _JUST_SEEN_S = 0.1
+_OLD_S = 1.0  # later fills have come from other nodes
 _FORGET_S = 3 * CHECK_MAX_S  # what an origin did before says nothing about its encoder now
 _LEVEL_CHECKS = 2  # in a row, before a return: viewers would wait for an origin that lags
+_SHORTER = 0.9  # than usual, as a share of the duration of segments
 _UNKNOWN = Timeline()
 
 
@@ -38,9 +50,14 @@ class PlaylistWatch:
         self.current = ""  # empty until this node asks an origin itself
         self.used_at = -math.inf  # when a fill last ended
         self.served = Served()
+        self.is_auxiliary: bool | None = False  # whether it is neither video nor audio; None: unknown
+        self.is_of_viewer = False  # viewers choose the query or header fields of its requests
+        self._confirmed: dict[str, bool] = {}  # by origin, while it is in trouble
         self._sightings: dict[str, Sighting] = {}
         self._bad_at: dict[str, float] = {}  # when each was last found in trouble
         self._checked_at = -math.inf
+        # By origin: the latest version with segments of the usual duration, and when it was seen
+        self._longest: dict[str, tuple[Timeline, float]] = {}
 
     def choose(self, origins: Sequence[str], move: Move | None, now: float) -> str:
         """The origin to ask."""
@@ -52,7 +69,14 @@ class PlaylistWatch:
     def on_answer(self, origin: str, timeline: Timeline, now: float, unmodified_s: float = 0.0) -> None:
         """An origin has the playlist. `unmodified_s` is its age by its header."""
         seen = self._sighting(origin, now)
-        seen.on_answer(timeline, self.served, unmodified_s, is_current=origin == self.current)
+        seen.on_answer(
+            self._with_usual_durations(origin, timeline, now),
+            self.served,
+            unmodified_s,
+            is_current=origin == self.current,
+        )
+        if not seen.trouble:
+            self._confirmed.pop(origin, None)
         if seen.problem or (seen.is_standing and origin != self.current):
             self._bad_at[origin] = now
 
@@ -65,14 +89,59 @@ class PlaylistWatch:
 
     def on_served(self, origin: str, timeline: Timeline, at: float, *, from_peer: bool) -> None:
         """A fill has ended with a version that an origin had at the time `at`."""
-        served = self.served
+        served, timeline = self.served, self._with_usual_durations(origin, timeline, at)
         served.on_fill(Reason.FROZEN, at)
         if not (
-            from_peer or origin == self.current or (served.timeline and served.can_continue(timeline, at))
+            from_peer
+            or origin == self.current
+            or (served.timeline and served.can_continue(origin, timeline, at))
         ):
             return  # it was only asked because a request has failed
         if served.on_version(origin, timeline, at) is Version.RESTARTED and origin in self._sightings:
             self._sightings[origin].accept()
+        if from_peer and not served.trouble:
+            self._confirmed.pop(origin, None)
+
+    def needs_own_request(self, origin: str) -> bool:
+        """Whether it is in trouble at an origin, which may not be that of its stream."""
+        is_unknown = self.is_auxiliary is None and not self._confirmed.get(origin)
+        return (
+            bool(self._latest(origin).trouble) and not self.is_auxiliary and (self.is_of_viewer or is_unknown)
+        )
+
+    def has_verdict(self, origin: str) -> bool:
+        """Whether an own request has confirmed or refuted its present trouble at an origin."""
+        return origin in self._confirmed
+
+    def on_own_request(self, origin: str, found: Timeline | Reason | None) -> None:
+        """The node has asked an origin for the playlist as a new viewer would. None: it was refused."""
+        trouble, seen = self._latest(origin).trouble, self._latest(origin).timeline
+        if not trouble:
+            return
+        if found is None:  # a session that expires looks like a playlist that is gone
+            is_same = self.served.timeline is not None and trouble is not Reason.GONE
+        elif isinstance(found, Reason) or not found.is_live:
+            is_same = True
+        elif trouble is Reason.RESTARTED:
+            is_same = continues(found, self._sightings[origin].latest or _UNKNOWN, 0.0)
+        elif seen and trouble is Reason.FROZEN:
+            is_same = found.names[-1:] == seen.names[-1:] and (bool(found.names) or found.end == seen.end)
+        else:
+            is_same = False
+        self._confirmed[origin] = is_same
+
+    def is_evidence(self, origin: str) -> bool:
+        """Whether its trouble at an origin is that of its stream."""
+        is_in_doubt = self.is_of_viewer or self.is_auxiliary is None
+        return not self.is_auxiliary and (not is_in_doubt or self._confirmed.get(origin, False))
+
+    def stuck(self) -> Stuck | None:
+        """Why the viewers of its stream get nothing new, if it shows that."""
+        return self.served.stuck() if self.is_evidence(self.served.origin) else None
+
+    def is_sound(self, origin: str) -> bool:
+        """Whether the playlist was live and on time at the latest answer of an origin."""
+        return origin in self._sightings and self._sightings[origin].is_live
 
     def is_near_end(self, number: int | None) -> bool:
         """Whether a player that has the newest version may wait for the segment with this number."""
@@ -82,11 +151,15 @@ class PlaylistWatch:
     def would_confuse(self, origin: str) -> bool:
         """Whether an origin lacks the live playlist or has other numbers, and the stream has not moved there."""
         seen = self._sightings.get(origin)
-        if origin == self.current or not (seen and (self.served.timeline or _UNKNOWN).is_live):
+        if origin == self.current or seen is None:
+            return False
+        if (seen.timeline or _UNKNOWN).is_live and self._confirmed.get(self.current) is False:
+            return True  # its segments would be fetched there for all viewers
+        if not (self.served.timeline or _UNKNOWN).is_live:
             return False
         if seen.has_nothing:
             return True
-        return seen.timeline is not None and not self.served.can_continue(seen.timeline, seen.seen_at)
+        return seen.timeline is not None and not self.served.can_continue(origin, seen.timeline, seen.seen_at)
 
     def check_in_s(self, now: float) -> float:
         """Seconds until the other origins are to be checked, if the current one shows nothing new meanwhile."""
@@ -106,10 +179,14 @@ class PlaylistWatch:
     def is_overdue(self, now: float) -> bool:
         """Whether the current origin is in trouble, or should have a new segment by now."""
         seen = self._sightings.get(self.current)
-        return seen is not None and bool(seen.trouble or now - seen.good_at >= self._timeline.segment_s)
+        if seen is None or self.is_auxiliary:
+            return False
+        return bool(seen.trouble) or now - seen.good_at >= self._timeline.lead_s + self._timeline.segment_s
 
     def begin_check(self, origins: Sequence[str], move: Move | None, now: float) -> list[str]:
         """The origins to check now, if any: for a way out, or for the way back."""
+        if self.is_auxiliary:
+            return []
         if self.check_in_s(now) <= 0:
             others = sorted((one for one in origins if one != self.current), key=self._seen_at)
             needed = [self.current, *others[:_OTHERS_MAX]]
@@ -137,7 +214,7 @@ class PlaylistWatch:
         if not (seen and seen.is_live and home) or self.current == usual:
             return None
         if reason := home.trouble:
-            if move or now - home.seen_at >= CHECK_MAX_S:
+            if move or now - home.seen_at >= CHECK_MAX_S or not self.is_evidence(usual):
                 return None
             since = round(wall - now + home.good_at, 1)  # its move has expired too early
             return Move(self.current, usual, reason, self.path, since, reason is not Reason.RESTARTED)
@@ -151,6 +228,8 @@ class PlaylistWatch:
     def _may_follow(self, wanted: str, move: Move | None, now: float) -> bool:
         """Whether an origin has lately been sound. Numbers of its own are no fault once the stream has moved there."""
         seen, other = self._sightings.get(self.current), self._sightings.get(wanted)
+        if self.is_auxiliary or self._confirmed.get(wanted) is False:
+            return True
         if move and not move.aligned and seen and seen.trouble and other and other.is_live:
             return True
         return now - self._bad_at.get(wanted, -math.inf) >= RETURN_S / 2
@@ -187,6 +266,30 @@ class PlaylistWatch:
         seen = self._sightings.get(self.current)
         return self.served.timeline or (seen and seen.timeline) or _UNKNOWN
 
+    def _with_usual_durations(self, origin: str, timeline: Timeline, now: float) -> Timeline:
+        """The segments of an ad break may be short. The first one of the programme after it is not late."""
+        longest, at = self._longest.get(origin, (timeline, now))
+        is_short = (
+            timeline.segment_s < _SHORTER * longest.segment_s
+            or 0 < timeline.part_s < _SHORTER * longest.part_s
+        )
+        if not is_short or now - at > BREAK_MAX_S or longest.end is None:
+            self._longest[origin] = timeline, now
+            return timeline
+        return timeline._replace(
+            target_s=max(timeline.target_s, longest.segment_s),
+            segment_s=max(timeline.segment_s, longest.segment_s),
+            part_s=timeline.part_s and max(timeline.part_s, longest.part_s),
+        )
+
+    def _latest(self, origin: str) -> Sighting | Served:
+        """What this node has seen at an origin, or in what other nodes have sent since."""
+        seen = self._sightings.get(origin)
+        is_outdated = seen is None or (
+            origin == self.served.origin and seen.seen_at < self.served.seen_at - _OLD_S
+        )
+        return seen if seen and not is_outdated else self.served
+
     def _seen_at(self, origin: str) -> float:
         return self._sightings[origin].seen_at if origin in self._sightings else -math.inf
 
@@ -200,13 +303,13 @@ class PlaylistWatch:
         return now - seen.seen_at <= max(_FORGET_S, 3 * self._timeline.target_s)
 
     def _is_dead(self, seen: Sighting) -> bool:
-        return seen.seen_at - seen.good_at >= DEAD_TARGETS * self._timeline.target_s
+        return seen.seen_at - seen.good_at >= self._timeline.lead_s + DEAD_TARGETS * self._timeline.target_s
 
     def _sighting(self, origin: str, now: float) -> Sighting:
         """What is known of an origin that answers now. Other nodes may have shown its playlist before."""
         seen = self._sightings.get(origin)
         if seen is None or not self._is_recent(seen, now):
-            seen = self._sightings[origin] = Sighting(now, now, now)
+            seen = self._sightings[origin] = Sighting(origin, now, now, now)
             served = self.served
             if served.timeline and origin == served.origin and now - served.seen_at <= _FORGET_S:
                 seen.timeline = served.timeline
@@ -215,7 +318,10 @@ class PlaylistWatch:
         return seen
 
     def _others(self, origins: Sequence[str], now: float) -> list[tuple[str, Sighting]]:
-        known = ((one, self._sightings[one]) for one in origins if one in self._sightings)
+        """The origins that might take over. Any may send a playlist that is not live, which affects nobody else."""
+        known = [(one, self._sightings[one]) for one in origins if one in self._sightings]
+        if not self.is_evidence(self.current):
+            known = [(name, seen) for name, seen in known if not (seen.timeline or _UNKNOWN).is_live]
         return [(name, seen) for name, seen in known if name != self.current and self._is_recent(seen, now)]
 
     def _adopt(self, origin: str, origins: Sequence[str]) -> None:
@@ -223,6 +329,7 @@ class PlaylistWatch:
         self.current = origin
         self._sightings = {name: one for name, one in self._sightings.items() if name in origins}
         self._bad_at = {name: at for name, at in self._bad_at.items() if name in origins}
+        self._longest = {name: one for name, one in self._longest.items() if name in origins}
         if origin != self.served.origin:
             self.served.timeline = None
         if seen := self._sightings.get(origin):

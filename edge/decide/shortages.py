@@ -101,12 +101,12 @@ def automatic_policy(shortages: Shortages, config: MonsoonConfig) -> Degradation
 def describe(shortages: Shortages, policy: DegradationPolicy) -> Iterator[Shortage]:
     """The shortages in words; `policy` is the one in effect."""
     for service, streams in groupby(shortages.outages, key=lambda one: one.service):
-        folders = [one.folder for one in streams if one.folder]
-        is_whole = Stream(service) in shortages.outages and len(folders) != 1
+        names = [one.name for one in streams if one.name]
+        is_whole = Stream(service) in shortages.outages and len(names) != 1
         remedy = (
             "expired objects are served, other nodes are asked for copies, and nothing is prefetched from it"
         )
-        whom = _viewers_of(service, () if is_whole else folders)
+        whom = _viewers_of(service, () if is_whole else names)
         yield Shortage(Kind.ORIGIN, service, "the origin fails", remedy, whom)
     yield from map(_describe_link, shortages.links)
     conditions = shortages.conditions

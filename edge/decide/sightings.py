@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from edge.decide.stream_moves import Reason
-from edge.decide.timelines import Timeline, Version, compare, continues, has_advanced
+from edge.decide.timelines import DEAD_TARGETS, Timeline, Version, compare, continues, extends, has_advanced
 
 _STUCK_TARGETS = 2.5  # by then a move would have helped
 
@@ -43,14 +43,27 @@ class Served:
             self.timeline, self.origin = timeline, origin
         return version
 
-    def can_continue(self, timeline: Timeline, at: float) -> bool:
-        """Whether viewers can go on with a version. They can if they have none yet."""
-        return self.timeline is None or continues(timeline, self.timeline, at - self.advanced_at)
+    def can_continue(self, origin: str, timeline: Timeline, at: float) -> bool:
+        """Whether viewers can go on with a version of an origin. They can if they have none yet."""
+        old, stalled_s = self.timeline, at - self.advanced_at
+        if old is None or (origin == self.origin and extends(timeline, old, stalled_s)):
+            return True
+        return continues(timeline, old, stalled_s)
+
+    @property
+    def trouble(self) -> Reason | None:
+        """What was wrong at the latest fill of a live playlist, if anything."""
+        if not (self.timeline and self.timeline.is_live):
+            return None
+        is_late = (
+            self.seen_at - self.advanced_at >= self.timeline.lead_s + DEAD_TARGETS * self.timeline.target_s
+        )
+        return self.problem if is_late or self.problem is not Reason.FROZEN else None
 
     def stuck(self) -> Stuck | None:
         """Why viewers have got nothing new for too long; None if they have, or the playlist is not live."""
         live, stalled_s = self.timeline, self.seen_at - self.advanced_at
-        if not (live and live.is_live) or stalled_s < _STUCK_TARGETS * live.target_s:
+        if not (live and live.is_live) or stalled_s < live.lead_s + _STUCK_TARGETS * live.target_s:
             return None
         return Stuck(self.origin, self.problem, self.advanced_at)
 
@@ -59,10 +72,12 @@ class Served:
 class Sighting:
     """What one origin has shown of the playlist."""
 
+    origin: str
     seen_at: float  # of its latest answer or failure
     good_at: float  # when it last advanced in a way that viewers can follow
     advanced_at: float  # when it last advanced in any way
     timeline: Timeline | None = None  # the newest
+    latest: Timeline | None = None  # of the latest answer that had one, which may be outdated
     problem: Reason | None = None  # of the latest answer, other than standing still
     proven_at: float = math.inf  # when it was first seen to advance, since it last failed or stood still
     level_checks: int = 0  # answers in a row that were not behind what viewers have
@@ -98,16 +113,20 @@ class Sighting:
         """It had a version at `seen_at`. `unmodified_s` is what its header says; it counts for the first one only."""
         advanced_at, failure = self.advanced_at, self.problem if self.has_nothing else None
         was_live = any(one and one.is_live for one in (self.timeline, served.timeline))
-        is_progress = self._advance(timeline, unmodified_s)
+        is_progress, self.latest = self._advance(timeline, unmodified_s), timeline
         if self.is_standing:
             self.proven_at = math.inf
         if not timeline.is_live and (was_live or self.problem is Reason.ENDED):
             self.problem = Reason.ENDED
         else:
-            self.problem = None if served.can_continue(timeline, self.seen_at) else Reason.RESTARTED
+            self.problem = (
+                None if served.can_continue(self.origin, timeline, self.seen_at) else Reason.RESTARTED
+            )
         is_behind = served.timeline is not None and served.timeline.is_after(timeline)
         if is_current and is_behind and not self.problem:  # viewers have more, so it has not recovered
-            self.advanced_at, self.problem = advanced_at, failure
+            # With a later date it would be passed on, so an aligned origin should stand in first.
+            is_later = served.timeline is not None and timeline.published > served.timeline.published
+            self.advanced_at, self.problem = advanced_at, failure or (Reason.FROZEN if is_later else None)
         elif is_progress and not self.problem:
             self.good_at = self.advanced_at
         self.level_checks = 0 if is_behind else self.level_checks + 1

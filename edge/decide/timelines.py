@@ -1,7 +1,8 @@
 """How far a live playlist has come, and which of two versions is newer. The same rules hold for HLS and DASH.
 
 A playlist must not go back because an origin or a node answers that lags (RFC 8216 §6.2.2). But an encoder that
-restarts begins again with low numbers, and a backup encoder may have numbers of its own.
+restarts begins again with low numbers, and a backup encoder may have numbers of its own. So a version is withheld
+only while all signs agree that it is older, and one of the same origin only until its encoder would count as dead.
 """
 
 import math
@@ -10,12 +11,14 @@ from enum import Enum
 from typing import NamedTuple
 
 DEAD_TARGETS = 1.5  # without a new segment for so long, an encoder breaks RFC 8216 §6.2.1
+BREAK_MAX_S = 600.0  # of ads
 _LATE_SEGMENTS = 1.15
 _LATE_PARTS = 2.0  # players hold back three
 _LAG_MAX_S = 60.0  # of one origin behind another
 # Segments by which an aligned origin may differ
 _NEAR = 3.0  # in any case: players bridge that, whatever the reason is
 _BEHIND_UNDATED = 5.0  # if no dates tell a lag from other numbers
+_SHORTEST_S = 1.0  # of segments, on average
 _NUMBER = re.compile("[0-9]+")
 
 
@@ -33,17 +36,19 @@ class Timeline(NamedTuple):
     ends_at: float = 0.0  # HLS: the date of the end of its last segment, Unix time; 0: not given
     epoch: str = ""  # DASH: when the encoder has started, ISO 8601
     published: float = 0.0  # DASH: Unix time
+    period_s: float = 0.0  # DASH: the start of its last period
+    lead_s: float = 0.0  # DASH: so much of it is announced ahead, such as an ad break, and may still be cut
     is_live: bool = False
     is_empty: bool = False  # it has no segment yet
 
     @property
     def late_s(self) -> float:
         """After how long without a new segment or part the next one is late."""
-        return min(_LATE_SEGMENTS * self.segment_s, _LATE_PARTS * self.part_s or math.inf)
+        return self.lead_s + min(_LATE_SEGMENTS * self.segment_s, _LATE_PARTS * self.part_s or math.inf)
 
     def is_after(self, other: "Timeline") -> bool:
-        """Whether it lists a segment or part that comes after all of the other's."""
-        return self.end is not None and other.end is not None and self.end > other.end
+        """Whether it has a segment or part that comes after all of the other's."""
+        return self.end is not None and other.end is not None and self.end - self.lead_s > other.end
 
 
 class Version(Enum):
@@ -62,22 +67,35 @@ def continues(new: Timeline, old: Timeline, stalled_s: float) -> bool:
         return True
     ahead = (new.end - old.end) / old.step
     if new.epoch:  # both count from the same moment
-        return -ahead * old.segment_s <= _LAG_MAX_S
+        return old.end - old.lead_s - new.end <= _LAG_MAX_S
     if new.ends_at and old.ends_at:
         offset = ahead - (new.ends_at - old.ends_at) / old.segment_s
         is_near = abs(offset) < _NEAR and -ahead * old.segment_s <= _LAG_MAX_S
     else:
         is_near = -_BEHIND_UNDATED <= ahead <= _NEAR + stalled_s / old.segment_s
-    return is_near and _has_same_names(new, old, int(min(new.end, old.end)))
+    has_same_name = _has_same_name(new, old)
+    return is_near and (_has_similar_names(new, old) if has_same_name is None else has_same_name)
 
 
-def _has_same_names(new: Timeline, old: Timeline, common_end: int) -> bool:
-    """Whether both have one name for their last common segment. Without any, names may differ in numbers only."""
+def extends(new: Timeline, old: Timeline, stalled_s: float) -> bool:
+    """Whether a version of the same origin only adds segments. Ads and corrected clocks change names and dates."""
+    if new.epoch != old.epoch or new.end is None or old.end is None or new.end < old.end:
+        return False
+    has_same_name = _has_same_name(new, old)
+    return new.end - old.end <= _NEAR + stalled_s / _SHORTEST_S if has_same_name is None else has_same_name
+
+
+def _has_same_name(new: Timeline, old: Timeline) -> bool | None:
+    """Whether both have one name for their last common segment; None if they have none in common."""
+    common_end = int(min(new.end or 0, old.end or 0))
     new_names, old_names = (
         one.names[: max(0, len(one.names) + common_end - int(one.end or 0))] for one in (new, old)
     )
-    if new_names and old_names:
-        return new_names[-1] == old_names[-1]
+    return new_names[-1] == old_names[-1] if new_names and old_names else None
+
+
+def _has_similar_names(new: Timeline, old: Timeline) -> bool:
+    """Whether the names differ in numbers only."""
     new_forms, old_forms = ({_NUMBER.sub("0", name) for name in one.names} for one in (new, old))
     return len(old_forms) != 1 or not new_forms or old_forms <= new_forms  # random names tell nothing
 
@@ -89,7 +107,7 @@ def may_have_own_numbers(new: Timeline, old: Timeline) -> bool:
 
 def compare(new: Timeline, old: Timeline, stalled_s: float, *, is_other_origin: bool = False) -> Version:
     """Compare a new version with the old one, which had not advanced for `stalled_s` when the new one was fetched."""
-    if new.is_empty and old.is_live and not old.is_empty:
+    if new.is_empty and old.is_live and not old.is_empty and old.is_after(new):
         return Version.OUTDATED
     once_dead = Version.RESTARTED if stalled_s >= DEAD_TARGETS * old.target_s else Version.OUTDATED
     if is_other_origin and old.is_live and not continues(new, old, stalled_s):
@@ -97,16 +115,24 @@ def compare(new: Timeline, old: Timeline, stalled_s: float, *, is_other_origin: 
     if not new.is_live:
         return Version.NEWER
     if new.epoch != old.epoch:
-        return Version.RESTARTED if new.epoch > old.epoch else once_dead
-    if new.end is not None and old.end is not None and new.end < old.end:
-        behind_s = (old.end - new.end) / old.step * old.target_s
-        is_short = (int(new.end / old.step) - 2) * old.target_s <= stalled_s  # numbers begin at 0 or 1
-        may_lag = old.is_live and not is_short and max(behind_s, stalled_s) <= _LAG_MAX_S
-        return Version.OUTDATED if may_lag else once_dead
-    is_earlier = not new.is_after(old) and 0 < new.published < old.published and stalled_s <= _LAG_MAX_S
-    return Version.OUTDATED if is_earlier else Version.NEWER
+        return Version.RESTARTED if new.epoch > old.epoch or new.published > old.published else once_dead
+    if new.period_s > old.period_s:
+        return Version.NEWER
+    if not old.is_after(new):
+        is_earlier = (new.end or 0) <= (old.end or 0) and 0 < new.published < old.published
+        may_lag = (
+            stalled_s <= old.target_s and old.published - new.published <= _BEHIND_UNDATED * old.target_s
+        )
+        return Version.OUTDATED if is_earlier and may_lag else Version.NEWER
+    if is_other_origin:  # it is aligned, and will catch up
+        return Version.OUTDATED if old.is_live and stalled_s <= _LAG_MAX_S else once_dead
+    if new.published > old.published and continues(new, old, stalled_s):
+        return Version.NEWER
+    is_later = new.published > old.published or new.ends_at > old.ends_at > 0
+    is_new_server = stalled_s > 0 and (is_later or _has_same_name(new, old) is False)
+    return Version.RESTARTED if is_new_server else once_dead
 
 
 def has_advanced(new: Timeline, old: Timeline) -> bool:
     """Whether a version that is not outdated shows that its encoder works. Without an end, any version does."""
-    return new.end is None or (new.end, new.epoch) != (old.end, old.epoch)
+    return new.end is None or (new.end, new.epoch) != (old.end, old.epoch) or new.lead_s < old.lead_s

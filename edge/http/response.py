@@ -69,6 +69,11 @@ class StoredResponse(Struct, frozen=True, eq=False, gc=False):
         body = 0 if isinstance(self.body, LargeBody) else len(self.body)  # slices are stored by themselves
         return len(self.key) + body + tags + segments * SEGMENT_BYTES + _OVERHEAD_BYTES
 
+    def is_shorter_than(self, size_bytes: int) -> bool:
+        """Whether it is a file of a known size that is smaller."""
+        size = self.body.size if isinstance(self.body, Body) else len(self.body)
+        return self.status == 200 and size is not None and size < size_bytes
+
     def age_s(self, now: float) -> float:
         """Seconds since the origin generated or validated it."""
         return self.initial_age_s + now - self.stored_at

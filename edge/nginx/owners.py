@@ -6,7 +6,7 @@ nginx finds the same worker. If it does not, because it knows other services or 
 import zlib
 from urllib.parse import unquote_to_bytes
 
-from edge.cache.live import folder_of
+from edge.cache.segment_names import folder_of
 from edge.config import Config
 
 

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 import aiohttp
 from yarl import URL
 
-from edge.cache.live import PATTERNS_MAX
 from edge.cache.purge import Purge
+from edge.cache.segment_names import PATTERNS_MAX
 from edge.http.keys import path_of
 from edge.http_client import create_client
 from edge.model import Address

@@ -29,6 +29,10 @@ class Mpd(Struct, frozen=True, gc=False):
     published: float = 0.0  # Unix time; 0: not given
     is_patch: bool = False
     patch_uri: str = ""
+    # From its last periods
+    period_s: float = 0.0  # the start of the last one
+    templates: tuple[str, ...] = ()  # URIs of all their media, with `NUMBER` in place of a number or time
+    has_other_media: bool = True  # in earlier periods, or without a template
     # From its segment timelines
     end_s: float | None = None  # in the presentation; None: it has none
     longest_s: float = 0.0  # of its last segments

@@ -60,6 +60,7 @@ class Segment(Struct, frozen=True, gc=False):
     duration_s: float
     byte_range: ByteRange | None = None
     parts: tuple[Part, ...] = ()
+    is_gap: bool = False  # it does not exist, and players do not request it
 
 
 class InitSection(Struct, frozen=True, gc=False):
@@ -75,6 +76,7 @@ class MediaPlaylist(Struct, frozen=True, gc=False):
     target_duration_s: float = 0.0  # 0: not given
     media_sequence: int = 0
     ended: bool = False  # EXT-X-ENDLIST: nothing will be added
+    is_trick_play: bool = False  # it lists only I-frames or thumbnails
     skipped_segments: int = 0  # left out of a delta update
     segments: tuple[Segment, ...] = ()
     parts: tuple[Part, ...] = ()  # of the segment that is being produced
@@ -88,6 +90,12 @@ class MediaPlaylist(Struct, frozen=True, gc=False):
         """The number of the segment that is being produced, and how many parts of it exist."""
         return self.media_sequence + self.skipped_segments + len(self.segments), len(self.parts)
 
+    @property
+    def is_auxiliary(self) -> bool:
+        """Whether it shows by itself that it has neither the video nor the audio of its stream."""
+        last = self.segments[-1].uri.partition("?")[0] if self.segments else ""
+        return self.is_trick_play or last.endswith((".vtt", ".webvtt"))
+
 
 class Stream(Struct, frozen=True):
     """A variant, an I-frame variant or a rendition of a multivariant playlist."""
@@ -96,6 +104,11 @@ class Stream(Struct, frozen=True):
     attributes: Attributes
     uri: str  # empty where there is none
     lines: tuple[int, ...]  # numbers of the lines that describe it, with comments, counted from 0
+
+    @property
+    def is_auxiliary(self) -> bool:
+        """Whether it is neither video nor audio, such as subtitles and I-frames."""
+        return self.tag != VARIANT and self.attributes.text("TYPE") not in ("AUDIO", "VIDEO")
 
 
 class MultivariantPlaylist(Struct, frozen=True):
@@ -158,14 +171,14 @@ def _read_lines(before: MediaPlaylist, text: str) -> MediaPlaylist:
             fields[name] = list(value)
     segments, parts = fields["segments"], fields["parts"]
     durations_s = dict[str, float]()  # by their text, for most are equal
-    duration_s = 0.0
+    duration_s, is_gap = 0.0, False
     byte_range: ByteRange | None = None
     for line in map(str.strip, text.split("\n")):
         if not line:
             continue
         if line[0] != "#":
-            segments.append(Segment(line, duration_s, byte_range, tuple(parts)))
-            duration_s, byte_range = 0.0, None
+            segments.append(Segment(line, duration_s, byte_range, tuple(parts), is_gap))
+            duration_s, byte_range, is_gap = 0.0, None, False
             parts.clear()
         elif line.startswith("#EXTINF:"):
             digits = line[8:].partition(",")[0]
@@ -174,6 +187,8 @@ def _read_lines(before: MediaPlaylist, text: str) -> MediaPlaylist:
             duration_s = known_s
         elif line.startswith("#EXT-X-BYTERANGE:"):
             byte_range = _byte_range(line[17:])
+        elif line == "#EXT-X-GAP":
+            is_gap = True
         elif (tag := line.partition(":"))[0] in _READERS:
             _READERS[tag[0]](fields, tag[2])
     for name, value in fields.items():
@@ -199,6 +214,8 @@ _READERS: dict[str, Callable[[_Fields, str], None]] = {
     "#EXT-X-TARGETDURATION": lambda fields, text: fields.update(target_duration_s=_seconds(text)),
     "#EXT-X-MEDIA-SEQUENCE": lambda fields, text: fields.update(media_sequence=_integer(text)),
     "#EXT-X-ENDLIST": lambda fields, _: fields.update(ended=True),
+    "#EXT-X-I-FRAMES-ONLY": lambda fields, _: fields.update(is_trick_play=True),
+    "#EXT-X-IMAGES-ONLY": lambda fields, _: fields.update(is_trick_play=True),
     "#EXT-X-SKIP": lambda fields, text: fields.update(
         skipped_segments=_integer(parse_attributes(text).text("SKIPPED-SEGMENTS"))
     ),

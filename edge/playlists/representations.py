@@ -34,6 +34,11 @@ class Template(NamedTuple):
         """Whether segments are sent while they are encoded."""
         return self.attributes.get("availabilityTimeComplete") == "false"
 
+    @property
+    def numbered(self) -> str:
+        """`media`, with `NUMBER` in place of any identifier of a number or time."""
+        return _NUMBER_OR_TIME.sub(NUMBER, self.media)
+
     def number(self, name: str) -> int:
         """The value of an attribute; 0 if it is absent or malformed."""
         return integer(self.attributes.get(name))
@@ -74,7 +79,7 @@ def _representations(root: ET.Element) -> Iterator[Representation]:
             choices_kbps = [-(-integer(one.get("bandwidth")) // 1000) for one in members]
             for one, kbps in zip(members, choices_kbps, strict=True):
                 template = template_of((root, period, group, one))
-                media, segment_s = _NUMBER_OR_TIME.sub(NUMBER, template.media), _segment_s(template)
+                media, segment_s = template.numbered, _segment_s(template)
                 is_whole_video = (
                     template.kind.startswith("video") and NUMBER in media and not template.is_chunked
                 )

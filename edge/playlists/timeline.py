@@ -1,7 +1,8 @@
 """The `Timeline` of a playlist of any kind."""
 
-from edge.decide.timelines import Timeline
+from edge.decide.timelines import BREAK_MAX_S, Timeline
 from edge.playlists.dash import Mpd
+from edge.playlists.dates import unix_time
 from edge.playlists.hls import MediaPlaylist
 from edge.playlists.parse import Playlist
 
@@ -25,8 +26,18 @@ def timeline_of(playlist: Playlist | None) -> Timeline:
         segment_s=segment_s,
         epoch=playlist.available_from,
         published=playlist.published,
+        period_s=playlist.period_s,
+        lead_s=_lead_s(playlist),
         is_live=playlist.live,
     )
+
+
+def _lead_s(mpd: Mpd) -> float:
+    """How far an MPD lists segments beyond its own date. In its first period, that is rather an error of a clock."""
+    if mpd.end_s is None or not mpd.period_s:
+        return 0.0
+    lead_s = unix_time(mpd.available_from) + mpd.end_s - mpd.published
+    return lead_s if 0 < lead_s <= BREAK_MAX_S else 0.0
 
 
 def _of_media_playlist(playlist: MediaPlaylist) -> Timeline:

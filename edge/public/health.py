@@ -10,7 +10,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from edge.cache.durations import ENDED, duration_of
-from edge.cache.live import folder_of, split_number
+from edge.cache.segment_names import folder_of, split_number
 from edge.decide.restrictions import REASONS as PLACE_REASONS
 from edge.decide.restrictions import UNKNOWN
 from edge.http.cmcd import NOTHING, parse

@@ -7,7 +7,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
-from edge.cache.live import Content, LiveStreams
+from edge.cache.live import LiveStreams
+from edge.cache.windows import Content
 from edge.decide.admission import retry_after_s
 from edge.decide.cdns import Need
 from edge.decide.degradation import REFUSALS, RequestInfo, refusal_reason

@@ -4,16 +4,15 @@ A segment always takes less time than it plays. So a player that stays at a high
 but has up to one segment less in its buffer.
 """
 
-import re
-from itertools import islice
 from typing import NamedTuple
 
+from edge.cache.segment_names import templates_of
 from edge.http.body import Body
 from edge.http.keys import linked_target
 from edge.http.response import Pace, StoredResponse
 from edge.playlists.dash import Mpd
 from edge.playlists.hls import MediaPlaylist
-from edge.playlists.representations import NUMBER, LiveMpd, read_live_mpd
+from edge.playlists.representations import LiveMpd, read_live_mpd
 from edge.public.ladders import VariantIndex
 from edge.state.bounded import BoundedDict
 
@@ -31,9 +30,7 @@ _LONG_PAUSE_SHARE, _LONG_PAUSE_EVERY = 0.65, 3
 _SMALL_BYTES = 32 * 1024  # a segment up to this size is not worth a timer
 _LATEST = 8  # segments of an HLS playlist
 _PLAYLISTS_MAX = 4096
-_NUMBERS_MAX = 8  # in a target
 _RELOADED_S = 30.0
-_DIGITS = re.compile(r"[0-9]+")
 
 
 class _Segment(NamedTuple):
@@ -112,7 +109,4 @@ class Pacer:
             )
 
     def _by_template(self, target: str) -> _Segment | None:
-        for number in islice(reversed(list(_DIGITS.finditer(target))), _NUMBERS_MAX):
-            if segment := self._segments.get(target[: number.start()] + NUMBER + target[number.end() :]):
-                return segment
-        return None
+        return next(filter(None, map(self._segments.get, templates_of(target))), None)

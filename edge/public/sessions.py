@@ -12,7 +12,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, TypeVar
 
-from edge.cache.live import Content, LiveStreams
+from edge.cache.live import LiveStreams
+from edge.cache.windows import Content
 from edge.config import AdmissionConfig
 from edge.decide.admission import (
     Priority,

@@ -7,7 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edge.cache import live
-from edge.cache.live import Content, LiveStreams
+from edge.cache.live import LiveStreams
+from edge.cache.windows import Content
 from edge.playlists.parse import parse_playlist
 
 PLAYLIST = "/live/v240/playlist.m3u8"
@@ -62,6 +63,28 @@ def test_renditions_in_one_folder_have_separate_live_windows():
     )
     assert known.content("/live/b_9.ts") is Content.LIVE
     assert known.content("/live/a_9.ts") is Content.DVR
+
+
+@pytest.mark.parametrize(
+    "other", [media_playlist(20, 5, tail="#EXT-X-ENDLIST"), media_playlist(105, 1)], ids=["replay", "short"]
+)
+@pytest.mark.parametrize("order", ["lo", "ol", "o"])
+def test_one_viewers_playlist_makes_no_live_segment_a_recording(other, order):
+    playlists = {"l": (PLAYLIST, media_playlist(100, 6)), "o": (f"{PLAYLIST}?mine", other)}
+    known = learned(*(playlists[one] for one in order))
+    assert {known.content(one) for one in (PLAYLIST, "/live/v240/102.m4s")} == {Content.LIVE}
+    assert known.is_recording("/live/v240/22.m4s")
+
+
+def test_a_playlist_that_was_live_is_not_refused_because_it_may_begin_again():
+    ended = (PLAYLIST, media_playlist(1, 9, tail="#EXT-X-ENDLIST"))
+    known = learned((PLAYLIST, media_playlist(1, 8)), ended, ended)
+    assert (known.content(PLAYLIST), known.content("/live/v240/9.m4s")) == (Content.LIVE, Content.VOD)
+
+
+def test_a_playlist_that_is_behind_makes_no_listed_segment_an_upcoming_one():
+    known = learned((PLAYLIST, media_playlist(100, 6)), (f"{PLAYLIST}?delay=8", media_playlist(98, 6)))
+    assert [known.is_upcoming(f"/live/v240/{number}.m4s") for number in (104, 106)] == [False, True]
 
 
 def test_a_live_playlist_replaces_an_ended_one():

@@ -7,7 +7,7 @@ from aiohttp import ClientSession, web
 
 from cache.fake_origin import ask, body_of, edge_cache
 from cache.tap import Tap, served
-from edge.cache.live import Content
+from edge.cache.windows import Content
 from wait import until
 
 PLAYLIST = "/live/v240/ll.m3u8"

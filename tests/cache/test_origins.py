@@ -87,7 +87,8 @@ async def test_requests_in_flight_to_a_dying_origin_go_to_the_other(pair):
     arrived = set()
 
     async def die(asked):
-        arrived.add(asked.path)
+        if "Range" not in asked.headers:  # no probe
+            arrived.add(asked.path)
         await asyncio.sleep(0.2)
         assert asked.transport
         asked.transport.abort()
@@ -118,6 +119,7 @@ async def test_an_origin_that_hangs_delays_only_the_first_requests(pair):
         assert await two.ask_at_once(*PATHS[:40]) == {200}
         assert 0.3 <= time.monotonic() - begun < 2.0  # and not read_timeout_s
         assert list(two.states[0].failures_by_reason) == ["slow"]
+        await asyncio.sleep(0.31)  # for the probe
         assert two.up() == [False, True]
         asked = two.states[0].requests
         assert await two.ask_at_once(*PATHS[40:80]) == {200}
@@ -138,6 +140,7 @@ async def test_an_origin_that_hangs_within_a_body_leaves_time_for_the_other(pair
         begun = time.monotonic()
         assert await two.ask_at_once(*PATHS[:40]) == {200}
         assert time.monotonic() - begun >= 1.5
+        await asyncio.sleep(1.51)  # for the probe
         assert two.up() == [False, True]
 
 
@@ -152,7 +155,9 @@ async def test_slow_origins_are_waited_for_if_all_are_slow(pair):
     async with fed(pair, failover_after_s=0.1, connections_max=20, retry_share=0.0) as two:
         for begin in range(0, 200, 20):
             assert await two.ask_at_once(*PATHS[begin : begin + 20]) == {200}
-        assert sum(one.counts.total() for one in pair) <= 200 + 40
+        probes = sum("Range" in request.headers for one in pair for request in one.seen)
+        assert sum(one.counts.total() for one in pair) - probes <= 200 + 40
+        assert probes <= 4
 
 
 async def test_a_blocking_reload_does_not_fail_over(pair):
@@ -179,6 +184,7 @@ async def test_an_origin_that_sends_too_slowly_is_paused(pair):
         pair[0].on(path, drip)
     async with fed(pair, fill_timeout_s=1) as two:
         assert 504 in await two.ask_at_once(*PATHS[:40])
+        await asyncio.sleep(1.51)  # for the probe
         assert two.up() == [False, True]
         assert set(await two.ask(*PATHS[40:])) == {200}
 
@@ -220,6 +226,21 @@ async def test_failovers_have_a_budget_except_after_failed_connections(pair):
         before = sum(state.requests for state in two.states)
         assert set(await two.ask(*PATHS[100:105])) == {502}
         assert sum(state.requests for state in two.states) == before + 10
+
+
+@pytest.mark.parametrize("has_served", [False, True])
+async def test_urls_that_fail_pause_no_origin_and_cause_few_probes(pair, has_served):
+    for one in pair:
+        one.serve("/off-air/main.m3u8", status=502)
+    async with fed(pair) as two:
+        await two.ask(*PATHS[: 10 * has_served])
+        for number in range(40):
+            assert (await ask(two.cache, "/off-air/main.m3u8", f"_={number}")).status == 502
+            await asyncio.sleep(0.05)
+            assert two.up() == [True, True]
+        assert [sum("Range" in request.headers for request in one.seen) for one in pair] == [1, 1]
+        two.cache.remedies.outages.update(1.0)
+        assert two.cache.remedies.outages.streams == []
 
 
 async def test_a_404_is_not_a_failure_of_the_origin(pair):

@@ -251,3 +251,16 @@ async def test_counters(origin):
         assert (live.requests, live.hits, live.fills, live.served_bytes, live.fill_errors) == (2, 1, 1, 10, 0)
         change(cache, origin, LIVE.replace("live", "vod"))
         assert list(cache.services.counters) == ["vod"]
+
+
+@pytest.mark.parametrize(("failing", "status"), [({"0"}, 200), (set("0123456789"), 502)])
+async def test_an_error_is_shared_only_once_a_second_viewer_has_caused_it(origin, failing, status):
+    async def answer(request):
+        await asyncio.sleep(0.1)
+        return web.Response(status=501 if request.headers["X-Session"] in failing else 200, body=b"media")
+
+    origin.on("/a.mp4", answer)
+    async with cache_with(origin, LIVE + 'forward_headers = ["X-Session"]') as cache:
+        requests = (ask(cache, "/a.mp4", Host="live.example.com", X_Session=str(one)) for one in range(10))
+        assert [one.status for one in await asyncio.gather(*requests)] == [502] + [status] * 9
+    assert origin.counts["/a.mp4"] == 2

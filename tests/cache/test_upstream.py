@@ -53,6 +53,7 @@ async def test_retries_have_a_budget(origin, clock, hangs_up):
             origin.serve(path, status=500)
     async with edge_cache(origin, clock, retry_share=0.0) as cache:
         assert {(await ask(cache, path)).status for path in paths} == {502}
+    assert origin.counts.pop("/") == 1  # the probe
     assert origin.counts.total() == 15 + 10  # the budget is ten retries
 
 

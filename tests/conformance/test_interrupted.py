@@ -41,4 +41,4 @@ async def test_bodies_are_freed_if_one_side_breaks_off(subject, origin, allocate
     with suppress(TimeoutError):  # the last connections are still being closed
         await until(lambda: allocated() < bytes_max)
     assert allocated() < bytes_max
-    assert origin.counts.total() == TRANSFERS
+    assert origin.counts.total() - origin.counts["/"] == TRANSFERS  # without probes

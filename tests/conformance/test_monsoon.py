@@ -101,6 +101,8 @@ async def test_failing_origin_changes_nothing_for_what_is_cached_or_works(subjec
     monkeypatch.setattr(outages, "WINDOW_S", 3.0)
     publish(origin, "/film", ENDED_PLAYLIST)
     assert await has_hd(subject, "/film")
+    origin.serve("/off/main.m3u8", ENDED_PLAYLIST, {"Cache-Control": "no-cache"})
+    await subject.get("/off/main.m3u8")  # a URL that has never worked may be one viewer's mistake
     origin.serve("/off/main.m3u8", status=503)
     remedies, key_of = subject.node.cache.remedies, subject.node.cache.services.key_of
     async with repeating(lambda _: subject.get("/off/main.m3u8")):
@@ -108,8 +110,8 @@ async def test_failing_origin_changes_nothing_for_what_is_cached_or_works(subjec
         assert await has_hd(subject, "/film")
         async with repeating(lambda number: subject.get(f"/on/{number}.m4s")):
             await until(lambda: subject.node.monsoon.level < 2)
-            assert shortages(subject)["origin"]["whom"] == "viewers of /off/"
-            assert [remedies.stale_policy(key_of(one)).stale_s for one in ("/off/1.ts", "/on/1.ts")] == [
+            assert shortages(subject)["origin"]["whom"] == "viewers of /off/main.m3u8"
+            assert [remedies.stale_policy(key_of(one)).stale_s for one in ("/off/main.m3u8", "/on/1.ts")] == [
                 900,
                 0,
             ]

@@ -77,6 +77,7 @@ class Packager(PretendOrigin):
         self.encoders = defaultdict(lambda: Encoder(started_at))
         self.links = {}  # "silent" or "503", by the zone with which the name of a node begins
         self.round_trip_s = 0.0
+        self.needs_token = False  # in the query of playlists
         self.otherwise = self._respond_with_delay
 
     def requests(self, stream=""):
@@ -96,8 +97,9 @@ class Packager(PretendOrigin):
             return web.Response(status=503)
         stream, _, rest = request.path[1:].partition("/")
         encoder, (rendition, _, name) = self.encoders[stream], rest.rpartition("/")
-        if encoder.status != 200:
-            return web.Response(status=encoder.status)
+        is_refused = self.needs_token and not name.endswith(".m4s") and "token" not in request.query
+        if is_refused or encoder.status != 200:
+            return web.Response(status=403 if is_refused else encoder.status)
         if rest == "main.m3u8":
             variants = "".join(f"#EXT-X-STREAM-INF:BANDWIDTH=1\n{one}/index.m3u8\n" for one in RENDITIONS)
             return web.Response(text=f"#EXTM3U\n{variants}", headers=_HLS)
@@ -151,6 +153,7 @@ class Viewer:
     stream: str
     rendition: str = "low"
     every_s: float = 0.5
+    query: str = ""  # of its playlists
     end: float = -1.0  # of its playlist
     has_ended: bool = False
     advanced_at: float = field(default_factory=time.time)
@@ -179,7 +182,7 @@ class Viewer:
 
     async def run(self):
         if not self.stream.startswith("dash"):
-            await self.get(f"/{self.stream}/main.m3u8")
+            await self.get(f"/{self.stream}/main.m3u8?{self.query}".rstrip("?"))
         while not (self.has_ended or self._has_left):
             is_blocking = await self.reload()
             await asyncio.sleep(0.01 if is_blocking else self.every_s)
@@ -189,8 +192,9 @@ class Viewer:
         folder, is_dash = f"/{self.stream}/{self.rendition}/", self.stream.startswith("dash")
         query, may_block, self._may_block = "", self._may_block, False
         if self.stream.startswith("ll") and may_block:
-            query = f"?_HLS_msn={int(self.end)}&_HLS_part={int(self.end % 1 * PARTS)}"
-        answer = await self.get(f"/{self.stream}/main.mpd" if is_dash else f"{folder}index.m3u8{query}")
+            query = f"_HLS_msn={int(self.end)}&_HLS_part={int(self.end % 1 * PARTS)}"
+        path = f"/{self.stream}/main.mpd" if is_dash else f"{folder}index.m3u8"
+        answer = await self.get(f"{path}?{'&'.join(filter(None, (self.query, query)))}".rstrip("?"))
         if answer.status != 200:
             self.playlist_errors.append(answer.status)
             return False

@@ -357,7 +357,8 @@ async def test_players_that_only_load_patches_keep_their_stream_watched(start_zo
 async def test_segments_of_an_mpd_without_a_timeline_come_from_the_backup(start_zones, packagers, http):
     primary, backup, _ = packagers
     nodes = await start_zones(["west"] * 2, origins_of(primary, backup))
-    primary.serve("/dash/main.mpd", b'<MPD type="dynamic" maxSegmentDuration="PT2S"><Period/></MPD>')
+    for one in (primary, backup):
+        one.serve("/dash/main.mpd", b'<MPD type="dynamic" maxSegmentDuration="PT2S"><Period/></MPD>')
     await fetch(http, f"{nodes[0].member.public}/dash/main.mpd")
     primary.encoders["dash"].freeze()
     for _ in range(10):
@@ -366,6 +367,39 @@ async def test_segments_of_an_mpd_without_a_timeline_come_from_the_backup(start_
         segment = await fetch(http, nodes[0].member.public + newest)
         assert (segment.body, segment.headers["Cache-Control"]) == (b"b", "max-age=600")
         assert (primary.counts[newest], backup.counts[newest]) == (1, 1)
+
+
+@pytest.mark.nightly(but="hls-frozen")
+@pytest.mark.parametrize("needs_token", [False, True])
+@pytest.mark.parametrize("reason", FAULTS)
+@pytest.mark.parametrize("stream", FORMATS)
+async def test_viewers_with_queries_of_their_own_go_on_from_the_backup(
+    start_zones, packagers, watch, stream, reason, needs_token
+):
+    """The node confirms their trouble, also if the origin refuses requests without a query."""
+    primary, backup, _ = packagers
+    primary.needs_token = needs_token
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewers = [watch(node, stream, query=f"token={number}") for number in range(3)]
+    await asyncio.sleep(7.3)
+    assert backup.requests() == 0
+    FAULTS[reason](primary.encoders[stream])
+    await asyncio.sleep(10)
+    assert list(moves_of(node).values()) == [backup.url]
+    for viewer in viewers:
+        viewer.assert_undisturbed(WAIT_MAX_S[stream])
+        assert viewer.sources[-1] == "b"
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("link", ["silent", "503"])
+async def test_playlists_with_a_new_query_each_time_come_from_the_backup(start_zones, packagers, http, link):
+    primary, backup, _ = packagers
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    for number in range(12):
+        assert (await fetch(http, f"{node.member.public}/hls/low/index.m3u8?_={number}")).status == 200
+        primary.links["west"] = link
+        await asyncio.sleep(1)
 
 
 async def test_many_moves_leave_room_for_the_orders_of_operators(start_zones, packagers, watch):

@@ -101,7 +101,7 @@ class UpstreamClient:
         timeout = asyncio.timeout_at(min(slow_at, fetch.deadline))
         with self._look_up_after_failure(url), _failures(timeout, fetch), ExitStack() as release:
             async with timeout:
-                if not fetch.origin_hold_s:
+                if not (fetch.origin_hold_s or fetch.is_probe):
                     await self._take_slot(fetch, url, release)
                 response = await self._session.get(
                     url,

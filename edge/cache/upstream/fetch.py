@@ -19,6 +19,7 @@ from edge.playlists.parse import Playlist
 
 # For an object that does not exist. Buckets that may not be listed answer 403.
 MISSING = frozenset({403, 404})
+DELIVERED = frozenset({200, 206, 304})
 _CONDITIONS = ("If-None-Match", "If-Modified-Since")
 
 
@@ -74,6 +75,11 @@ class Failure(StrEnum):
     def is_unconnected(self) -> bool:
         """Whether the server did not receive the request."""
         return self in (Failure.CONNECT, Failure.CONNECT_TIMEOUT, Failure.TLS)
+
+    @property
+    def is_status(self) -> bool:
+        """Whether the server has answered with an error."""
+        return self.startswith("status_")
 
     @property
     def is_repeatable(self) -> bool:
@@ -149,6 +155,7 @@ class Listing(Enum):
 
     LISTED = "listed"  # it exists, but an origin may lag
     NEXT = "next"  # it will exist soon
+    GROWING = "growing"  # its first parts exist, as ranges of its bytes
     HINTED = "hinted"  # a preload hint: the origin holds the request until it exists
 
 
@@ -161,13 +168,13 @@ class Expected(NamedTuple):
     @property
     def is_listed(self) -> bool:
         """Whether the origin that has announced it sends all of it."""
-        return self.listing is not Listing.NEXT
+        return self.listing in (Listing.LISTED, Listing.HINTED)
 
 
 class Source(NamedTuple):
     """Where an object of a live stream comes from."""
 
-    stream: str = ""  # see `edge.cache.streams`; empty: it belongs to none that is known
+    stream: str = ""  # see `edge.cache.upstream.streams`; empty: it belongs to none that is known
     origin: str = ""  # name of the one to ask first; for media, the one whose playlist leads to it
     is_exclusive: bool = False  # the objects of other origins differ, although they may have the same names
 
@@ -182,20 +189,28 @@ class Fetch(Struct, frozen=True):
     forwarded: Forwarded = {}
     cdn_loop: CdnLoop = NO_LOOP
     needed: float = 0  # bytes of the body that a range needs, counted from the start; 0 without a range
+    size_min: int = 0  # bytes that a file which grows must have for that range
     expected: Expected | None = None
     only_from: tuple[str, ...] = ()  # names of the only nodes to ask, and only for their copies
     fields: Mapping[str, str] = {}  # conditions and range
     deadline: float = math.inf  # the event loop's time until which a response has to begin, with all attempts
     is_prefetch: bool = False  # no viewer has asked for the object yet
+    is_probe: bool = False  # it tells whether an origin works at all
     claim: Claim | None = None  # that of its fill; None: it is part of no fill
     reload_s: float = math.inf  # how long it usually takes if it is a blocking reload
     source: Source = NO_SOURCE
     stale: StoredResponse | None = None  # the version that the conditions in `fields` are about
+    is_played: bool = False  # it is for a live playlist that has advanced until now
 
     @property
     def is_listed(self) -> bool:
         """Whether it is for a segment that a playlist lists."""
         return self.expected is not None and self.expected.is_listed
+
+    @property
+    def is_of_stream(self) -> bool:
+        """Whether a live stream needs the object. Any other URL may be the invention of one viewer."""
+        return self.is_listed or self.is_played
 
     @property
     def viewer_fields(self) -> dict[str, str]:
@@ -213,7 +228,8 @@ class Fetch(Struct, frozen=True):
         """For how long an origin may delay its response on purpose, seconds."""
         if self.key.is_blocking_reload:
             return math.inf
-        return self.expected.segment_s if self.expected and self.expected.listing is Listing.HINTED else 0.0
+        is_held = self.expected and self.expected.listing in (Listing.HINTED, Listing.GROWING)
+        return self.expected.segment_s if self.expected and is_held else 0.0
 
     @property
     def node_hold_s(self) -> float:

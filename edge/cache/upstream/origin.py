@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from yarl import URL
 
 from edge.cache.upstream.bucket import VIEWER_FIELDS, Bucket, BucketKeys, missing_object, object_name
-from edge.cache.upstream.client import UpstreamClient, parse_url
+from edge.cache.upstream.client import SMALL_BYTES, UpstreamClient, parse_url
 from edge.cache.upstream.content import read_content
 from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, UpstreamResponse
 from edge.config.origins import OriginServer
@@ -62,11 +62,12 @@ class Origin:
         urls = [state.server.url for state in pool.states]
         urls += [f"{url.partition(':')[0]}://{service.origin_host}" for url in urls if service.origin_host]
         self._uris = OriginUris(service.scope, service.origin_path, urls) if service.name else None
-        # These budgets grow with each fetch, and not with time.
-        self._retries = TokenBucket(0.0, _RETRY_BURST, now=0.0)
+        # These budgets grow with each fetch, and not with time. Live streams have their own, by `Fetch.is_of_stream`.
+        self._retries = [TokenBucket(0.0, _RETRY_BURST, now=0.0) for _ in range(2)]
         self.resumes = TokenBucket(0.0, _RETRY_BURST, now=0.0)  # range requests for interrupted bodies
         # If an origin dies, all requests that are waiting for it may go to another one.
-        self._failovers = TokenBucket(0.0, shared.settings.connections_max * len(pool.states), now=0.0)
+        failovers_max = shared.settings.connections_max * len(pool.states)
+        self._failovers = [TokenBucket(0.0, failovers_max, now=0.0) for _ in range(2)]
 
     @property
     def fields(self) -> dict[str, str]:
@@ -88,12 +89,12 @@ class Origin:
         """
         (stream, wanted, is_exclusive), clock = fetch.source, self.clock
         path = stream or fetch.key.path
-        self._retries.add(self._shared.settings.retry_share)
-        self._failovers.add(self._shared.settings.retry_share)
+        self._retries[fetch.is_of_stream].add(self._shared.settings.retry_share)
+        self._failovers[fetch.is_of_stream].add(self._shared.settings.retry_share)
         is_live_media = fetch.expected or (wanted and fetch.key.kind in MEDIA)
         tried: list[OriginState] = []
         missing: UpstreamResponse | None = None
-        state = self.pool.choose(path, clock(), wanted=wanted)
+        state = self._kept_origin(fetch) or self.pool.choose(path, clock(), wanted=wanted)
         while True:
             is_last = state in tried or len(tried) == _TRIES - 1
             tried.append(state)
@@ -104,7 +105,12 @@ class Origin:
                 if missing:
                     return missing
                 state = state if is_exclusive else self.pool.choose(path, clock(), tried)
-                if is_last or fetch.left_s <= 0 or not self._may_retry(error.failure, is_same=state in tried):
+                is_last |= len(tried) > 1 and state in tried and self.pool.is_suspect(state)
+                if (
+                    is_last
+                    or fetch.left_s <= 0
+                    or not self._may_retry(fetch, error.failure, is_same=state in tried)
+                ):
                     raise
                 if state in tried:
                     await asyncio.sleep(_RETRY_PAUSE_S * self._shared.rng.uniform(0.5, 1.5))
@@ -134,14 +140,27 @@ class Origin:
             with suppress(UpstreamError):
                 self._shared.client.look_up_again(parse_url(state.server.url))
 
-    def _may_retry(self, failure: Failure, *, is_same: bool) -> bool:
+    def _kept_origin(self, fetch: Fetch) -> OriginState | None:
+        """The origin of a live stream keeps it during a pause, unless it takes no connections."""
+        state = self.pool.named(fetch.source.origin) if fetch.is_of_stream or fetch.expected else None
+        if (
+            state is None
+            or state.paused_until is None
+            or state.is_drained
+            or not self.pool.passes_checks(state)
+        ):
+            return None
+        return None if state.last_reason and Failure(state.last_reason).is_unconnected else state
+
+    def _may_retry(self, fetch: Fetch, failure: Failure, *, is_same: bool) -> bool:
         """Whether a failed request may be repeated, at the same origin or at another one."""
+        retries, failovers = self._retries[fetch.is_of_stream], self._failovers[fetch.is_of_stream]
         if failure.is_bad_content:  # a packager takes a moment to write a file
-            return not is_same or (failure is Failure.TRUNCATED and self._retries.take(0.0))
+            return not is_same or (failure is Failure.TRUNCATED and retries.take(0.0))
         if is_same and failure is not Failure.SLOW:
-            return failure.is_repeatable and self._retries.take(0.0)
+            return failure.is_repeatable and retries.take(0.0)
         may_help = failure.is_servers_fault or failure is Failure.NOT_YET
-        return failure.is_unconnected or (may_help and self._failovers.take(0.0))
+        return failure.is_unconnected or (may_help and failovers.take(0.0))
 
     def _request(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> Awaitable[UpstreamResponse]:
         """Ask one origin, and record how it went."""
@@ -194,28 +213,30 @@ class Origin:
     @contextmanager
     def _attempt(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> Iterator[float]:
         """Record a request, and its failure. Gives the event loop's time at which to give it up for another origin."""
-        started_at = asyncio.get_running_loop().time()
+        started_at, failovers = asyncio.get_running_loop().time(), self._failovers[fetch.is_of_stream]
         # Give up early only if the failover is possible: reserve its token.
-        is_reserved = has_other and not fetch.key.is_blocking_reload and self._failovers.take(0.0)
+        is_reserved = has_other and not fetch.key.is_blocking_reload and failovers.take(0.0)
         patience_s = self._shared.settings.failover_after_s + fetch.origin_hold_s if is_reserved else math.inf
         self.pool.on_request(state, self._shared.clock())
         try:
             yield started_at + patience_s
         except (UpstreamError, asyncio.CancelledError) as error:
-            self._record(state, error, fetch.deadline - started_at)
+            self._record(fetch, state, error, fetch.deadline - started_at)
             raise
         finally:
-            self._failovers.add(float(is_reserved))
+            failovers.add(float(is_reserved))
 
     def _on_response(self, fetch: Fetch, state: OriginState, response: UpstreamResponse) -> None:
         if not fetch.origin_hold_s:
             state.on_response(response.delay_s)
         if isinstance(response.body, ArrivingBody):  # if nobody needs its rest, the origin is healthy
             response.body.reading.add_done_callback(
-                lambda reading: self._record(state, None if reading.cancelled() else reading.exception())
+                lambda reading: self._record(
+                    fetch, state, None if reading.cancelled() else reading.exception()
+                )
             )
         else:
-            self._record(state, None)
+            self._record(fetch, state, None)
 
     def _object_name(self, fetch: Fetch) -> str | None:
         """The name of the object in a bucket; None if the path names none below `origin_path`."""
@@ -268,16 +289,40 @@ class Origin:
             response, body=self._uris.playlist(response.body, folder.encode() if has_moved else b"")
         )
 
-    def _record(self, state: OriginState, error: BaseException | None, allowed_s: float = math.inf) -> None:
+    def _record(
+        self, fetch: Fetch, state: OriginState, error: BaseException | None, allowed_s: float = math.inf
+    ) -> None:
         """Tell the pool how a request went. A timeout says nothing if others had used most of the time."""
         failure = error.failure if isinstance(error, UpstreamError) else None
         is_late = failure is Failure.TIMEOUT and allowed_s < self._shared.settings.fill_timeout_s / 2
         if is_late or failure is Failure.NOT_YET or isinstance(error, asyncio.CancelledError):
             self.pool.on_abort(state)
         elif failure and failure.is_servers_fault:
-            self.pool.on_failure(state, failure.value, self._shared.clock())
+            if fetch.is_probe:
+                return
+            self.pool.on_failure(state, failure.value, self.clock(), is_confirmed=failure.is_unconnected)
+            if self.pool.begin_probe(state, self.clock()):
+                self._shared.probes.add(task := asyncio.create_task(self._probe(state)))
+                task.add_done_callback(self._shared.probes.discard)
         else:
-            self.pool.on_success(state, self._shared.clock())
+            self.pool.on_success(state, self.clock())
+
+    async def _probe(self, state: OriginState) -> None:
+        """Find out whether an origin fails for all URLs. Any answer other than a failure shows that it does not."""
+        paths = self.pool.probe_paths(state) or [f"{self.service.scope}/"]
+        if not any(await asyncio.gather(*(self._answers(state, path) for path in paths))):
+            self.pool.on_failed_probe(state, self.clock())
+
+    async def _answers(self, state: OriginState, path: str) -> bool:
+        key = self._shared.services.key_of(path)
+        origin = self._shared.by_service.get(key.service.name, self)  # services may share a pool
+        origin = origin if origin.pool is self.pool else self
+        fetch = Fetch(key, fields={"Range": f"bytes=0-{SMALL_BYTES - 1}"}, is_probe=True)
+        try:
+            (await origin.check(fetch, state.server.name, even_if_paused=True)).discard()
+        except UpstreamError as error:
+            return not error.failure.is_servers_fault
+        return True
 
 
 class Origins:
@@ -302,6 +347,7 @@ class Origins:
         self.client, self.services, self.rng = client, services, rng
         settings, self.clock = client.settings, client.clock
         self.settings = settings
+        self.probes: set[asyncio.Task[None]] = set()
         self.configured = settings.origins or (OriginServer(settings.origin.rstrip("/")),)
         self._headers_of, self._keys_of = headers_of, keys_of
         pool = OriginPool(self.configured, settings.origin_rules, rng)
@@ -330,6 +376,13 @@ class Origins:
         """Take over those of another process with the same services."""
         for name, one in self.by_service.items():
             one.headers.fields, one.keys.current = credentials[name]
+
+    async def close(self) -> None:
+        """End all probes, and close the connections."""
+        for task in self.probes:
+            task.cancel()
+        await asyncio.gather(*self.probes, return_exceptions=True)
+        await self.client.close()
 
     def update(self, table: ServiceTable) -> None:
         """Use these services. Origins that stay keep their health and their counters."""

@@ -37,6 +37,7 @@ from edge.http.body import ArrivingBody
 from edge.http.keys import without_directives
 from edge.http.response import Completeness, StoredResponse
 from edge.http_client import ClientTls
+from edge.playlists.representations import integer
 from edge.state.bounded import BoundedDict
 from edge.wire.peer_auth import HEADER
 
@@ -45,6 +46,7 @@ log = logging.getLogger(__name__)
 # In requests. The node that is asked may not have the playlist, and only it waits for the segment, on behalf of all.
 LISTING_HEADER = "Edge-Listing"  # listing and target duration of an expected segment
 UPCOMING_HEADER = "Edge-Soon"  # for versions before 0.3.0: the target duration, if it is not listed yet
+SIZE_MIN_HEADER = "Edge-Size-Min"  # see `Fetch.size_min`
 PRIVATE_HEADER = "Edge-Private"  # the node that asks can undo `hide_lifetime`
 # In both. In a response, the origin is the one that it is from.
 STREAM_HEADER, ORIGIN_HEADER = "Edge-Stream", "Edge-Origin"  # see `Source`
@@ -118,6 +120,8 @@ class Peers:
             HEADER: self._header_for(source.node),
             PRIVATE_HEADER: "1",
         }
+        if fetch.size_min:
+            fields[SIZE_MIN_HEADER] = str(fetch.size_min)
         if source.cached_only:
             fields["Cache-Control"] = "only-if-cached"
         is_skipped = not source.peer_url or self._clock() < self._skipped_until.get(
@@ -255,6 +259,11 @@ def expected_by(headers: Mapping[str, str]) -> Expected | None:
     name, _, seconds = headers.get(LISTING_HEADER, f"next {headers.get(UPCOMING_HEADER, '')}").partition(" ")
     listing, segment_s = next((one for one in Listing if one.value == name), None), _parse_seconds(seconds)
     return Expected(listing, segment_s) if listing and segment_s and segment_s <= _SEGMENT_MAX_S else None
+
+
+def size_min_in(headers: Mapping[str, str]) -> int:
+    """How many bytes of a file that grows another node needs."""
+    return integer(headers.get(SIZE_MIN_HEADER))
 
 
 def source_in(headers: Mapping[str, str]) -> Source:

@@ -1,71 +1,109 @@
 """Fetches a playlist from the origin at which its stream advances. `edge.decide.playlist_watch` says which that is."""
 
 import asyncio
-from collections.abc import Coroutine, Sequence
+from collections.abc import Coroutine
 from contextlib import suppress
-from typing import Protocol
 
 from msgspec.structs import replace
 
-from edge.cache.upstream.fetch import MISSING, Failure, Fetch, Source, UpstreamError, UpstreamResponse
+from edge.cache.upstream.bucket import missing_object
+from edge.cache.upstream.fetch import (
+    DELIVERED,
+    MISSING,
+    Failure,
+    Fetch,
+    Source,
+    UpstreamError,
+    UpstreamResponse,
+)
 from edge.cache.upstream.origin import Origin
+from edge.cache.upstream.own_requests import OwnRequests
+from edge.cache.upstream.streams import Streams
 from edge.decide.playlist_watch import PlaylistWatch
-from edge.decide.stream_moves import Move, Reason
+from edge.decide.stream_moves import Reason
 from edge.http.fields import unmodified_s
-from edge.http.keys import CacheKey, wanted_segment, without_directives
+from edge.http.keys import MEDIA, wanted_segment, without_directives
+from edge.http.response import Completeness
+from edge.http.services import ServiceIndex
 from edge.playlists.timeline import timeline_of
 
 _WAIT_MAX_S = 0.5  # for a check; viewers then get what the current origin has
 _POLL_MIN_S = 0.05
 _POLL_MAX_S = 0.25  # a blocking reload notices so soon that another node has moved its stream
+_CONFIRM_EVERY_S = 2.0
 _CHECKS_MAX = 256  # in flight
-
-
-class Streams(Protocol):
-    """See `edge.cache.streams.Streams`."""
-
-    def is_playlist(self, key: CacheKey) -> bool:
-        """Whether an object is a playlist."""
-
-    def name_of(self, path: str) -> str:
-        """The stream of a playlist."""
-
-    def watch(self, key: CacheKey) -> PlaylistWatch:
-        """The watch of a playlist."""
-
-    def move_of(self, stream: str) -> Move | None:
-        """The move that is in force for a stream."""
-
-    def decide(self, watch: PlaylistWatch, origins: Sequence[str]) -> None:
-        """Do what a watch says."""
 
 
 class PlaylistFetcher:
     """Asks origins for playlists, and checks the other origins of those that are in trouble."""
 
-    def __init__(self, streams: Streams) -> None:
-        self._streams = streams
+    def __init__(self, streams: Streams, services: ServiceIndex) -> None:
+        self._streams, self._own = streams, OwnRequests(streams, services)
+        self._confirming: dict[PlaylistWatch, asyncio.Task[None]] = {}
         self._checks: dict[PlaylistWatch, asyncio.Task[None]] = {}
         self._checked: dict[PlaylistWatch, asyncio.Event] = {}  # set after the first round
 
     def fetch(self, origin: Origin, fetch: Fetch) -> Coroutine[None, None, UpstreamResponse]:
         """As `Origin.fetch`, for any object."""
-        is_playlist = self._streams.is_playlist(fetch.key)
-        return self._fetch_playlist(origin, fetch) if is_playlist else origin.fetch(fetch)
+        if self._streams.is_playlist(fetch.key):
+            return self._fetch_playlist(origin, fetch)
+        is_unlisted = (
+            fetch.key.kind in MEDIA and not fetch.is_listed and origin.pool.named(fetch.source.origin)
+        )
+        return self._fetch_unlisted(origin, fetch) if is_unlisted else origin.fetch(fetch)
+
+    def on_fill(self, origin: Origin, fetch: Fetch) -> None:
+        """A fill begins, from whichever source. If it is of a playlist in trouble, find out whether its stream is."""
+        if not self._streams.is_playlist(fetch.key):
+            return
+        watch = self._streams.watch(fetch.key, is_individual=fetch.is_individual)
+        if watch.served.trouble and watch not in self._confirming and len(self._confirming) < _CHECKS_MAX:
+            self._confirming[watch] = asyncio.create_task(self._confirm(origin, watch))
 
     async def close(self) -> None:
         """End all checks."""
-        for task in self._checks.values():
+        tasks = [*self._checks.values(), *self._confirming.values()]
+        for task in tasks:
             task.cancel()
-        await asyncio.gather(*self._checks.values(), return_exceptions=True)
+        await asyncio.gather(*tasks, self._own.close(), return_exceptions=True)
+
+    async def _confirm(self, origin: Origin, watch: PlaylistWatch) -> None:
+        try:
+            await self._own.confirm(origin, watch.served.origin, watch)
+            await asyncio.sleep(_CONFIRM_EVERY_S)
+        finally:
+            del self._confirming[watch]
+
+    async def _fetch_unlisted(self, origin: Origin, fetch: Fetch) -> UpstreamResponse:
+        """If only another origin has media that no playlist lists, it is kept only if that origin is aligned."""
+        response, (stream, wanted, _) = await origin.fetch(fetch), fetch.source
+        if response.origin == wanted or response.status not in DELIVERED:
+            return response
+        target = self._streams.playlist_of(fetch.key) or stream
+        try:
+            is_mpd = not stream.endswith(".m3u8")
+            is_aligned = (
+                await self._own.are_aligned(origin, target, wanted, response.origin) if is_mpd else None
+            )
+        except asyncio.CancelledError:
+            response.discard()
+            raise
+        if is_aligned is False:
+            response.discard()
+            return replace(missing_object(), origin=wanted)
+        return response if is_aligned else replace(response, completeness=Completeness.EARLY)
 
     async def _fetch_playlist(self, origin: Origin, fetch: Fetch) -> UpstreamResponse:
         """Ask the chosen origin, and once more if another one has a better playlist."""
-        run = _Run(self._streams, origin, fetch)
+        run = _Run(self._streams, self._own, origin, fetch)
         if len(run.origins) < 2:
             run.watch.current = run.origins[0]
             return await run.ask(run.origins[0])
         response = await self._ask_chosen(run)
+        if response.origin != run.watch.current and not run.watch.has_verdict(run.watch.current):
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_WAIT_MAX_S):
+                    await run.confirm(run.watch.current)
         self._streams.decide(run.watch, run.origins)
         may_find_better = response.origin == run.watch.current or run.watch.would_confuse(response.origin)
         if may_find_better and run.watch.is_overdue(run.clock()):
@@ -115,7 +153,10 @@ class PlaylistFetcher:
 
     def _start_check(self, run: "_Run") -> None:
         watch = run.watch
-        if watch in self._checks or len(self._checks) >= _CHECKS_MAX or not (names := run.begin_check()):
+        if watch in self._checks or len(self._checks) >= _CHECKS_MAX:
+            return
+        is_due = watch.needs_own_request(watch.current) and watch.check_in_s(run.clock()) <= 0
+        if not (names := run.begin_check()) and not is_due:
             return
         self._checked[watch] = asyncio.Event()
         self._checks[watch] = asyncio.create_task(self._check(run, names))
@@ -124,7 +165,7 @@ class PlaylistFetcher:
         """Ask origins, and decide. Go on while a decision is near, so that it does not wait for viewers' requests."""
         try:
             while True:
-                await asyncio.gather(*map(run.check, names))
+                await asyncio.gather(*map(run.check, names), run.confirm(run.watch.current))
                 self._streams.decide(run.watch, run.origins)
                 self._checked[run.watch].set()
                 if not run.watch.is_undecided(run.origins, run.clock()):
@@ -139,11 +180,11 @@ class PlaylistFetcher:
 class _Run:
     """The requests for one fill of a playlist. Its watch learns from each."""
 
-    def __init__(self, streams: Streams, origin: Origin, fetch: Fetch) -> None:
+    def __init__(self, streams: Streams, own: OwnRequests, origin: Origin, fetch: Fetch) -> None:
         self.fetch, self.clock = fetch, origin.clock
         self.watch = streams.watch(fetch.key)
         self.failed: list[str] = []
-        self._streams, self._origin = streams, origin
+        self._streams, self._own, self._origin = streams, own, origin
         self._stream = streams.name_of(fetch.key.path)
         self.origins = origin.pool.ranked(self._stream)
 
@@ -157,15 +198,27 @@ class _Run:
         """Send the request of the fill to an origin, and to others if that fails."""
         state = self._origin.pool.named(name)
         is_asked = state is not None and self._origin.pool.is_usable(state, self.clock())
+        is_mistaken = self.fetch.key.is_blocking_reload and not self._is_near_end()
+        is_played = self.watch.is_sound(name) and not is_mistaken
+        fetch = replace(
+            self.fetch, source=Source(self._stream, name, is_exclusive=is_mistaken), is_played=is_played
+        )
         try:
-            response = await self._origin.fetch(replace(self.fetch, source=Source(self._stream, name)))
+            response = await self._origin.fetch(fetch)
         except UpstreamError:
-            self._on_failure(name, is_asked=is_asked)
+            await self._on_failure(name, is_asked=is_asked or fetch.is_played)
             raise
         if response.origin != name:
-            self._on_failure(name, is_asked=is_asked)
-        self._on_response(response)
+            await self._on_failure(name, is_asked=is_asked or fetch.is_played)
+        if response.status >= 400 and self._has_directives:
+            await self._look_again(response.origin)
+        else:
+            self._on_response(response)
         return response
+
+    async def confirm(self, name: str) -> None:
+        """See `OwnRequests.confirm`."""
+        await self._own.confirm(self._origin, name, self.watch)
 
     async def check(self, name: str) -> None:
         """Ask one origin for the playlist as it is now."""
@@ -180,11 +233,27 @@ class _Run:
         else:
             response.discard()
             self._on_response(response)
+        if name in (self.watch.current, self.origins[0]):
+            await self.confirm(name)
 
-    def _on_failure(self, name: str, *, is_asked: bool) -> None:
+    @property
+    def _has_directives(self) -> bool:
+        return without_directives(self.fetch.key.target) != self.fetch.key.target
+
+    def _is_near_end(self) -> bool:
+        return self.watch.is_near_end(wanted_segment(self.fetch.key.target))
+
+    async def _on_failure(self, name: str, *, is_asked: bool) -> None:
         self.failed.append(name)
-        if is_asked:
+        if is_asked and self._has_directives:
+            await self._look_again(name)
+        elif is_asked:
             self.watch.on_problem(name, Reason.FAILING, self.clock())
+
+    async def _look_again(self, name: str) -> None:
+        """A request has failed, perhaps because of its directives. Only one without them tells."""
+        if len(self.origins) > 1:
+            await self.check(name)
 
     def _on_response(self, response: UpstreamResponse) -> None:
         is_about_viewer = response.status == 403 and self.fetch.is_individual
@@ -194,7 +263,5 @@ class _Run:
             self.watch.on_answer(response.origin, timeline, self.clock(), age_s)
         elif response.status in (*MISSING, 410) and not is_about_viewer:
             self.watch.on_problem(response.origin, Reason.GONE, self.clock())
-        elif response.status == 400 and self.watch.is_near_end(wanted_segment(self.fetch.key.target)):
-            self.watch.on_problem(response.origin, Reason.FAILING, self.clock())  # it may have restarted
         if self.watch.is_overdue(self.clock()) and response.origin == self.watch.current:
             self._origin.look_up_again(response.origin)

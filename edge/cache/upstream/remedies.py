@@ -2,6 +2,7 @@
 
 from edge.cache.settings import StalePolicy
 from edge.cache.upstream.links import OriginLinks, Playlists
+from edge.cache.upstream.streams import Streams
 from edge.config import MonsoonConfig
 from edge.decide.degradation import DegradationPolicy
 from edge.decide.outages import Outages
@@ -17,9 +18,11 @@ class Remedies:
     Args:
         config: thresholds.
         live: what playlists say of segments.
+        streams: say to which stream an object belongs.
     """
 
-    def __init__(self, config: MonsoonConfig, live: Playlists) -> None:
+    def __init__(self, config: MonsoonConfig, live: Playlists, streams: Streams) -> None:
+        self._streams = streams
         self.outages = Outages(config)
         self.links = OriginLinks(live, config.dwell_s)
         self._usual = self._in_outage = DegradationPolicy()
@@ -53,7 +56,9 @@ class Remedies:
         return self.order(key) is Order.COPIES_FIRST or self.links.is_congested(key.service.name)
 
     def _has_outage(self, key: CacheKey) -> bool:
-        return self.outages.covers(key.service.name, key.path)
+        if not self.outages.has_any:  # this runs for every hit
+            return False
+        return self.outages.covers(key.service.name, key.path, self._streams.source_of(key).stream)
 
 
 def _stale_policy(policy: DegradationPolicy) -> StalePolicy:

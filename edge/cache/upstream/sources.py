@@ -16,12 +16,13 @@ from msgspec.structs import replace
 
 from edge.cache.counters import CacheCounters
 from edge.cache.purge_log import PurgeLog
-from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
+from edge.cache.upstream.fetch import DELIVERED, Failure, Fetch, UpstreamError, UpstreamResponse
 from edge.cache.upstream.links import OtherWay
 from edge.cache.upstream.origin import Origin, Origins
 from edge.cache.upstream.peer import Peers, is_stale_copy
-from edge.cache.upstream.playlists import PlaylistFetcher, Streams
+from edge.cache.upstream.playlists import PlaylistFetcher
 from edge.cache.upstream.remedies import Remedies
+from edge.cache.upstream.streams import Streams
 from edge.decide.outages import WINDOW_S
 from edge.decide.placement import FillSource, Order
 from edge.decide.source_health import ORIGIN, SourceHealth
@@ -99,7 +100,8 @@ class Sources:
         streams: Streams,
     ) -> None:
         self.origins = origins
-        self.playlists = PlaylistFetcher(streams)
+        self.playlists = PlaylistFetcher(streams, origins.services)
+        self._streams = streams
         self._counters = counters
         self._cluster = cluster
         self._remedies = remedies
@@ -120,6 +122,7 @@ class Sources:
         """
         if (origin := self.origins.by_service.get(fetch.key.service.name)) is None:
             raise UpstreamError(Failure.OTHER_SERVICE)
+        self.playlists.on_fill(origin, fetch)
         with self._attempting(fetch) as attempts, ExitStack() as turn:
             await self._remedies.links.wait_for_turn(fetch, turn)
             if not self._cluster:
@@ -214,14 +217,23 @@ class Sources:
     def _record_failure(self, fetch: Fetch, error: BaseException) -> None:
         """Count a failure against the origin, unless it says nothing about it."""
         if isinstance(error, UpstreamError) and error.failure.is_servers_fault:
-            self._remedies.outages.on_fill(fetch.key.service.name, fetch.key.path, failed=True)
+            self._record(fetch, failed=True, is_certain=error.failure.is_unconnected)
 
     def _record_response(self, fetch: Fetch, response: UpstreamResponse) -> None:
         """Count a response for or against the origin. Other nodes have old live media even while it is down."""
         failed = response.age_s is not None and is_stale_copy(response)
+        origin = self.origins.by_service.get(fetch.key.service.name)
+        if origin and response.status in DELIVERED and not failed:
+            origin.pool.on_delivered(response.origin, fetch.source.stream, fetch.key.path)
         is_old_live_media = fetch.source.origin and (response.age_s or 0.0) > WINDOW_S
         if failed or not (fetch.only_from or is_old_live_media):
-            self._remedies.outages.on_fill(fetch.key.service.name, fetch.key.path, failed=failed)
+            self._record(fetch, failed=failed)
+
+    def _record(self, fetch: Fetch, *, failed: bool, is_certain: bool = False) -> None:
+        """Count a fill for outages. A failure that may be due to its URL counts only while no origin works."""
+        key, origin = fetch.key, self.origins.by_service.get(fetch.key.service.name)
+        if not failed or is_certain or (origin and origin.pool.is_down) or self._streams.is_evidence(fetch):
+            self._remedies.outages.on_fill(key.service.name, key.path, fetch.source.stream, failed=failed)
 
     def _other_way(self, fetch: Fetch, origin: Origin, node: str) -> OtherWay | None:
         """What else could send the object that comes from a source. In the zone, its owner looks after that."""
@@ -297,14 +309,14 @@ class Sources:
                     if attempt.source.node and error.failure.is_unconnected:
                         attempt.health.on_unreachable(attempt.source.node, self._clock())
                 else:
-                    self._on_response(attempt, attempts)
+                    self._on_response(attempt, attempts, has_object=response.status in DELIVERED)
                     return attempt.source.node, response
         return None
 
-    def _on_response(self, attempt: _Attempt, attempts: Sequence[_Attempt]) -> None:
-        """Compare the source that has delivered with those that were asked before."""
+    def _on_response(self, attempt: _Attempt, attempts: Sequence[_Attempt], *, has_object: bool) -> None:
+        """Compare a source with those that were asked before. Without an object, the URL may have made them fail."""
         now, health = self._clock(), attempt.health
-        worse = [one for one in attempts[: attempts.index(attempt)] if one.is_worse]
+        worse = [one for one in attempts[: attempts.index(attempt)] if one.is_worse and has_object]
         for one in worse:
             if one.running and one.source.node:
                 self._counters.peer_failed(Failure.SLOW.value)

@@ -19,8 +19,8 @@ from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
 from edge.cache.reports import CacheReport, Verdicts
 from edge.cache.settings import CacheSettings
-from edge.cache.streams import Moved
 from edge.cache.upstream.origin import Credentials
+from edge.cache.upstream.streams import Moved
 from edge.config import Config
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable

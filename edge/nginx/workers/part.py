@@ -12,9 +12,9 @@ from functools import partial
 from edge.cache.cache import EdgeCache
 from edge.cache.purge_log import PurgeLog
 from edge.cache.reports import follow, take_report
-from edge.cache.streams import Moved
 from edge.cache.upstream.client import UpstreamClient
 from edge.cache.upstream.origin import Origins
+from edge.cache.upstream.streams import Moved
 from edge.decide.popularity import stream_of
 from edge.decide.sightings import Stuck
 from edge.http.observer import Observer

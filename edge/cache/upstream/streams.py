@@ -6,17 +6,17 @@ variant, all nodes come to use the first of their paths in sort order.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
-from edge.cache.live import PATTERNS_MAX, folder_above, folder_of, split_number
-from edge.cache.upstream.fetch import MISSING, NO_SOURCE, Failure, Source, UpstreamResponse
+from edge.cache.segment_names import PATTERNS_MAX, find_media, folder_of, media_names, split_number
+from edge.cache.upstream.fetch import MISSING, NO_SOURCE, Failure, Fetch, Source, UpstreamResponse
 from edge.cache.upstream.peer import is_stale_copy
 from edge.decide.playlist_watch import PlaylistWatch
 from edge.decide.sightings import Stuck
 from edge.decide.stream_moves import MOVE_TTL_S, Move, Reason
-from edge.http.keys import CacheKey, Kind, linked_target, path_of, without_directives
+from edge.http.keys import CacheKey, Kind, linked_target, path_of, wanted_segment, without_directives
 from edge.playlists.dash import Mpd
 from edge.playlists.hls import VARIANT, MediaPlaylist, MultivariantPlaylist
 from edge.playlists.parse import Playlist
@@ -26,6 +26,7 @@ from edge.state.bounded import BoundedDict, TrackedDict
 _RENDITIONS_MAX = 256  # of a stream
 _LISTED_MAX = 256  # streams
 _IDLE_S = 30.0  # after the last fill of a playlist, nothing is known of it
+_LEADS_S = 10.0  # after the last version of a playlist, another one may choose the origin of its media
 _OFF_AIR_S = 300.0  # a stream that is gone for longer is off the air, and no longer reported
 
 
@@ -35,6 +36,14 @@ class Moved(NamedTuple):
     move: Move
     until: float
     is_own: bool  # this node has decided it
+
+
+class _Leader(NamedTuple):
+    """The playlist that leads to media."""
+
+    target: str = ""
+    origin: str = ""
+    at: float = 0.0
 
 
 class Streams:
@@ -52,9 +61,11 @@ class Streams:
         self._clock, self.wall = clock, wall
         self.on_new_numbers = on_new_numbers
         self.names = TrackedDict[str, str](PATTERNS_MAX)  # by path of a playlist
-        # The playlist that leads to media, and its origin
-        self._by_pattern = BoundedDict[str, tuple[str, str]](4 * PATTERNS_MAX)
-        self._by_folder = BoundedDict[str, tuple[str, str]](PATTERNS_MAX)  # of MPDs
+        self._is_auxiliary = BoundedDict[str, bool](PATTERNS_MAX)  # by path or target of a playlist
+        # By path, the last two targets that have advanced
+        self._advanced = BoundedDict[str, tuple[str, ...]](PATTERNS_MAX)
+        self._by_pattern = BoundedDict[str, _Leader](4 * PATTERNS_MAX)
+        self._by_template = BoundedDict[str, _Leader](4 * PATTERNS_MAX)  # by `media_names` of MPDs
         self._watches = BoundedDict[str, PlaylistWatch](PATTERNS_MAX)  # by target
         self.moved = BoundedDict[str, Moved](PATTERNS_MAX)  # by stream
         self.announce: Callable[[str, Move], None] = lambda *_: None  # tells the other nodes
@@ -78,7 +89,7 @@ class Streams:
         """The stream of an object, and for media the origin whose playlist leads to it; empty as far as unknown."""
         if self.is_playlist(key):
             return Source(self.name_of(key.path))
-        playlist, origin = self._leader_of(key)
+        playlist, origin, _ = self._leader_of(key)
         return self.media_source(self.name_of(path_of(playlist)), origin) if origin else NO_SOURCE
 
     def media_source(self, stream: str, origin: str) -> Source:
@@ -90,40 +101,80 @@ class Streams:
 
     def playlist_of(self, key: CacheKey) -> str:
         """The target of the playlist that leads to media or to a patch; empty if none is known."""
-        return self._leader_of(key)[0]
+        return self._leader_of(key).target
 
     def learn(self, target: str, playlist: Playlist | None, origin: str, listed: Sequence[str]) -> None:
         """Take over a version of a playlist that viewers get. `listed` are the targets of its newest media."""
         target, path = without_directives(target), path_of(target)
         if isinstance(playlist, MultivariantPlaylist):
-            linked = [
-                (one.tag, path_of(linked_target(path, one.uri)))
-                for one in playlist.streams[:_RENDITIONS_MAX]
-                if one.uri
-            ]
-            names = (self.names[one] for tag, one in linked if tag == VARIANT and self.name_of(one) != one)
-            name = min((self.name_of(path), *names))
-            for one in (path, *(one for _, one in linked)):
-                self.on_name(one, name)
+            self.on_renditions(path, playlist)
         elif isinstance(playlist, MediaPlaylist) and not playlist.ended:
             self.on_name(path, path)
+            if playlist.is_auxiliary:
+                self._is_auxiliary.put(target, value=True)
             uris = [one.text("URI") for one in playlist.keys[-1:] + playlist.preload_hints[-1:]]
-            for one in (*listed, *(linked_target(target, uri) for uri in uris if uri)):
-                self._by_pattern.put(split_number(one)[0], (target, origin))
+            uris += [one.uri for one in playlist.segments[-1:]]
+            media = (*listed, *(linked_target(target, uri) for uri in uris if uri))
+            self._lead(self._by_pattern, {split_number(one)[0] for one in media}, target, origin)
         elif isinstance(playlist, Mpd) and playlist.live and not playlist.is_patch:
             self.on_name(path, path)
-            self._by_folder.put(folder_of(path), (target, origin))
-            patches = [linked_target(target, playlist.patch_uri)] if playlist.patch_uri else []
-            for pattern in (*(split_number(one)[0] for one in listed), *map(path_of, patches)):
-                self._by_pattern.put(pattern, (target, origin))
+            patches = [path_of(linked_target(target, playlist.patch_uri))] if playlist.patch_uri else []
+            self._lead(self._by_template, media_names(target, playlist), target, origin)
+            self._lead(
+                self._by_pattern, {*patches, *(split_number(one)[0] for one in listed)}, target, origin
+            )
 
-    def watch(self, key: CacheKey) -> PlaylistWatch:
-        """The watch of a playlist that is being filled."""
+    def on_renditions(self, path: str, playlist: MultivariantPlaylist) -> None:
+        """Learn which playlists belong to a stream, and which of them are its video and audio."""
+        renditions = playlist.streams[:_RENDITIONS_MAX]
+        linked = [(path_of(linked_target(path, one.uri)), one) for one in renditions if one.uri]
+        variants = (one for one, rendition in linked if rendition.tag == VARIANT)
+        name = min((self.name_of(path), *(self.names[one] for one in variants if self.name_of(one) != one)))
+        essential = {one for one, rendition in linked if not rendition.is_auxiliary}
+        self.on_name(path, name)
+        for one, _ in linked:
+            self.on_name(one, name)
+            self._is_auxiliary.put(one, one not in essential)
+
+    def is_auxiliary(self, target: str) -> bool | None:
+        """Whether a playlist is neither video nor audio; None if only its multivariant playlist could tell."""
+        path, known = path_of(target), self._is_auxiliary
+        return known.get(target) or known.get(path, False if self.name_of(path) == path else None)
+
+    def newest_target(self, watch: PlaylistWatch) -> str:
+        """Of the other queries for the path of a watch, the target that has advanced last; empty if there is none."""
+        return next(
+            (one for one in self._advanced.get(watch.path, ()) if self._watches.get(one) is not watch), ""
+        )
+
+    def is_evidence(self, fetch: Fetch) -> bool:
+        """Whether a failed fill says that its stream fails: the object is listed, or has existed."""
+        key = fetch.key
+        if not self.is_playlist(key):
+            is_known = fetch.is_listed or (fetch.stale is not None and fetch.stale.status == 200)
+            return is_known and not self.is_auxiliary(self.playlist_of(key))
+        watch = self.watch(key)
+        if key.target != without_directives(key.target):
+            return watch.stuck() is not None
+        return watch.served.timeline is not None and watch.is_evidence(watch.served.origin)
+
+    def speaks_for_path(self, key: CacheKey) -> bool:
+        """Whether other numbers in a playlist mean a restart. With a query, only if nobody watches it without one."""
+        plain = self._watches.get(key.path)
+        return (
+            plain is None
+            or self._clock() - plain.used_at > _IDLE_S
+            or without_directives(key.target) == key.path
+        )
+
+    def watch(self, key: CacheKey, *, is_individual: bool = False) -> PlaylistWatch:
+        """The watch of a playlist that is being filled; for `is_individual` see `Fetch`."""
         target, now = without_directives(key.target), self._clock()
         watch = self._watches.get(target)
         if watch is None or now - watch.used_at > _IDLE_S:
             watch = PlaylistWatch(key.path)
-        watch.used_at = now
+        watch.used_at, watch.is_auxiliary = now, self.is_auxiliary(target)
+        watch.is_of_viewer |= is_individual or target != key.path
         self._watches.put(target, watch)
         return watch
 
@@ -135,8 +186,11 @@ class Streams:
         if response.age_s is not None and is_stale_copy(response):
             self._on_not_served(key, Reason.FAILING, self._clock())
         elif response.playlist and not (isinstance(response.playlist, Mpd) and response.playlist.is_patch):
-            timeline = timeline_of(response.playlist)
-            self.watch(key).on_served(response.origin, timeline, at, from_peer=response.age_s is not None)
+            timeline, watch = timeline_of(response.playlist), self.watch(key)
+            watch.on_served(response.origin, timeline, at, from_peer=response.age_s is not None)
+            if timeline.is_live and watch.served.advanced_at == at:
+                targets = (without_directives(key.target), *self._advanced.get(key.path, ()))
+                self._advanced.put(key.path, tuple(dict.fromkeys(targets))[:2])
         elif response.status in MISSING:
             self._on_not_served(key, Reason.GONE, at)
 
@@ -190,17 +244,12 @@ class Streams:
         return ((stream, move) for stream in self.moved if (move := self.move_of(stream)))
 
     def stuck(self) -> dict[str, tuple[str, Stuck]]:
-        """The streams that viewers request in vain, with the playlist that is stuck longest; times are Unix times.
-
-        An origin may give each session its own query. One that has expired says nothing about the stream.
-        """
-        now, by_path = self._clock(), dict[str, list[Stuck | None]]()
-        for watch in self._watches.values():
-            if now - watch.used_at <= _IDLE_S:
-                by_path.setdefault(watch.path, []).append(watch.served.stuck())
-        everywhere = [(path, stuck) for path, each in by_path.items() if all(each) and (stuck := each[-1])]
+        """The streams that viewers request in vain, with the playlist that is stuck longest; times are Unix times."""
+        now = self._clock()
+        recent = (watch for watch in self._watches.values() if now - watch.used_at <= _IDLE_S)
+        playlists = [(watch.path, stuck) for watch in recent if (stuck := watch.stuck())]
         found: dict[str, tuple[str, Stuck]] = {}
-        for path, stuck in sorted(everywhere, key=lambda pair: pair[1].since):
+        for path, stuck in sorted(playlists, key=lambda pair: pair[1].since):
             if stuck.reason is not Reason.GONE or now - stuck.since < _OFF_AIR_S:
                 since = self.wall() - now + stuck.since
                 found.setdefault(self.name_of(path), (path, stuck._replace(since=since)))
@@ -214,12 +263,22 @@ class Streams:
         return sorted(set(map(self.name_of, paths)))[:_LISTED_MAX]
 
     def _on_not_served(self, key: CacheKey, problem: Reason, at: float) -> None:
-        if without_directives(key.target) in self._watches:
+        watch = self._watches.get(without_directives(key.target))
+        if watch and (not key.is_blocking_reload or watch.is_near_end(wanted_segment(key.target))):
             self.watch(key).served.on_fill(problem, at)
 
-    def _leader_of(self, key: CacheKey) -> tuple[str, str]:
+    def _lead(self, table: BoundedDict[str, _Leader], names: Iterable[str], target: str, origin: str) -> None:
+        """Let media come from the origin of a playlist, unless it is the video or audio of another one."""
+        new, path = _Leader(target, origin, self._clock()), path_of(target)
+        for name in names:
+            old = table.get(name, new)
+            before = path_of(old.target)
+            is_sibling = self.name_of(before) == self.name_of(path) and not self.is_auxiliary(target)
+            if before == path or is_sibling or self.is_auxiliary(old.target) or new.at - old.at > _LEADS_S:
+                table.put(name, new)
+
+    def _leader_of(self, key: CacheKey) -> _Leader:
         patterns = self._by_pattern
         if patterns and (found := patterns.get(key.path) or patterns.get(split_number(key.target)[0])):
             return found
-        folder = folder_above(key.path, self._by_folder)
-        return ("", "") if folder is None else self._by_folder[folder]
+        return find_media(key.path, self._by_template) or _Leader()
