@@ -86,6 +86,7 @@ swarm: $(VENV)/.installed-dev  ## search with new random faults and inputs (SEED
 	$(BIN)/python -m loadtest swarm --first $(SEED) --seeds $(or $(SEEDS),100)
 	TEST_SEED=$(SEED) $(PYTEST) -n logical -m hypothesis --hypothesis-seed=$(SEED)
 	TEST_SEED=$(SEED) ORIGIN_FAULT_RUNS=60 $(PYTEST) -n logical tests/encoders/test_random_faults.py
+	TEST_SEED=$(SEED) HEALTHY_RUNS=200 $(PYTEST) -n logical tests/healthy
 	TEST_SEED=$(SEED) ENCODER_WORKERS=3 $(PYTEST) -n logical tests/encoders
 	TEST_SEED=$(SEED) LEAK_SEEDS=5 KILL_ROUNDS=20 DISK_KILLS=200 SCHEMATHESIS_S=120 NETNS_FAULT_S=60 $(PYTEST) \
 	  tests/leaks tests/processes/test_kill_orders.py tests/cache/test_disk_crash.py tests/test_schemathesis.py tests/netns $(ARGS)

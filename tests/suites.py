@@ -14,7 +14,16 @@ TESTS = Path(__file__).parent
 # All tests in these folders get the marker. Elsewhere, a test has it itself.
 FOLDERS = {
     "integration": ("helm", "live_demo", "manifests", "netns", "players", "processes"),
-    "sim": ("clusters", "encoders", "incidents", "leaks", "loadtest/report", "loadtest/sim", "swarm"),
+    "sim": (
+        "clusters",
+        "encoders",
+        "healthy",
+        "incidents",
+        "leaks",
+        "loadtest/report",
+        "loadtest/sim",
+        "swarm",
+    ),
     "speed": ("players",),
     "nightly": ("loadtest/sim",),
 }
