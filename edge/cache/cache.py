@@ -43,6 +43,7 @@ from edge.http.variants import fits, variant_key
 LOOP_MAX_BYTES = 1024  # of a CDN-Loop field; a longer one has passed far too many caches
 _EARLY = Completeness.EARLY
 _WHOLE_BYTES = 10**15  # more than any copy has: only the origin knows whether a file is complete
+_JUST_CHECKED_S = 0.05
 _ROUNDING_S = 0.001  # of times that were on disk
 _PIECEWISE_BYTES = 1024 * 1024  # larger media is sent in pieces
 
@@ -97,7 +98,7 @@ class EdgeCache(NodeCache):
         return self._hit(request, stored, now) if is_hit else None
 
     def _size_min(self, request: Request, stored: StoredResponse | None) -> int:
-        """See `Fetch`. A viewer may have a newer playlist than this node, so any range counts."""
+        """See `Fetch`. A viewer may have a newer playlist than this node, so no older copy is reason enough for a 416."""
         if request.client is Client.PEER:
             return peer.size_min_in(request.headers)
         if "Range" not in request.headers:
@@ -106,7 +107,8 @@ class EdgeCache(NodeCache):
         may_grow = self.live.is_growing(request.key.target) or (
             is_unlisted and self.live.is_live(request.key)
         )
-        return size_for_range(request) if may_grow else 0
+        is_just_checked = stored is not None and self._clock() - stored.stored_at < _JUST_CHECKED_S
+        return 0 if is_just_checked and not may_grow else size_for_range(request, whole=may_grow)
 
     def _for_peer(self, request: Request, stored: StoredResponse | None) -> StoredResponse | None:
         """Learn what another node knows of the object. It may have a playlist that this one lacks."""

@@ -124,9 +124,7 @@ class Sighting:
             )
         is_behind = served.timeline is not None and served.timeline.is_after(timeline)
         if is_current and is_behind and not self.problem:  # viewers have more, so it has not recovered
-            # With a later date it would be passed on, so an aligned origin should stand in first.
-            is_later = served.timeline is not None and timeline.published > served.timeline.published
-            self.advanced_at, self.problem = advanced_at, failure or (Reason.FROZEN if is_later else None)
+            self.advanced_at, self.problem = advanced_at, failure
         elif is_progress and not self.problem:
             self.good_at = self.advanced_at
         self.level_checks = 0 if is_behind else self.level_checks + 1

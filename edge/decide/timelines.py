@@ -126,9 +126,9 @@ def compare(new: Timeline, old: Timeline, stalled_s: float, *, is_other_origin: 
         return Version.OUTDATED if is_earlier and may_lag else Version.NEWER
     if is_other_origin:  # it is aligned, and will catch up
         return Version.OUTDATED if old.is_live and stalled_s <= _LAG_MAX_S else once_dead
-    if new.published > old.published and continues(new, old, stalled_s):
-        return Version.NEWER
-    is_later = new.published > old.published or new.ends_at > old.ends_at > 0
+    # No valid MPD takes back what was available. A server that lags may date each MPD when it is requested.
+    is_later_mpd = new.published > old.published and not continues(new, old, stalled_s)
+    is_later = is_later_mpd or new.ends_at > old.ends_at > 0
     is_new_server = stalled_s > 0 and (is_later or _has_same_name(new, old) is False)
     return Version.RESTARTED if is_new_server else once_dead
 

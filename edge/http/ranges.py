@@ -109,10 +109,10 @@ def bytes_needed(request: Request) -> float:
     return int(match[2]) + 1 if match and match[1] and match[2] else math.inf
 
 
-def size_for_range(request: Request) -> int:
-    """The size from which an object has all of the requested range, or the first byte of one without an end."""
+def size_for_range(request: Request, *, whole: bool) -> int:
+    """The size from which an object has the first byte of the requested range, or with `whole` its last one."""
     match = _RANGE.fullmatch(request.headers.get("Range", ""))
-    return int(match[2] or match[1]) + 1 if match and match[1] else 0
+    return int((whole and match[2]) or match[1]) + 1 if match and match[1] else 0
 
 
 def parse_range(field: str, size: int) -> ByteSpan | None:

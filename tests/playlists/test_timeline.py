@@ -46,6 +46,12 @@ def dash(last, **dates):
     return mpd(track(f'<S t="{20 * last}" d="20"/>'), **dates)
 
 
+def ads(count, **dates):
+    """A break that begins when `published` is 0."""
+    entries = f'<S t="0" d="20" r="{count - 1}"/>'
+    return mpd(f'<Period start="PT3590S">{track(entries)}</Period>', **dates)
+
+
 def patch(published):
     return f'<Patch publishTime="2026-01-01T01:00:{published:02}Z"/>'.encode()
 
@@ -73,7 +79,9 @@ def patch(published):
         (hls(100), hls(7, ended=True), 2, NEWER, OUTDATED),
         (hls(100), b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n", 90, OUTDATED, OUTDATED),
         (dash(100), dash(101), 2, NEWER, NEWER),
-        (dash(100), dash(80, published=9), 4, NEWER, OUTDATED),
+        (dash(100), dash(80, published=9), 2, OUTDATED, OUTDATED),
+        (dash(100), dash(80, published=9), 4, RESTARTED, OUTDATED),
+        (ads(20), ads(2, published=4), 1, NEWER, NEWER),
         (dash(100), dash(60), 4, RESTARTED, RESTARTED),
         (dash(100, published=9), dash(100), 2, OUTDATED, OUTDATED),
         (dash(100), dash(2, started=20), 2, RESTARTED, OUTDATED),
