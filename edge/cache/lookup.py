@@ -3,6 +3,7 @@
 from enum import Enum
 
 from edge.cache.settings import StalePolicy
+from edge.cache.upstream.fetch import MISSING
 from edge.http.keys import Kind
 from edge.http.ranges import lacks_range
 from edge.http.request import Request
@@ -36,7 +37,7 @@ def look_up(
     """What to do with the stored response for a request; for `size_min` see `Fetch`."""
     if stored is None:
         return Lookup.MISS
-    if size_min and stored.is_shorter_than(size_min):
+    if size_min and (stored.status in MISSING or stored.is_shorter_than(size_min)):
         return Lookup.PARTIAL
     if (ttl_s := stored.ttl_s(now)) > 0:
         may_have_grown = "Range" in request.headers and now - stored.stored_at >= _GROWTH_CHECK_S

@@ -19,6 +19,8 @@ from http_client import Viewer, fetch
 RUNS = int(os.environ.get("HEALTHY_RUNS", "40"))  # `make swarm` makes more
 FIRST_SEED = RUNS * int(os.environ.get("TEST_SEED", "0"))
 DURATION_S = 22
+FOUND = (333, 348, 444, 500, 569, 988, 2130, 5719, 5804)  # seeds that have shown a fault
+SEEDS = sorted({*FOUND, *range(FIRST_SEED, FIRST_SEED + RUNS)})
 
 
 @dataclass(frozen=True)
@@ -154,9 +156,7 @@ async def test_a_healthy_stream_plays_although(scene, origins, nodes):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize(
-    "scene", [pytest.param(random_scene(seed), id=str(seed)) for seed in range(FIRST_SEED, FIRST_SEED + RUNS)]
-)
+@pytest.mark.parametrize("scene", [pytest.param(random_scene(seed), id=str(seed)) for seed in SEEDS])
 async def test_random_healthy_streams_play(scene, origins, nodes):
     wrong = await play(scene, origins[0], nodes)
     assert not wrong, f"{wrong[0]} in {scene}"

@@ -35,11 +35,11 @@ class OwnRequests:
                 name, await self._tune_in(origin, name or origin.pool.ranked(watch.path)[0], watch)
             )
 
-    async def are_aligned(self, origin: Origin, target: str, *names: str) -> bool | None:
-        """Whether the MPDs of some origins count from the same moment; None if one of them has no MPD."""
+    async def mpds(self, origin: Origin, target: str, *names: str) -> list[Mpd]:
+        """The MPD of each of some origins; nothing if one of them has none."""
         answers = await asyncio.gather(*(self._get(origin, name, target) for name in names))
-        starts = [one.available_from for one in answers if isinstance(one, Mpd)]
-        return len(set(starts)) == 1 if len(starts) == len(names) else None
+        found = [one for one in answers if isinstance(one, Mpd)]
+        return found if len(found) == len(names) else []
 
     async def close(self) -> None:
         """End all requests."""

@@ -75,23 +75,22 @@ class PlaylistFetcher:
             del self._confirming[watch]
 
     async def _fetch_unlisted(self, origin: Origin, fetch: Fetch) -> UpstreamResponse:
-        """If only another origin has media that no playlist lists, it is kept only if that origin is aligned."""
+        """Media that no playlist lists. Another origin's copy is kept only for an aligned MPD without a timeline."""
         response, (stream, wanted, _) = await origin.fetch(fetch), fetch.source
         if response.origin == wanted or response.status not in DELIVERED:
             return response
         target = self._streams.playlist_of(fetch.key) or stream
         try:
             is_mpd = not stream.endswith(".m3u8")
-            is_aligned = (
-                await self._own.are_aligned(origin, target, wanted, response.origin) if is_mpd else None
-            )
+            mpds = await self._own.mpds(origin, target, wanted, response.origin) if is_mpd else []
         except asyncio.CancelledError:
             response.discard()
             raise
-        if is_aligned is False:
+        if len({one.available_from for one in mpds}) > 1:
             response.discard()
             return replace(missing_object(), origin=wanted)
-        return response if is_aligned else replace(response, completeness=Completeness.EARLY)
+        has_no_timeline = mpds and mpds[0].end_s is None
+        return response if has_no_timeline else replace(response, completeness=Completeness.EARLY)
 
     async def _fetch_playlist(self, origin: Origin, fetch: Fetch) -> UpstreamResponse:
         """Ask the chosen origin, and once more if another one has a better playlist."""
