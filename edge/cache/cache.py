@@ -98,7 +98,7 @@ class EdgeCache(NodeCache):
         return self._hit(request, stored, now) if is_hit else None
 
     def _size_min(self, request: Request, stored: StoredResponse | None) -> int:
-        """See `Fetch`. A viewer may have a newer playlist than this node, so no older copy is reason enough for a 416."""
+        """See `Fetch`. A viewer may have a newer playlist than this node, so the origin is asked before a 416."""
         if request.client is Client.PEER:
             return peer.size_min_in(request.headers)
         if "Range" not in request.headers:

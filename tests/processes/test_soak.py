@@ -35,9 +35,8 @@ def test_short_soak_records_samples_of_all_processes(tmp_path):
         rows = list(csv.DictReader(file))
     assert {row["node"] for row in rows} == {"mumbai", "delhi", "bangalore", "origin"}
     started = [row for row in rows if float(row["cpu_s"]) >= 0.5]  # the others still import their modules
-    started += [row for row in rows if row["node"] == "origin"][
-        -1:
-    ]  # on a fast machine it never needs so much
+    # On a fast machine, the origin never needs so much.
+    started += [row for row in rows if row["node"] == "origin"][-1:]
     assert {row["node"] for row in started} == {row["node"] for row in rows}
     assert min(int(row["own_bytes"]) for row in started) > 10_000_000
     assert max(int(row["life"]) for row in rows if row["node"] == "bangalore") >= 1  # restarted
