@@ -84,7 +84,7 @@ def _with_templates(mpd: Mpd, periods: list[_Period], *, has_more: bool) -> Mpd:
 
 
 def _has_distinct_number(template: Template) -> bool:
-    """Whether the template can be told from the path of a segment, by replacing one run of digits."""
+    """Whether the path of a template has exactly one number or time, with no digit next to it."""
     return _ONE_NUMBER.fullmatch(template.numbered.partition("?")[0]) is not None
 
 

@@ -244,7 +244,7 @@ class Streams:
         return ((stream, move) for stream in self.moved if (move := self.move_of(stream)))
 
     def stuck(self) -> dict[str, tuple[str, Stuck]]:
-        """The streams that viewers request in vain, with the playlist that is stuck longest; times are Unix times."""
+        """The watched streams that do not advance, each with the playlist that has stopped first; in Unix time."""
         now = self._clock()
         recent = (watch for watch in self._watches.values() if now - watch.used_at <= _IDLE_S)
         playlists = [(watch.path, stuck) for watch in recent if (stuck := watch.stuck())]
