@@ -13,7 +13,7 @@ from edge.cache.base import NodeCache, PrewarmResult
 from edge.cache.collapse import Fills
 from edge.cache.fill import Filler
 from edge.cache.linked_paths import linked_paths
-from edge.cache.lookup import Lookup, is_usable_on_error, look_up
+from edge.cache.lookup import Lookup, is_usable_on_error, look_up, size_needed
 from edge.cache.purge import Purge
 from edge.cache.slices import SlicedBody, SliceReader
 from edge.cache.tiers import TieredStore
@@ -34,7 +34,6 @@ from edge.http.ranges import (
     bytes_needed,
     is_not_modified,
     requested_range,
-    size_for_range,
 )
 from edge.http.request import Client, Request
 from edge.http.response import Completeness, Response, StoredResponse, failure_response, text_response
@@ -42,8 +41,6 @@ from edge.http.variants import fits, variant_key
 
 LOOP_MAX_BYTES = 1024  # of a CDN-Loop field; a longer one has passed far too many caches
 _EARLY = Completeness.EARLY
-_WHOLE_BYTES = 10**15  # more than any copy has: only the origin knows whether a file is complete
-_JUST_CHECKED_S = 0.05
 _ROUNDING_S = 0.001  # of times that were on disk
 _PIECEWISE_BYTES = 1024 * 1024  # larger media is sent in pieces
 
@@ -93,22 +90,9 @@ class EdgeCache(NodeCache):
             stored = _if_fitting(request, self.store.get(variant.text) if variant else stored)
         if stored is None or isinstance(stored.body, LargeBody):
             return None
-        policy, size_min = self.remedies.stale_policy(key), self._size_min(request, stored)
+        policy, size_min = self.remedies.stale_policy(key), size_needed(request, stored, self.live, now)
         is_hit = look_up(request, stored, policy, now, size_min=size_min) is Lookup.HIT
         return self._hit(request, stored, now) if is_hit else None
-
-    def _size_min(self, request: Request, stored: StoredResponse | None) -> int:
-        """See `Fetch`. A viewer may have a newer playlist than this node, so the origin is asked before a 416."""
-        if request.client is Client.PEER:
-            return peer.size_min_in(request.headers)
-        if "Range" not in request.headers:
-            return _WHOLE_BYTES if self.live.is_incomplete(request.key.target) else 0
-        is_unlisted = stored is not None and stored.completeness is not Completeness.LISTED
-        may_grow = self.live.is_growing(request.key.target) or (
-            is_unlisted and self.live.is_live(request.key)
-        )
-        is_just_checked = stored is not None and self._clock() - stored.stored_at < _JUST_CHECKED_S
-        return 0 if is_just_checked and not may_grow else size_for_range(request, whole=may_grow)
 
     def _for_peer(self, request: Request, stored: StoredResponse | None) -> StoredResponse | None:
         """Learn what another node knows of the object. It may have a playlist that this one lacks."""
@@ -136,7 +120,7 @@ class EdgeCache(NodeCache):
         if stored and (variant := _variant_key(request, key, stored)):
             return await self._find(request, variant)
         stored, now, policy = _if_fitting(request, stored), self._clock(), self.remedies.stale_policy(key)
-        size_min = self._size_min(request, stored)
+        size_min = size_needed(request, stored, self.live, now)
         found = look_up(
             request, stored, policy, now, is_popular=key.text in self._retained, size_min=size_min
         )

@@ -2,16 +2,18 @@
 
 from enum import Enum
 
+from edge.cache.live import LiveStreams
 from edge.cache.settings import StalePolicy
 from edge.cache.upstream.fetch import MISSING
+from edge.cache.upstream.peer import size_min_in
 from edge.http.keys import Kind
-from edge.http.ranges import lacks_range
-from edge.http.request import Request
-from edge.http.response import StoredResponse
+from edge.http.ranges import may_grow, size_for_range
+from edge.http.request import Client, Request
+from edge.http.response import Completeness, StoredResponse
 
-_GROWTH_CHECK_S = (
-    1.0  # an object of which a range is missing may have grown; this is checked at most so often
-)
+_WHOLE_BYTES = 10**15  # more than any copy has: only the origin knows whether a file is complete
+# A file that no playlist shows to grow is checked at most so often, if it lacks all of a range or only its end.
+_START_CHECK_S, _END_CHECK_S = 0.05, 1.0
 
 
 class Lookup(Enum):
@@ -34,20 +36,41 @@ def look_up(
     is_popular: bool = False,
     size_min: int = 0,
 ) -> Lookup:
-    """What to do with the stored response for a request; for `size_min` see `Fetch`."""
+    """What to do with the stored response for a request; `size_min` is from `size_needed`."""
     if stored is None:
         return Lookup.MISS
     if size_min and (stored.status in MISSING or stored.is_shorter_than(size_min)):
         return Lookup.PARTIAL
     if (ttl_s := stored.ttl_s(now)) > 0:
-        may_have_grown = "Range" in request.headers and now - stored.stored_at >= _GROWTH_CHECK_S
-        return Lookup.PARTIAL if may_have_grown and lacks_range(request, stored) else Lookup.HIT
+        return Lookup.HIT
     life, factor = stored.lifetime, policy.ttl_factor * (policy.popular_factor if is_popular else 1.0)
     is_playlist = stored.format is not None or request.key.kind is Kind.PLAYLIST
     may_extend = life.stale_if_error_s > 0 and now < stored.stale_from and not is_playlist
     if may_extend and stored.age_s(now) < factor * life.fresh_s:
         return Lookup.STALE_SERVE
     return Lookup.STALE_REFRESH if -ttl_s < life.stale_while_revalidate_s else Lookup.REVALIDATE
+
+
+def size_needed(request: Request, stored: StoredResponse | None, live: LiveStreams, now: float) -> int:
+    """The size below which a copy is fetched again for a request, as the file may have grown; 0 if any will do.
+
+    A viewer may have a newer playlist than this node, so the origin is asked before a 416.
+    """
+    key, is_peer = request.key, request.client is Client.PEER
+    if is_peer and (size := size_min_in(request.headers)):
+        return size
+    if "Range" not in request.headers:
+        return _WHOLE_BYTES if not is_peer and live.is_incomplete(key.target) else 0
+    is_unlisted = stored is not None and stored.completeness is not Completeness.LISTED
+    if not is_peer and (live.is_growing(key.target) or (is_unlisted and live.is_live(key))):
+        return size_for_range(request, whole=True)
+    if stored is None:
+        return size_for_range(request, whole=False)
+    if (unchecked_s := now - stored.stored_at) < _START_CHECK_S:
+        return 0
+    # Another node may request more than there is, to learn the size. nginx does so for the last slice.
+    is_slice = is_peer or (request.client is Client.FRONT and not may_grow(stored))
+    return size_for_range(request, whole=not is_slice and unchecked_s >= _END_CHECK_S)
 
 
 def is_usable_on_error(stored: StoredResponse, policy: StalePolicy, now: float) -> bool:

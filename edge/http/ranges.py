@@ -84,19 +84,6 @@ def requested_range(
     return parse_range(fields["Range"], size)
 
 
-def lacks_range(request: Request, stored: StoredResponse) -> bool:
-    """Whether a part of the requested range is behind the end of a stored response."""
-    size = len(stored.body)
-    try:
-        span = requested_range(request, stored, stored.headers, size) if stored.status == 200 else None
-    except UnsatisfiableError:
-        return True
-    # Another node may request more than there is, to learn the size. nginx does so for the last slice.
-    if request.client is Client.PEER or (request.client is Client.FRONT and not may_grow(stored)):
-        return False
-    return span is not None and size < bytes_needed(request) < math.inf
-
-
 def bytes_needed(request: Request) -> float:
     """How many bytes of a body have to arrive before a request can be answered, if the body has no Content-Length.
 

@@ -5,7 +5,8 @@ import math
 import pytest
 
 from cache.fake_origin import PLAYLIST, SEGMENT, request
-from edge.cache.lookup import Lookup, is_usable_on_error, look_up
+from edge.cache.live import LiveStreams
+from edge.cache.lookup import Lookup, is_usable_on_error, look_up, size_needed
 from edge.cache.settings import StalePolicy
 from edge.http.response import Lifetime, StoredResponse
 
@@ -27,8 +28,9 @@ def stored(life=LIFE, purged_at=math.inf):
         (request(), stored(purged_at=1), NORMAL, 7, Lookup.REVALIDATE),
         (request(Range="bytes=0-99"), stored(), NORMAL, 2, Lookup.HIT),
         (request(Range="bytes=0-100"), stored(), NORMAL, 2, Lookup.PARTIAL),
-        (request(Range="bytes=100-"), stored(), NORMAL, 2, Lookup.PARTIAL),
-        (request(Range="bytes=100-"), stored(), NORMAL, 0.5, Lookup.HIT),
+        (request(Range="bytes=0-100"), stored(), NORMAL, 0.5, Lookup.HIT),
+        (request(Range="bytes=100-"), stored(), NORMAL, 0.5, Lookup.PARTIAL),
+        (request(Range="bytes=100-"), stored(), NORMAL, 0.01, Lookup.HIT),
         (request(), stored(), DEGRADED, 29, Lookup.STALE_SERVE),
         (request(), stored(), DEGRADED, 30, Lookup.REVALIDATE),
         (request(PLAYLIST), stored(), DEGRADED, 20, Lookup.REVALIDATE),
@@ -37,7 +39,8 @@ def stored(life=LIFE, purged_at=math.inf):
     ],
 )
 def test_lookup(asked, response, policy, age_s, expected):
-    assert look_up(asked, response, policy, age_s) is expected
+    size_min = size_needed(asked, response, LiveStreams(lambda: age_s), age_s)
+    assert look_up(asked, response, policy, age_s, size_min=size_min) is expected
 
 
 def test_popular_objects_are_served_stale_for_longer():
