@@ -10,6 +10,7 @@ The playlist comes from one origin, the current one. If that is in trouble, the 
 
 Only video and audio take these steps, and only for a trouble that is the stream's. If a viewer has chosen the query or
 the header fields of the requests, a request of the node's own has to show the same trouble (`on_own_request`).
+Other tracks may pause. They take only the first step, and only if they disappear.
 
 A watch follows the moves of others, except to an origin that it has lately found in trouble itself. So two renditions
 or zones that disagree do not send the stream back and forth. Times are seconds of the caller's monotonic clock.
@@ -179,13 +180,13 @@ class PlaylistWatch:
     def is_overdue(self, now: float) -> bool:
         """Whether the current origin is in trouble, or should have a new segment by now."""
         seen = self._sightings.get(self.current)
-        if seen is None or self.is_auxiliary:
+        if seen is None or self._only_follows:
             return False
         return bool(seen.trouble) or now - seen.good_at >= self._timeline.lead_s + self._timeline.segment_s
 
     def begin_check(self, origins: Sequence[str], move: Move | None, now: float) -> list[str]:
         """The origins to check now, if any: for a way out, or for the way back."""
-        if self.is_auxiliary:
+        if self._only_follows:
             return []
         if self.check_in_s(now) <= 0:
             others = sorted((one for one in origins if one != self.current), key=self._seen_at)
@@ -266,6 +267,16 @@ class PlaylistWatch:
         seen = self._sightings.get(self.current)
         return self.served.timeline or (seen and seen.timeline) or _UNKNOWN
 
+    @property
+    def _is_lost_track(self) -> bool:
+        """Whether it is neither video nor audio, has been live, and is now missing for all its viewers."""
+        seen, was_live = self._sightings.get(self.current), (self.served.timeline or _UNKNOWN).is_live
+        return bool(self.is_auxiliary and was_live and not self.is_of_viewer and seen and seen.has_nothing)
+
+    @property
+    def _only_follows(self) -> bool:
+        return bool(self.is_auxiliary) and not self._is_lost_track
+
     def _with_usual_durations(self, origin: str, timeline: Timeline, now: float) -> Timeline:
         """The segments of an ad break may be short. The first one of the programme after it is not late."""
         longest, at = self._longest.get(origin, (timeline, now))
@@ -317,10 +328,12 @@ class PlaylistWatch:
         seen.seen_at = now
         return seen
 
-    def _others(self, origins: Sequence[str], now: float) -> list[tuple[str, Sighting]]:
+    def _others(
+        self, origins: Sequence[str], now: float, *, to_stand_in: bool = False
+    ) -> list[tuple[str, Sighting]]:
         """The origins that might take over. Any may send a playlist that is not live, which affects nobody else."""
         known = [(one, self._sightings[one]) for one in origins if one in self._sightings]
-        if not self.is_evidence(self.current):
+        if not (self.is_evidence(self.current) or (to_stand_in and self._is_lost_track)):
             known = [(name, seen) for name, seen in known if not (seen.timeline or _UNKNOWN).is_live]
         return [(name, seen) for name, seen in known if name != self.current and self._is_recent(seen, now)]
 
@@ -341,7 +354,7 @@ class PlaylistWatch:
         if seen is None or not seen.trouble or not self._is_recent(seen, now):
             return ""
         ranked: list[tuple[int, str]] = []
-        for name, other in self._others(origins, now):
+        for name, other in self._others(origins, now, to_stand_in=True):
             if other.timeline is None:
                 continue
             is_ahead = seen.timeline is None or other.timeline.is_after(seen.timeline)

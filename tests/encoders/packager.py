@@ -19,6 +19,7 @@ from cache.fake_origin import PretendOrigin
 SEGMENT_S, PARTS, WINDOW = 2, 4, 8
 RENDITIONS = ("low", "high")
 _HLS = {"Content-Type": "application/vnd.apple.mpegurl"}
+_SUBTITLES = '#EXT-X-MEDIA:TYPE=SUBTITLES,GROUP-ID="s",NAME="en",URI="text/index.m3u8"\n'
 _MPD = """<?xml version="1.0"?>
 <MPD xmlns="urn:mpeg:dash:schema:mpd:2011" type="{kind}" availabilityStartTime="{started}" publishTime="{now}"
   minimumUpdatePeriod="PT2S" maxSegmentDuration="PT2S">
@@ -43,6 +44,7 @@ class Encoder:
     lag_s: float = 0.0
     frozen_at: float = math.inf
     frozen_renditions: tuple = RENDITIONS
+    missing_renditions: tuple = ()
     status: int = 200  # of all its responses
     has_ended: bool = False
     prefix: str = ""  # of the names of HLS segments
@@ -100,8 +102,11 @@ class Packager(PretendOrigin):
         is_refused = self.needs_token and not name.endswith(".m4s") and "token" not in request.query
         if is_refused or encoder.status != 200:
             return web.Response(status=403 if is_refused else encoder.status)
+        if rendition in encoder.missing_renditions:
+            return web.Response(status=404)
         if rest == "main.m3u8":
             variants = "".join(f"#EXT-X-STREAM-INF:BANDWIDTH=1\n{one}/index.m3u8\n" for one in RENDITIONS)
+            variants += _SUBTITLES if "subtitled" in stream else ""
             return web.Response(text=f"#EXTM3U\n{variants}", headers=_HLS)
         if rest == "main.mpd":
             return web.Response(text=mpd_of(encoder), content_type="application/dash+xml")

@@ -440,3 +440,23 @@ async def test_a_blocking_reload_leaves_a_second_frozen_origin_too(start_zones, 
     await asyncio.sleep(10)
     viewer.assert_undisturbed(2 * WAIT_MAX_S["ll"])
     assert viewer.sources[-1] == "c"
+
+
+@pytest.mark.parametrize(("missing", "video_from"), [(("text",), "a"), (("text", "low"), "b")])
+async def test_a_backup_stands_in_for_subtitles_that_disappear(
+    start_zones, packagers, watch, missing, video_from
+):
+    primary, backup, _ = packagers
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    video, subtitles = watch(node, "subtitled"), watch(node, "subtitled", "text")
+    await asyncio.sleep(7.3)
+    primary.encoders["subtitled"].missing_renditions = missing
+    await asyncio.sleep(20)
+    assert (video.sources[-1], subtitles.sources[-1]) == (video_from, "b")
+    assert bool(moves_of(node)) == (video_from == "b")
+
+    primary.encoders["subtitled"].missing_renditions = ()
+    await asyncio.sleep(RETURN_S + 20)
+    for viewer in video, subtitles:
+        viewer.assert_undisturbed(WAIT_MAX_S["hls"])
+        assert viewer.sources[-1] == "a"
