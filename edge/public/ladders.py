@@ -51,7 +51,9 @@ class VariantIndex:
             counts = self._ladders.setdefault(target, {})
             counts[ladder] = counts.get(ladder, 0) + 1
         if len(self.playlists) > PLAYLISTS_MAX:
-            self._forget(next(iter(self.playlists)))
+            # One viewer can invent any number of queries, which must not displace all other playlists.
+            queried = [one for one in self.playlists if "?" in one]
+            self._forget(queried[0] if 2 * len(queried) > PLAYLISTS_MAX else next(iter(self.playlists)))
 
     def has_lower(self, target: str) -> bool:
         """Whether a media playlist is a known variant whose players have a lower video rendition to go to."""

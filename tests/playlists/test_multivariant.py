@@ -151,6 +151,15 @@ def test_the_number_of_indexed_playlists_is_limited():
     assert not ladders.knows("/0/v240/playlist.m3u8")
 
 
+def test_invented_queries_displace_no_other_stream():
+    ladders = VariantIndex()
+    learn(ladders, "/match/main.m3u8", TEXT.encode())
+    for number in range(2 * PLAYLISTS_MAX):
+        learn(ladders, f"/other/main.m3u8?{number}", TEXT.encode())
+    assert len(ladders) == PLAYLISTS_MAX
+    assert ladders.knows("/match/v240/playlist.m3u8")
+
+
 @given(
     st.lists(st.sampled_from([*TEXT.splitlines(), "#EXT-X-STREAM-INF:BANDWIDTH=1", "a.m3u8"])),
     st.integers(0, 2000),
