@@ -13,10 +13,10 @@ from edge.decide.columns import (
     is_tab_separated,
     split_columns,
 )
-from edge.decide.networks import PrefixTable, parse_network
 from edge.decide.routing.query import Place
 from edge.decide.sites import Sites
 from edge.model import NAME_MAX_BYTES, ConfigError
+from edge.state.networks import PrefixTable, parse_network
 
 NETWORKS_MAX = 250_000
 FILE_MAX_BYTES = 32 * 1024 * 1024

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from edge.config.country_codes import COUNTRIES
 from edge.config.services import Service
-from edge.decide.networks import PrefixTable, parse_network
+from edge.state.networks import PrefixTable, parse_network
 
 NETWORK, COUNTRY, UNKNOWN = REASONS = ("network", "country", "unknown")
 

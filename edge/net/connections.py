@@ -17,8 +17,8 @@ from typing import Any, NamedTuple, TypeVar, cast
 
 from aiohttp import web
 
-from edge.decide.networks import client_network
 from edge.net.proxy_protocol import read_client_address
+from edge.state.networks import client_network
 
 log = logging.getLogger(__name__)
 

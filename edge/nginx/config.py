@@ -7,7 +7,6 @@ from edge.cache.settings import BLOCKING_TIMEOUT_S
 from edge.config import TOKEN_FIELD, Config
 from edge.config.services import DEFAULT_CERTIFICATE, QueryRule
 from edge.decide.degradation import REFUSALS, RETRY_AFTER_S
-from edge.decide.networks import parse_network
 from edge.decide.sizing import Machine, capacity_warning, size_nginx
 from edge.http import cors, marks
 from edge.http.keys import MEDIA_SUFFIXES, SLICE_BYTES
@@ -21,6 +20,7 @@ from edge.nginx.services import prefix_pattern
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.status import digest_of_prefixes
 from edge.playlists import variables
+from edge.state.networks import parse_network
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
 

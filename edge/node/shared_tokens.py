@@ -6,8 +6,8 @@ import zlib
 from collections.abc import Awaitable, Callable, Collection
 from typing import Any
 
-from edge.decide.networks import parse_address
 from edge.node.member_queries import MemberQueries
+from edge.state.networks import parse_address
 from edge.state.revocations import Id, Revocations
 from edge.state.token_use import CANDIDATES_MAX, WINDOW_S, Addresses, merge_addresses
 from edge.state.view import ClusterView

@@ -10,7 +10,6 @@ from edge.config import TOKEN_FIELD
 from edge.config.cdns import Cdn
 from edge.config.services import ServiceTable
 from edge.decide.cdns import CdnQuery, CdnSelector, Membership, Need
-from edge.decide.networks import client_network
 from edge.http.keys import BadTargetError, normal_path
 from edge.http.marks import split_marks
 from edge.http.request import Request
@@ -19,6 +18,7 @@ from edge.net.text import printable
 from edge.playlists.steered_hls import Pathway
 from edge.public.restrictions import PlaceGuard
 from edge.public.steering_reports import parse_report
+from edge.state.networks import client_network
 from edge.state.view import ClusterView
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it

@@ -14,11 +14,11 @@ from functools import partial
 from itertools import islice
 from typing import IO, Any
 
-from edge.decide.networks import parse_address
 from edge.decide.sites import Location, parse_position
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
 from edge.net.sharded_cache import sharded_cache
+from edge.state.networks import parse_address
 
 log = logging.getLogger(__name__)
 

@@ -5,8 +5,8 @@ from collections.abc import Mapping
 from functools import lru_cache
 
 from edge.config import RoutingConfig
-from edge.decide.networks import parse_networks
 from edge.http.fields import joined_field
+from edge.state.networks import parse_networks
 
 PROXIES_MAX = 16  # entries of X-Forwarded-For or Forwarded that are read, from the last
 _CACHED_MAX, _CACHED_LENGTH_MAX = 65_536, 128

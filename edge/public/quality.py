@@ -9,7 +9,6 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from edge.config import QualityConfig
-from edge.decide.networks import client_network
 from edge.decide.quality import BitrateCaps, CapPolicy, Place, PlaceStats
 from edge.decide.routing import Place as RoutingPlace
 from edge.gossip import GossipNode
@@ -17,6 +16,7 @@ from edge.http.cmcd import FIELDS, Cmcd, parse
 from edge.http.request import Request
 from edge.model import GossipEvent
 from edge.public.geo import Locator
+from edge.state.networks import client_network
 from edge.state.player_reports import ReportLimiter
 from edge.state.quality import QualityMeter, Sample
 

@@ -10,13 +10,13 @@ import msgspec
 
 from edge.config import Config
 from edge.config.services import SCOPE
-from edge.decide.networks import parse_address
 from edge.http.marks import without_tokens
 from edge.http.request import READY_PATH
 from edge.http.wrapped_tokens import WRAPPED
 from edge.net.log_file import LogFile
 from edge.public.finished import Finished
 from edge.public.geo import Locator
+from edge.state.networks import parse_address
 
 # Wherever a viewer has put them: a JWT, a wrapped token, Akamai's HMAC, CloudFront's signature, a CBOR Web Token.
 _TOKEN = re.compile(

@@ -2,7 +2,7 @@
 
 Players name their sessions themselves (CMCD), so one client can invent any number. Of the viewers at one address, at
 most `UNPROVEN_MAX` count whatever they receive. The others count as far as the address receives enough data for them,
-as the viewers behind a carrier's NAT or a load balancer do.
+as the viewers behind a carrier's NAT or a load balancer do. An IPv6 network of 64 bits is one address.
 
 A proxy may spread a viewer's requests over several nodes. Each of them then counts only a share of its viewers, which
 follows from samples that the nodes compare (`edge.decide.zone_address.own_share`).
@@ -15,6 +15,7 @@ from typing import NamedTuple
 from zlib import crc32
 
 from edge.state.decaying_sum import DecayingSum
+from edge.state.networks import client_network
 
 # A live player sends a request per segment, so it has missed about three when it no longer counts.
 VIEWER_TTL_S = 10.0
@@ -24,6 +25,7 @@ VIEWER_MIN_KBPS = 100  # less than the lowest bitrate of usual video
 PER_ADDRESS_MAX = 4096  # viewers kept of an address that receives too little data for them
 SAMPLE_SIZE, HASHES = 1024, 2**32
 _UPDATE_EVERY_S = 0.25
+_KBIT_PER_BYTE = 0.008
 
 # The `SAMPLE_SIZE` lowest hashes of the viewers' names, so that all nodes select the same viewers. Each has the share
 # of its address's viewers that count.
@@ -44,9 +46,8 @@ class Viewers:
         self._last: OrderedDict[str, float] = OrderedDict()  # time of each viewer's latest request
         self._addresses: dict[str, str] = {}  # by viewer
         self._sizes: dict[str, int] = {}  # number of viewers, by address
-        self._crowds: dict[
-            str, DecayingSum
-        ] = {}  # received kbit, by address with more than `UNPROVEN_MAX` viewers
+        # Received kbit, by address with more than `UNPROVEN_MAX` viewers
+        self._crowds: dict[str, DecayingSum] = {}
         self._uncounted = 0  # viewers of crowds that receive too little data
         self._updated_at = -math.inf
         self.overflowed = 0
@@ -62,7 +63,7 @@ class Viewers:
             size_bytes: of the response, without what `add_bytes` counts.
         """
         is_new = viewer not in self._last
-        if is_new and not self._add(viewer, address, now):
+        if is_new and not self._add(viewer, client_network(address), now):
             self.overflowed += 1
             return False
         self._last[viewer] = now
@@ -70,14 +71,14 @@ class Viewers:
         if len(self._last) > VIEWERS_MAX:
             self._remove_oldest()
             self.overflowed += 1
-        if self._crowds:
-            self.add_bytes(address, size_bytes, now)
+        if self._crowds and (received := self._crowds.get(self._addresses.get(viewer, ""))):
+            received.add(_KBIT_PER_BYTE * size_bytes, now)
         return is_new
 
     def add_bytes(self, address: str, size_bytes: int, now: float) -> None:
         """Count bytes that an address received."""
-        if received := self._crowds.get(address):
-            received.add(0.008 * size_bytes, now)
+        if self._crowds and (received := self._crowds.get(client_network(address))):
+            received.add(_KBIT_PER_BYTE * size_bytes, now)
 
     def remove(self, viewer: str) -> None:
         """Forget a viewer, if it is known."""

@@ -48,3 +48,13 @@ def test_one_address_cannot_fill_the_table():
     node.record("real", 0.0, "10.0.0.2")
     assert node.overflowed == 100
     assert node.count(0.0) == UNPROVEN_MAX + 1
+
+
+def test_an_ipv6_network_is_one_address():
+    one_client, households = Viewers(), Viewers()
+    for number in range(1, 101):
+        one_client.record(str(number), 0.0, f"2001:db8::{number}")
+        households.record(str(number), 0.0, f"2001:db8:0:{number}::1")
+    assert (one_client.count(0.0), households.count(0.0)) == (UNPROVEN_MAX, 100)
+    one_client.add_bytes("2001:db8::7", 100_000_000, 0.5)
+    assert one_client.count(1.0) == 100

@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.decide.networks import PrefixTable, parse_networks
 from edge.model import ConfigError
+from edge.state.networks import PrefixTable, parse_networks
 
 
 def test_list_of_networks_in_a_setting():
