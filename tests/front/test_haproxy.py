@@ -26,9 +26,11 @@ class Server:
         self.host, self.url = host, ""
         self.ready, self.agent, self.status = "ready\n", "ready 100%\n", 200
         self.requests, self.finish = [], asyncio.Event()
+        self.preferences = set()  # of checks
 
     async def respond(self, request):
         if request.path == "/v1/ready":
+            self.preferences.add(request.headers.get("Prefer"))
             if self.ready is None:
                 await asyncio.Future()
             return web.Response(status=200 if self.ready == "ready\n" else 503, text=self.ready)
@@ -115,6 +117,10 @@ async def test_connections_are_spread_and_each_stays_at_its_node(zone, pair):
     assert await zone.answers() == {(200, one.host) for one in pair}
     async with aiohttp.ClientSession(f"http://127.0.0.1:{zone.port}") as http:
         assert len({await (await http.get(f"/{number}")).text() for number in range(20)}) == 1
+
+
+async def test_checks_ask_nginx_not_to_wait_for_its_node(pair):
+    assert await until(lambda: pair[0].preferences) == {"wait=1"}
 
 
 async def test_node_learns_the_true_address_and_scheme(zone, pair):

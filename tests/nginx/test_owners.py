@@ -1,13 +1,14 @@
 """Several workers fill, each for its folders, and act as one cache."""
 
 import asyncio
+import http.client
 import itertools
 import os
 import pickle
 import signal
 import subprocess
 import sys
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from urllib.parse import unquote
 
 import pytest
@@ -285,6 +286,21 @@ async def test_node_stays_ready_while_workers_restart_unless_they_stay_away(site
     may_start.set()
     await until(lambda: workers.is_ready)
     assert await readiness() == b"ready\n"
+
+
+async def test_nginx_answers_a_check_in_time_while_the_main_process_hangs(site, running):
+    def check(fields):
+        """This blocks the event loop, in which the node runs."""
+        with closing(http.client.HTTPConnection(site.url.removeprefix("http://"), timeout=2)) as connection:
+            connection.request("GET", "/v1/ready", headers=fields)
+            return connection.getresponse().status
+
+    node = await site.start_node(running)
+    await until(lambda: nodes_for_viewers(node))
+    assert (await site.get("/v1/ready", Prefer="wait=1")).body == b"ready\n"
+    assert check({"Prefer": "wait=1"}) == 503
+    with pytest.raises(TimeoutError):
+        check({})
 
 
 async def test_nginx_does_not_repeat_a_request_that_fails_in_a_worker(site, running, origin, monkeypatch):

@@ -82,7 +82,8 @@ backend pods
 .endif
     # Only a pod that does not answer is down, which cuts its responses. One that is not ready gets no new requests
     # (L7OKC, shown as NOLB). If it drains, its agent stops them.
-    option httpchk GET /v1/ready
+    option httpchk
+    http-check send meth GET uri /v1/ready hdr Prefer wait=1
     http-check expect error-status L7OKC rstring ^(ready|draining)
     default-server check inter 500ms fastinter 50ms fall 3 rise 2 on-marked-down shutdown-sessions
     default-server weight 100 agent-check agent-port {{ int .Values.proxy.agentPort }} agent-inter 1s
