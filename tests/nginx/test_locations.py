@@ -136,7 +136,7 @@ def test_every_response_has_cors_and_offers_http_3(locations, settings):
     for name, location in locations.items():
         added = location.first_arguments("add_header")
         assert ("Alt-Svc" in added) == ("nginx__http3" in settings), name
-        if name not in ("/v1/", "@node", "@main", "@ready"):  # here the node sets them
+        if name not in ("/v1/", "@node", "@main"):  # here the node sets them
             assert ["Access-Control-Allow-Origin", "$edge_cors_origin", "always"] in location.effective(
                 "add_header"
             )
