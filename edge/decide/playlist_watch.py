@@ -29,6 +29,7 @@ from edge.decide.timelines import (
     Timeline,
     Version,
     continues,
+    has_advanced,
     may_have_own_numbers,
 )
 
@@ -126,7 +127,9 @@ class PlaylistWatch:
         elif trouble is Reason.RESTARTED:
             is_same = continues(found, self._sightings[origin].latest or _UNKNOWN, 0.0)
         elif seen and trouble is Reason.FROZEN:
-            is_same = found.names[-1:] == seen.names[-1:] and (bool(found.names) or found.end == seen.end)
+            is_same = found.names[-1:] == seen.names[-1:] and (
+                bool(found.names) or not has_advanced(found, seen)
+            )
         else:
             is_same = False
         self._confirmed[origin] = is_same

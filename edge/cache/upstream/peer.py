@@ -202,7 +202,8 @@ class Peers:
 
 def is_stale_copy(response: UpstreamResponse) -> bool:
     """Whether a node's own fill has failed. Then its entry in Cache-Status, the last one, has a detail."""
-    return "; detail=" in response.headers.get("Cache-Status", "").rpartition(",")[2]
+    is_of_node = response.age_s is not None
+    return is_of_node and "; detail=" in response.headers.get("Cache-Status", "").rpartition(",")[2]
 
 
 def response_fields(

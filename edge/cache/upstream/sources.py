@@ -23,6 +23,7 @@ from edge.cache.upstream.peer import Peers, is_stale_copy
 from edge.cache.upstream.playlists import PlaylistFetcher
 from edge.cache.upstream.remedies import Remedies
 from edge.cache.upstream.streams import Streams
+from edge.decide.origins import OriginPool
 from edge.decide.outages import WINDOW_S
 from edge.decide.placement import FillSource, Order
 from edge.decide.source_health import ORIGIN, SourceHealth
@@ -57,6 +58,7 @@ class _Attempt:
     started_at: float
     task: asyncio.Task[UpstreamResponse]
     health: SourceHealth
+    pool: OriginPool
     # Done once the source itself waits for this fill. The next one is asked then, but this one may still answer first.
     circular: asyncio.Future[None]
     is_held: bool  # whether the source may delay its response on purpose
@@ -68,7 +70,11 @@ class _Attempt:
         """Whether the source did not do its part, if one that was asked later has delivered."""
         if self.source.cached_only or self.circular.done():
             return False
-        return self.running or (self.failure is not None and self.failure.is_servers_fault)
+        if self.failure is None:
+            return self.running
+        if self.source.node == ORIGIN and not self.failure.is_unconnected:
+            return self.failure.is_servers_fault and self.pool.is_down  # else only this stream may fail
+        return self.failure.is_servers_fault
 
     def give_up(self) -> None:
         """Stop waiting for the source, without a verdict on it."""
@@ -170,7 +176,7 @@ class Sources:
             )
             health.on_request(source.node, self._clock())
             task, is_held = asyncio.create_task(request), fetch.node_hold_s > 0
-            attempt = _Attempt(source, self._clock(), task, health, asyncio.Future(), is_held)
+            attempt = _Attempt(source, self._clock(), task, health, origin.pool, asyncio.Future(), is_held)
             attempts.append(attempt)
             self._attempts.setdefault(key.target, []).append(attempt)
             if not source.cached_only:  # the next nodes neither ask this source, nor wait for it
@@ -221,7 +227,7 @@ class Sources:
 
     def _record_response(self, fetch: Fetch, response: UpstreamResponse) -> None:
         """Count a response for or against the origin. Other nodes have old live media even while it is down."""
-        failed = response.age_s is not None and is_stale_copy(response)
+        failed = is_stale_copy(response)
         origin = self.origins.by_service.get(fetch.key.service.name)
         if origin and response.status in DELIVERED and not failed:
             origin.pool.on_delivered(response.origin, fetch.source.stream, fetch.key.path)
@@ -309,7 +315,8 @@ class Sources:
                     if attempt.source.node and error.failure.is_unconnected:
                         attempt.health.on_unreachable(attempt.source.node, self._clock())
                 else:
-                    self._on_response(attempt, attempts, has_object=response.status in DELIVERED)
+                    has_object = response.status in DELIVERED and not is_stale_copy(response)
+                    self._on_response(attempt, attempts, has_object=has_object)
                     return attempt.source.node, response
         return None
 

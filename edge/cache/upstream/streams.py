@@ -183,7 +183,7 @@ class Streams:
         at = self._clock() - (response.age_s or 0.0)
         if response.stream:
             self.on_name(key.path, response.stream)
-        if response.age_s is not None and is_stale_copy(response):
+        if is_stale_copy(response):
             self._on_not_served(key, Reason.FAILING, self._clock())
         elif response.playlist and not (isinstance(response.playlist, Mpd) and response.playlist.is_patch):
             timeline, watch = timeline_of(response.playlist), self.watch(key)
