@@ -94,7 +94,10 @@ class Versions:
             if not (stored.completeness is Completeness.EARLY and self.live.is_upcoming(stored.key)):
                 self.confirm(stored, source)
         for stored in filter(None, map(self._store.peek, inits)):
-            self.confirm_init(stored, source)
+            if stored.status in MISSING:
+                self._store.drop(stored.key)
+            else:
+                self.confirm_init(stored, source)
         return listed
 
     def completeness(self, fetch: Fetch, response: UpstreamResponse) -> Completeness:

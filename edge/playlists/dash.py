@@ -33,12 +33,12 @@ class Mpd(Struct, frozen=True, gc=False):
     period_s: float = 0.0  # the start of the last one
     templates: tuple[str, ...] = ()  # URIs of all their media, with `NUMBER` in place of a number or time
     has_other_media: bool = True  # in earlier periods, or without a template
+    inits: tuple[str, ...] = ()  # URIs of the initialization segments that new viewers need
     # From its segment timelines
     end_s: float | None = None  # in the presentation; None: it has none
     longest_s: float = 0.0  # of its last segments
     listed: tuple[str, ...] = ()  # URIs of the last segments of all representations
     upcoming: tuple[str, ...] = ()  # URIs of the next ones
-    inits: tuple[str, ...] = ()  # URIs of their initialization segments
 
 
 class _RootReadError(Exception):

@@ -79,6 +79,7 @@ def _with_templates(mpd: Mpd, periods: list[_Period], *, has_more: bool) -> Mpd:
         mpd,
         period_s=max((one.start_s or 0.0 for one in periods), default=0.0),
         templates=tuple(dict.fromkeys(uri for one in templates for uri in (one.numbered, one.init) if uri)),
+        inits=tuple(one.init for last in periods[:1] for one in last.templates if one.init),
         has_other_media=has_more or not templates or not all(map(_has_distinct_number, templates)),
     )
 
@@ -110,7 +111,7 @@ def _with_segments(mpd: Mpd, start_s: float, tracks: list[tuple[Template, _Tail]
         longest_s=max(durations_s),
         listed=tuple(listed),
         upcoming=tuple(upcoming),
-        inits=tuple(template.init for template, _ in tracks if template.init),
+        inits=tuple(dict.fromkeys((*mpd.inits, *(one.init for one, _ in tracks if one.init)))),
     )
 
 

@@ -19,7 +19,7 @@ from http_client import Viewer, fetch
 RUNS = int(os.environ.get("HEALTHY_RUNS", "40"))  # `make swarm` makes more
 FIRST_SEED = RUNS * int(os.environ.get("TEST_SEED", "0"))
 DURATION_S = 22
-FOUND = (333, 348, 444, 500, 569, 988, 2130, 5719, 5804, 7887, 7971)  # seeds that have shown a fault
+FOUND = (333, 348, 444, 500, 569, 988, 2130, 5719, 5804, 7887, 7971, 8674)  # seeds that have shown a fault
 SEEDS = sorted({*FOUND, *range(FIRST_SEED, FIRST_SEED + RUNS)})
 
 
