@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import random
 import re
 from collections import Counter
 from types import SimpleNamespace
@@ -16,8 +17,9 @@ from edge.demo.audience import assign_zones, run_viewers
 from edge.demo.cluster import status_line
 from edge.demo.origin import media
 from edge.demo.origin.server import Origin
-from edge.demo.viewers import ViewerSettings
+from edge.demo.viewers import Viewer, ViewerContext, ViewerCounts, ViewerSettings
 from edge.model import Address, ConfigError
+from edge.player.stream import PlaybackError
 from wait import until
 
 
@@ -225,3 +227,24 @@ def test_shares_also_hold_for_the_viewers_who_arrive_first():
 def test_shares_of_zero_are_refused():
     with pytest.raises(ConfigError, match="--share: no zone"):
         assign_zones({"pune": 0.0}, 10)
+
+
+async def test_a_viewer_leaves_although_its_player_fails_at_that_moment(monkeypatch):
+    starts = []
+
+    async def fail_when_cancelled(*_):
+        """A mock of the player, which loses the first cancellation."""
+        starts.append(None)
+        assert len(starts) == 1
+        try:
+            await asyncio.Future()
+        except asyncio.CancelledError:
+            raise PlaybackError("unreachable") from None
+
+    monkeypatch.setattr("edge.demo.viewers.player.Viewer.play", fail_when_cancelled)
+    context = ViewerContext(ViewerSettings(nodes=(("pune", "http://127.0.0.1:1"),)), None, ViewerCounts())
+    watching = asyncio.create_task(Viewer("pune", context, random.Random(1)).run())
+    await until(lambda: starts)
+    watching.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await watching
