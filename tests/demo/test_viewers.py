@@ -242,7 +242,9 @@ async def test_a_viewer_leaves_although_its_player_fails_at_that_moment(monkeypa
             raise PlaybackError("unreachable") from None
 
     monkeypatch.setattr("edge.demo.viewers.player.Viewer.play", fail_when_cancelled)
-    context = ViewerContext(ViewerSettings(nodes=(("pune", "http://127.0.0.1:1"),)), None, ViewerCounts())
+    context = ViewerContext(
+        ViewerSettings(nodes=(("pune", "http://127.0.0.1:1"),), viewers=1), None, ViewerCounts()
+    )
     watching = asyncio.create_task(Viewer("pune", context, random.Random(1)).run())
     await until(lambda: starts)
     watching.cancel()
