@@ -229,7 +229,7 @@ def test_shares_of_zero_are_refused():
         assign_zones({"pune": 0.0}, 10)
 
 
-async def test_a_viewer_leaves_although_its_player_fails_at_that_moment(monkeypatch):
+async def test_a_viewer_leaves_although_its_player_fails_at_that_moment(monkeypatch, http):
     starts = []
 
     async def fail_when_cancelled(*_):
@@ -243,7 +243,7 @@ async def test_a_viewer_leaves_although_its_player_fails_at_that_moment(monkeypa
 
     monkeypatch.setattr("edge.demo.viewers.player.Viewer.play", fail_when_cancelled)
     context = ViewerContext(
-        ViewerSettings(nodes=(("pune", "http://127.0.0.1:1"),), viewers=1), None, ViewerCounts()
+        ViewerSettings(nodes=(("pune", "http://127.0.0.1:1"),), viewers=1), http, ViewerCounts()
     )
     watching = asyncio.create_task(Viewer("pune", context, random.Random(1)).run())
     await until(lambda: starts)
