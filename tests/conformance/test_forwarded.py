@@ -120,7 +120,8 @@ async def test_public_object_from_a_peer_is_stored_for_viewers_with_cookies(
 
 
 async def test_every_slice_is_requested_with_the_forwarded_fields(subject, origin, monkeypatch):
-    monkeypatch.setattr("edge.cache.lookup._GROWTH_CHECK_S", 0.0)  # nginx's last slice exceeds the file
+    for pause in ("_START_CHECK_S", "_END_CHECK_S"):  # nginx's last slice exceeds the file
+        monkeypatch.setattr(f"edge.cache.lookup.{pause}", 0.0)
     film = LargeFile(9 * MIB)
     origin.on(FILM, film)
     answer = await subject.get(FILM, Range=f"bytes=1-{len(film.body) - 1}", X_Country="IN")
