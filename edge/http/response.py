@@ -104,7 +104,7 @@ class Vary(IntFlag):
     FIELDS = 4  # Accept-Language, and what the service forwards
 
 
-class Reuse(Struct, kw_only=True):
+class Lease(Struct, kw_only=True):
     """Says that a decision about one viewer holds for others, so that this process need not be asked for each."""
 
     vary: Vary = Vary.PLACE
@@ -137,7 +137,7 @@ class Response(Struct, eq=False, gc=False):
     is_personal: bool = False  # other viewers need another one, although they share `stored`
     is_failure: bool = False  # a fill has failed, so a cache in front may serve a stale response instead
     has_token: bool = False  # its body or its Location has the viewer's token, or the placeholder of `Relay`
-    reuse: Reuse | None = None
+    lease: Lease | None = None
     pace: Pace | None = None  # while a bitrate cap applies
     holder: Holder | None = None  # of the viewer's token, valid or not; for the access log
     refusal: str = ""  # why the viewer is refused: a reason of the phase `authorize`, `FULL` or `DEGRADED`
@@ -146,8 +146,8 @@ class Response(Struct, eq=False, gc=False):
 def count(response: Response, counter: Callable[[int], None]) -> None:
     """Count a response now, and again for each viewer who gets it later."""
     counter(1)
-    if response.reuse:
-        response.reuse.counters += (counter,)
+    if response.lease:
+        response.lease.counters += (counter,)
 
 
 def add_to(counts: dict[str, int], name: str, number: int) -> None:

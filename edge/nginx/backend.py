@@ -43,24 +43,24 @@ from edge.nginx.strain import StrainMeter
 from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.channel import Call
 from edge.nginx.workers.client import Clients
-from edge.nginx.workers.grants import Grants
-from edge.nginx.workers.guide import Guide
+from edge.nginx.workers.leases import Grants
 from edge.nginx.workers.main_responder import MainResponder
 from edge.nginx.workers.messages import (
     BeginSession,
+    CacheUsage,
     Finish,
-    Guidance,
     LargeFile,
     MayBeStale,
     NewContent,
     Order,
     Report,
     Restart,
-    Room,
-    State,
+    Rules,
+    Snapshot,
     TokenAddresses,
     Watched,
 )
+from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.nginx.write_limit import WriteLimiter
 from edge.public.audience import Audience
@@ -91,7 +91,7 @@ class NginxBackend:
         node_config: Config,
         *,
         cache: WorkerCaches,
-        guide: Guide,
+        snapshots: Snapshots,
         admit: Admit,
         edits: Counter[str],  # gets the workers' `Editor.counts`
         observer: Observer,
@@ -106,7 +106,7 @@ class NginxBackend:
         log_lines: dict[str, int],  # gets the workers' counts for the access log
     ) -> None:
         config, clock, setup = node_config.nginx, time.monotonic, cache.workers.setup
-        self._cache, self._guide, self.workers = cache, guide, cache.workers
+        self._cache, self._snapshots, self.workers = cache, snapshots, cache.workers
         self._audience, self._locator = audience, locator
         self._gossip, self._node_urls, self._guard = gossip, node_urls, authorizer.tokens
         self._authorizer = authorizer
@@ -253,7 +253,7 @@ class NginxBackend:
         self.services.update(protection)
         if self._lock_fd < 0:  # at start, nginx has the services of the last run
             return
-        self.end_reuse()
+        self.end_leases()
         self._stored_headers.update()
         for prefix in protection.closed_since(former):
             self._purger.start(Purge("prefix", prefix))
@@ -347,27 +347,29 @@ class NginxBackend:
 
     def drop_routes(self) -> None:
         """Remove the steering manifests and redirects that nginx stores."""
-        self.workers.end_reuse()
+        self.workers.end_leases()
         self.route_cache.purge()
 
-    def end_reuse(self) -> None:
+    def end_leases(self) -> None:
         """Make workers ask again for every response, with what this process knows now."""
-        self.workers.end_reuse()
+        self.workers.end_leases()
         self.workers.inform()
 
-    def state(self) -> State:
+    def rules(self) -> Rules:
         """See `Coordinator`."""
         keys, node_urls = (self._guard.verifiers.contents, self._node_urls()) if self._guard else ({}, {})
-        return State(
+        return Rules(
             0, 0, self.services.protection, self._cache.services.table, self._cache.origins.credentials,
             self.services.version, keys, self._gossip.keys.ring, node_urls, self._locator.sites,
             has_revocations=self._has_revocations, is_volume_full=self._write_limiter.is_volume_full,
             clock_error_s=self._gossip.clock_error_s,
         )  # fmt: skip
 
-    def guidance(self) -> Guidance:
+    def snapshot(self) -> Snapshot:
         """See `Coordinator`. Workers know revocations only by their files."""
-        return self._guide.guidance(self._room, asks_first=self._is_draining or not self._revoked.is_current)
+        return self._snapshots.snapshot(
+            self._usage, asks_first=self._is_draining or not self._revoked.is_current
+        )
 
     def first_orders(self) -> list[Order]:
         """See `Coordinator`."""
@@ -396,8 +398,8 @@ class NginxBackend:
         match call:
             case BeginSession(request, start):
                 result = await self._responder.begin_session(request, start)
-                if self._guide.has_new_ladders:
-                    self.end_reuse()
+                if self._snapshots.has_new_ladders:
+                    self.end_leases()
                 return result
             case MayBeStale(key, is_deleted):
                 if (may_be_stale := self._nginx.may_be_stale(key)) and is_deleted:
@@ -416,7 +418,7 @@ class NginxBackend:
         return True
 
     def _before_purge(self) -> None:
-        self.workers.end_reuse()
+        self.workers.end_leases()
         self.workers.read_writes()
 
     def _start_purge(self, purge: Purge) -> int:
@@ -541,8 +543,8 @@ class NginxBackend:
 
     async def _check_volume(self) -> None:
         volume = await asyncio.to_thread(volume_usage, self._folder)
-        self._room = Room(self._clock(), volume, self._nginx.index.size_bytes)
-        self._write_limiter.update_usage(volume, self._room.cache_bytes)
+        self._usage = CacheUsage(self._clock(), volume, self._nginx.index.size_bytes)
+        self._write_limiter.update_usage(volume, self._usage.cache_bytes)
         is_full = self._is_volume_full
         if is_full and not self._was_volume_full:
             log.warning(

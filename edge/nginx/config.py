@@ -14,7 +14,7 @@ from edge.http.request import QUESTION_PREFIX, READY_PATH, STEERING_PREFIX
 from edge.model import Address
 from edge.net.machine import read_machine
 from edge.nginx import flags, keys, modules, pacing
-from edge.nginx.owners import owner_count
+from edge.nginx.folders import filling_workers
 from edge.nginx.rendering import render_template
 from edge.nginx.services import prefix_pattern
 from edge.nginx.shared_folder import SharedFolder
@@ -34,7 +34,7 @@ def render(config: Config, machine: Machine | None = None) -> str:
         config=config,
         folder=SharedFolder(Path(config.nginx.folder)),
         sizing=(sizing := size_nginx(config, machine)),
-        owners=owner_count(config, sizing.workers),
+        owners=filling_workers(config, sizing.workers),
         capacity_warning=capacity_warning(config, machine),
         addresses=_addresses(public.bind, "public.bind"),
         proxied_addresses=_addresses(public.proxy_protocol_bind, "public.proxy_protocol_bind"),

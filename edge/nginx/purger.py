@@ -55,7 +55,7 @@ class Purger:
 
     Args:
         cache: state of nginx's cache.
-        on_start: is called as each purge starts, to enter the latest responses of workers and end their reuse.
+        on_start: is called as each purge starts, to enter the latest responses of workers and end their leases.
     """
 
     def __init__(self, cache: NginxCacheState, on_start: Callback = lambda: None) -> None:

@@ -46,18 +46,18 @@ class RouteCache:
 
     async def deliver(self, request: Request, response: Response, send: Send) -> None:
         """Send a response. Return when it is sent, so that a purge until then matches it."""
-        key, reuse = _key(request, response), response.reuse
-        if key and reuse and reuse.node_url:
+        key, lease = _key(request, response), response.lease
+        if key and lease and lease.node_url:
             del response.headers["Location"]  # it may have a token
-            response.headers[NODE_URL], reuse.node_url = reuse.node_url, ""
-        if not (key and reuse and reuse.vary is Vary.NOTHING and self._is_first_in_second(key)):
+            response.headers[NODE_URL], lease.node_url = lease.node_url, ""
+        if not (key and lease and lease.vary is Vary.NOTHING and self._is_first_in_second(key)):
             response.headers |= NO_STORE
             await send(response)
             return
         write = self._cache.expect_write(key, len(response.body) + HEADER_BYTES)
         self._last_stored_at = self._cache.clock()
         self.stored += 1
-        response.headers = _storable_headers(response.headers, write.response_id, reuse.for_s)
+        response.headers = _storable_headers(response.headers, write.response_id, lease.for_s)
         try:
             if not await send(response):
                 self._stored_keys.discard(key)

@@ -30,9 +30,9 @@ from edge.net.tls import PublicTls
 from edge.nginx.backend import NginxBackend
 from edge.nginx.prefetch import as_local
 from edge.nginx.workers.caches import WorkerCaches
-from edge.nginx.workers.guide import Guide
 from edge.nginx.workers.messages import Setup
 from edge.nginx.workers.pool import WorkerPool
+from edge.nginx.workers.snapshots import Snapshots
 from edge.node.cdns import Cdns
 from edge.node.health import HealthMonitor
 from edge.node.member_queries import MemberQueries
@@ -220,7 +220,7 @@ class Serving:
     def on_event(self) -> None:
         """Something has changed that decisions about viewers may depend on."""
         if self.front:
-            self.front.end_reuse()
+            self.front.end_leases()
             self._update_routes()
 
     def _update_routes(self) -> None:
@@ -315,7 +315,7 @@ class Serving:
     def _create_backend(self) -> tuple[Backend, FrontCache | None]:
         if isinstance(self.cache, EdgeCache):
             return self.cache, None
-        guide = Guide(
+        snapshots = Snapshots(
             self._node.gossip,
             self.cache,
             audience=self.audience,
@@ -326,7 +326,7 @@ class Serving:
         front = NginxBackend(
             self._node.config,
             cache=self.cache,
-            guide=guide,
+            snapshots=snapshots,
             admit=self.sessions.admit,
             edits=self.editor.counts,
             observer=self._node.observer,

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 from edge.http.keys import Kind, without_directives
 from edge.http.request import Client, Request
-from edge.http.response import Response, Reuse, StoredResponse, count, text_response
+from edge.http.response import Lease, Response, StoredResponse, count, text_response
 from edge.playlists.parse import PLAYLISTS
 from edge.public.audience import Audience
 from edge.public.ladders import VariantIndex
@@ -69,7 +69,7 @@ class CapEnforcer:
         if not self.is_withheld(request):
             return None
         response = text_response(404, _REFUSAL)
-        response.reuse = Reuse()
+        response.lease = Lease()
         count(response, self._count_refused)
         return response
 

@@ -164,15 +164,15 @@ class Editor:
         if steered is None:
             return body
         self._count(response, "dash" if form is Format.MPD else "hls")
-        if response.reuse:
-            response.reuse.vary |= Vary.SHARD
+        if response.lease:
+            response.lease.vary |= Vary.SHARD
         response.headers[STEERING_HEADER] = plan.reason
         return steered
 
     def _count(self, response: Response, name: str) -> None:
         self.counts[name] += 1
-        if response.reuse:
-            response.reuse.edits += (name,)
+        if response.lease:
+            response.lease.edits += (name,)
 
     def _without_variables(
         self, request: Request, body: bytes, form: Format, *, has_path_token: bool

@@ -82,5 +82,5 @@ class FrontCache(Backend, Protocol):
     def drop_routes(self) -> None:
         """Remove what it has stored about the nodes of viewers: steering manifests and redirects."""
 
-    def end_reuse(self) -> None:
+    def end_leases(self) -> None:
         """Give no decision to further viewers that was made before now."""

@@ -14,7 +14,7 @@ from edge.decide.cdns import Need
 from edge.decide.degradation import REFUSALS, RequestInfo, refusal_reason
 from edge.http.keys import CacheKey, Kind, without_directives
 from edge.http.request import Request
-from edge.http.response import DEGRADED, Response, Reuse, add_to, count, text_response
+from edge.http.response import DEGRADED, Lease, Response, add_to, count, text_response
 from edge.public.audience import Audience
 from edge.public.cdns import CdnRedirects
 from edge.public.sessions import Sessions
@@ -74,7 +74,7 @@ class LoadShedder:
         response = text_response(503, f"{REFUSALS[reason]}\n", headers)
         response.refusal = DEGRADED
         if not (info.playlist and self._cdns.selector.states):
-            response.reuse = Reuse(retry_after_s=policy.retry_after_s)
+            response.lease = Lease(retry_after_s=policy.retry_after_s)
         count(response, partial(add_to, self.refused, reason))
         return response
 

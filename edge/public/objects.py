@@ -58,7 +58,7 @@ class ObjectPhases:
                 admission.holder = token.grant.holder if token else None
                 set_cors(request, admission)
                 return admission
-            response.reuse = admission.reuse
+            response.lease = admission.lease
             self.editor.edit(request, response, token, admission)
         # Phase `deliver`
         is_final = not (response.has_token and request.relay)  # else a worker has to replace the placeholder

@@ -28,7 +28,7 @@ from edge.http.keys import Kind, kind_of
 from edge.http.marks import ROUTE_PATH
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.request import Request
-from edge.http.response import FULL, Response, Reuse, Vary, text_response
+from edge.http.response import FULL, Lease, Response, Vary, text_response
 from edge.http.services import ServiceIndex
 from edge.model import Member
 from edge.net.text import printable
@@ -191,10 +191,10 @@ class Routes:
         response = _redirect_response(chosen.node, chosen.url + target, chosen.reason)
         if is_named or request.shard is not None:
             vary = Vary.PLACE if by_place else Vary.NOTHING
-            response.reuse = Reuse(vary=vary, for_s=STORED_S, node_url=chosen.url)
+            response.lease = Lease(vary=vary, for_s=STORED_S, node_url=chosen.url)
         return response
 
-    def allow_reuse(self, chosen: RouteAnswer, *, node_url: str = "") -> Reuse | None:
+    def lease_for(self, chosen: RouteAnswer, *, node_url: str = "") -> Lease | None:
         """For how many more viewers the choice of a node holds. They are counted as being on their way there."""
         if self._cdns and self._cdns.have_share:
             return None
@@ -205,7 +205,7 @@ class Routes:
         load = node.load.value
         viewers = load.streams + table.pending.get(chosen.node, 0)
         viewers_max = followers_max(viewers, load.capacity, self.router.policy.full_load)
-        return Reuse(
+        return Lease(
             viewers_max=viewers_max, node_url=node_url, counters=(partial(self._add_followers, chosen.node),)
         )
 
@@ -297,7 +297,7 @@ class Routes:
             return found or self._refusal()
         response = _redirect_response(found.node, found.url + target, found.reason)
         if request.relay and request.method == "GET":
-            response.reuse = self.allow_reuse(found, node_url=found.url)
+            response.lease = self.lease_for(found, node_url=found.url)
         return response
 
     def _json(self, found: RouteAnswer | CdnAnswer | Response | None, target: str) -> Response:
@@ -317,7 +317,7 @@ class Routes:
                 "retry_after_s": int(response.headers["Retry-After"]),
             }
         response.headers["Content-Type"], response.body = "application/json", orjson.dumps(answer)
-        response.reuse = None
+        response.lease = None
         return response
 
     def _refusal(self) -> Response:

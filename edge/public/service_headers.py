@@ -33,8 +33,8 @@ def set_cors(request: Request, response: Response) -> None:
         cors.restrict(response.headers, request.headers, sites)
     if is_open:
         cors.allow(response.headers, request.headers.get("Origin", ""))
-    if response.reuse and (is_open or request.client is Client.VIEWER):
-        response.reuse.vary |= Vary.FIELDS
+    if response.lease and (is_open or request.client is Client.VIEWER):
+        response.lease.vary |= Vary.FIELDS
 
 
 def make_private(request: Request, response: Response) -> None:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from edge.http.request import Request
-from edge.http.response import Response, Reuse
+from edge.http.response import Lease, Response
 from edge.playlists.parse import Format
 from edge.playlists.steered_hls import SteeringInfo
 from edge.public.ladders import Ladder
@@ -38,7 +38,7 @@ class SteeringPlan(NamedTuple):
 class Admission:
     """How the playlist of an admitted viewer is to be edited."""
 
-    reuse: Reuse | None = None
+    lease: Lease | None = None
     node: str = ""  # that a viewer at `/v1/route/<path>` is to stay with
     listed_kbps: int | None = None  # higher renditions are removed
     steering: SteeringPlan | None = None

@@ -33,7 +33,7 @@ from edge.decide.zone_address import sharing_address
 from edge.http.cors import CORS, EXPOSE_HEADERS
 from edge.http.keys import without_directives
 from edge.http.request import Request
-from edge.http.response import FULL, Response, Reuse, add_to, count, text_response
+from edge.http.response import FULL, Lease, Response, add_to, count, text_response
 from edge.net.text import printable
 from edge.public.audience import Audience
 from edge.public.caps import CapEnforcer
@@ -162,12 +162,12 @@ class Sessions:
         response = text_response(503, _REFUSAL, headers)
         response.refusal = FULL
         if not selector.states:  # whether another CDN takes a viewer depends on the viewer's token
-            response.reuse = Reuse(retry_after_s=self._config.retry_after_s)
+            response.lease = Lease(retry_after_s=self._config.retry_after_s)
         count(response, partial(add_to, self.refused, FULL))
         return response
 
     def _admit(self, request: Request, target: str, is_markable: bool) -> Admission | Response:
-        is_watching, here = self.is_watching(request), Admission(Reuse())
+        is_watching, here = self.is_watching(request), Admission(Lease())
         if request.is_routed:
             return self._admit_routed(request, is_markable=is_markable, is_watching=is_watching) or here
         if is_watching:
@@ -184,7 +184,7 @@ class Sessions:
             return text_response(302, "", found.headers)
         found = found or here
         if self._cdns.have_share:
-            found.reuse = None
+            found.lease = None
         return found
 
     def _admit_routed(
@@ -205,7 +205,7 @@ class Sessions:
         if redirect := routes.move_session(request, found, is_markable=is_markable):
             return redirect
         node = found.node if is_markable and found.url != routes.zone_url else ""
-        return Admission(routes.allow_reuse(found), node)
+        return Admission(routes.lease_for(found), node)
 
     def _count_redirected(self, number: int) -> None:
         self.redirected += number
@@ -242,10 +242,10 @@ class Sessions:
         now, capacity = time.monotonic(), self.audience.safe_load.capacity
         if admits(session, viewers := self._traffic.viewer_count(now), capacity, limit):
             self._traffic.add_viewer(request.viewer, request.address, now)
-            return Admission(Reuse(viewers_max=followers_max(viewers, capacity, limit), starts_session=True))
+            return Admission(Lease(viewers_max=followers_max(viewers, capacity, limit), starts_session=True))
         if other := self._room_behind_proxy(request, limit):
             self._routes.router.add(other, now, 1)
-            return Admission(self._routes.allow_reuse(RouteAnswer(other, self._routes.zone_url, "")))
+            return Admission(self._routes.lease_for(RouteAnswer(other, self._routes.zone_url, "")))
         query = mark_as_moved(request.query)
         route = RouteQuery(request.path, self.audience.quality.place(request).zone, viewer=request.viewer)
         if query is None or (chosen := self._find_node(route, limit, or_this=False)) is None:
@@ -255,7 +255,7 @@ class Sessions:
             "Edge-Route": printable(f"{chosen.node}; this node is full; {chosen.reason}"),
         }
         redirect = text_response(302, "", headers)
-        redirect.reuse = self._routes.allow_reuse(chosen, node_url=chosen.url)
+        redirect.lease = self._routes.lease_for(chosen, node_url=chosen.url)
         count(redirect, self._count_redirected)
         return redirect
 

@@ -19,7 +19,7 @@ from edge.decide.shards import Shard
 from edge.decide.steering import SteeringAnswer
 from edge.http.cors import CORS, EXPOSE_HEADERS
 from edge.http.request import STEERING_PREFIX, Request
-from edge.http.response import NO_STORE, Response, Reuse, Vary, text_response
+from edge.http.response import NO_STORE, Lease, Response, Vary, text_response
 from edge.http.tokens import token_in_uri
 from edge.playlists.parse import Format
 from edge.playlists.steered_hls import DEFAULT_PATHWAY, Pathway, SteeringInfo, clone_base_id
@@ -105,9 +105,9 @@ class SteeringApi:
         body, reason = self._manifest(manifest_id, steering)
         headers = _HEADERS | {"Content-Type": "application/json", STEERING_HEADER: reason}
         # Of the players' reports about other CDNs, this process sees only those that come with a miss.
-        reuse = Reuse(vary=Vary.NOTHING, for_s=1.0 if self._cdns.selector.states else STORED_S)
+        lease = Lease(vary=Vary.NOTHING, for_s=1.0 if self._cdns.selector.states else STORED_S)
         # Only the normal path is stored by caches in front, so that all players share one copy.
-        return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path, reuse=reuse)
+        return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path, lease=lease)
 
     def plan(self, request: Request, form: Format) -> SteeringPlan | None:
         """The steering for a multivariant playlist or an MPD; None if it gets none."""

@@ -8,7 +8,7 @@ import pytest
 from aiohttp import web
 
 from edge.config.cache import DEFAULT_ORIGIN
-from edge.nginx.workers.grants import MOMENT_S
+from edge.nginx.workers.leases import MOMENT_S
 from encoders.conftest import origins_of, packagers, watch  # noqa: F401
 from encoders.packager import SEGMENT_S, Encoder, mpd_of
 from encoders.test_half_written import KEPT, PAGE, listing

@@ -80,7 +80,7 @@ async def test_a_growing_file_plays_to_its_end(subject, origin):
 
 
 async def test_versions_of_a_large_file_are_not_mixed(subject, origin, monkeypatch):
-    monkeypatch.setattr("edge.nginx.workers.grants.MOMENT_S", PATIENCE_S)  # a worker still has the old slice
+    monkeypatch.setattr("edge.nginx.workers.leases.MOMENT_S", PATIENCE_S)  # a worker still has the old slice
     old, new = LargeFile(20 * MIB, ETag='"1"'), LargeFile(20 * MIB + 1, ETag='"2"')
     origin.on(FILM, old)
     assert (await subject.get(FILM, Range="bytes=0-99")).body == old.body[:100]

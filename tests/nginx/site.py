@@ -219,7 +219,7 @@ def backend(node):
 
 def workers_know_of_full_volume(node):
     workers = backend(node).workers
-    return workers._state.is_volume_full and workers.reports[0].version == workers._state.version
+    return workers._rules.is_volume_full and workers.reports[0].version == workers._rules.version
 
 
 def nodes_for_viewers(node):

@@ -48,7 +48,7 @@ async def test_nginx_reads_a_playlist_that_another_worker_has_just_replaced(site
     file = await only_file(site.folder)
     first = file.read_bytes()
     file.unlink()
-    node.backend.end_reuse()
+    node.backend.end_leases()
     await site.get(PLAYLIST)  # from the node's cache, which sends a shorter Cache-Status
     await until(file.exists)
     expires = struct.pack("=q", int(time.time()) + 60)

@@ -32,8 +32,8 @@ def session(number):
 @pytest.fixture
 def for_long(monkeypatch):
     """However slow the machine is, what the main process allows for a second holds for the whole test."""
-    monkeypatch.setattr("edge.nginx.workers.grants._HELD_MAX_S", 60)
-    monkeypatch.setattr("edge.nginx.workers.grants.MOMENT_S", 60)
+    monkeypatch.setattr("edge.nginx.workers.leases._HELD_MAX_S", 60)
+    monkeypatch.setattr("edge.nginx.workers.leases.MOMENT_S", 60)
 
 
 async def test_held_requests_reach_the_main_process_once(site, running, origin):

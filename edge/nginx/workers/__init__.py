@@ -6,9 +6,9 @@
 
 Each worker has two roles. For its share of the viewers it checks tokens, counts, and lets equal requests share one
 response (`Sharing`). For its share of the folders it is the owner, with a cache of `edge.cache`. The main process sends
-all of them purges and what follows from the cluster's state, and gets sums back ten times a second.
+all of them purges and what follows from the cluster's rules, and gets sums back ten times a second.
 
-- In the main process, `pool` runs the workers, `guide` says what they need to know, `caches` and `totals` add up their
+- In the main process, `pool` runs the workers, `snapshots` says what they need, `caches` and `totals` add up their
   reports, and `main_responder` answers their requests.
 - In a worker, `worker` runs `server`. For viewers that uses `viewer`, `tokens`, `sharing` and `counting`; for objects
   `owner`, `part`, `playlists` and `fill_responder`.

@@ -18,7 +18,7 @@ from edge.config import Config
 from edge.decide.origin_link import LinkReport
 from edge.decide.sightings import Stuck
 from edge.decide.stream_checks import CHECK_MAX_S, StreamCheck
-from edge.nginx.owners import owner_of
+from edge.nginx.folders import worker_of
 from edge.nginx.workers.messages import (
     CheckStream,
     Order,
@@ -77,18 +77,18 @@ class WorkerCaches(NodeCache):
         if self._has_disk:
             self._unrecorded.append((replace(order, made_by=None), []))
         self.workers.tell(order)
-        self.workers.end_reuse()
+        self.workers.end_leases()
         return 0
 
     async def prewarm(self, target: str, only_from: tuple[str, ...] = ()) -> PrewarmResult:
         """See `NodeCache.prewarm`. nginx gets a copy."""
-        owner = owner_of(target, self.workers.owners)
+        owner = worker_of(target, self.workers.owners)
         result = await self.workers.call(owner, Prewarm(target, only_from), _PREWARM_MAX_S)
         return result or PrewarmResult(0, reason=Failure.CLOSING.value)
 
     async def check_stream(self, path: str) -> StreamCheck:
         """See `NodeCache.check_stream`."""
-        owner = owner_of(path, self.workers.owners)
+        owner = worker_of(path, self.workers.owners)
         result = await self.workers.call(owner, CheckStream(path), CHECK_MAX_S + 1)
         return result or StreamCheck(path, "the worker process has not answered")
 

@@ -19,9 +19,9 @@ from edge.nginx.headers import REPLACED_BY_STALE, Now, forbid_storing, reason_no
 from edge.nginx.keys import SLICE, Fill, with_variant
 from edge.nginx.prefetch import Demand, Prefetcher, as_local
 from edge.nginx.protocol import ASK_NODE, CACHE_FILL, IS_LARGE, NO_STORE, PACE
+from edge.nginx.workers.cache import WorkerCache
 from edge.nginx.workers.main_process import MainProcess
 from edge.nginx.workers.messages import LargeFile, MayBeStale, PurgeOrder, Report, Setup, Update, Watched
-from edge.nginx.workers.part import CachePart
 from edge.nginx.write_limit import WriteLimiter
 from edge.nginx.write_log import WriteLog
 
@@ -38,7 +38,7 @@ class FillResponder:
         writes: tells it what nginx gets.
     """
 
-    def __init__(self, setup: Setup, part: CachePart, main: MainProcess, writes: WriteLog) -> None:
+    def __init__(self, setup: Setup, part: WorkerCache, main: MainProcess, writes: WriteLog) -> None:
         self._session, self._part, self._cache = setup.session, part, part.cache
         self._main, self._writes, public = main, writes, setup.config.public
         url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
@@ -48,8 +48,8 @@ class FillResponder:
 
     def update(self, update: Update) -> None:
         """Follow a message of the main process, after the cache has."""
-        if room := update.changed.get("room"):
-            self._write_limiter.update_usage(room.volume, room.cache_bytes, self._part.share)
+        if usage := update.changed.get("usage"):
+            self._write_limiter.update_usage(usage.volume, usage.cache_bytes, self._part.share)
         for order in update.orders:
             if isinstance(order, PurgeOrder):
                 self.prefetcher.on_purge(order.purge)
@@ -191,15 +191,15 @@ class FillResponder:
 
     def _reason(self, request: Request, fill: Fill, response: Response, stored: StoredResponse) -> str:
         """Why nginx must not store a response, whatever its size; empty if it may."""
-        live, state = self._cache.live, self._part.state
+        live, rules = self._cache.live, self._part.rules
         reason = reason_not_storable(response, stored, fill.key, time.monotonic())
-        if reason in ("", "key") and fill.services != state.services_version:
+        if reason in ("", "key") and fill.services != rules.services_version:
             return "services"  # nginx knows former ones, with which other requests may lead to the same key
         if reason:
             return reason
-        if not fill.checked and state.protection.requirement(path_of(fill.key)):
+        if not fill.checked and rules.protection.requirement(path_of(fill.key)):
             return "unchecked"  # nginx would serve it without a token, e.g. with an outdated configuration
-        restricted = state.protection.restricted.requirement(path_of(fill.key))
+        restricted = rules.protection.restricted.requirement(path_of(fill.key))
         if restricted and restricted.service.name != fill.restricted_by:
             return "unchecked"
         if live.is_growing(stored.key):

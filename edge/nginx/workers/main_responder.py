@@ -8,13 +8,13 @@ import msgspec
 from edge.http.request import STEERING_PREFIX, Client, Request
 from edge.http.response import Response
 from edge.nginx.cache_state import NginxCacheState
+from edge.nginx.folders import worker_of
 from edge.nginx.headers import REPLACED_BY_STALE, forbid_storing
 from edge.nginx.keys import SLICE, Fill, with_variant
-from edge.nginx.owners import owner_of
 from edge.nginx.protocol import ASK_NODE, CACHE_FILL, RELAY, SHARING
 from edge.nginx.routes import RouteCache
 from edge.nginx.workers.client import Clients
-from edge.nginx.workers.grants import Grants, sharing_of
+from edge.nginx.workers.leases import Grants, sharing_of
 from edge.nginx.workers.messages import Sharing
 from edge.nginx.workers.pool import WorkerPool
 from edge.nginx.workers.replies import RelayedBody
@@ -39,7 +39,7 @@ class MainResponder:
     async def begin_session(self, request: Request, start: SessionStart) -> Admission | Response:
         """The result of the call `BeginSession`."""
         result = await self.admit(request, start)
-        self.grants.register(result.reuse)
+        self.grants.register(result.lease)
         return result
 
     async def pass_on(self, request: Request) -> Response:
@@ -55,7 +55,7 @@ class MainResponder:
             ),
             f"{RELAY}: {self.workers.setup.secret}\r\n\r\n",
         ]
-        owner = self.clients.worker(owner_of(request.key.path, self.workers.owners))
+        owner = self.clients.worker(worker_of(request.key.path, self.workers.owners))
         reply = await owner.request("\r\n".join(lines).encode(errors="surrogateescape"))
         if reply and isinstance(reply.body, RelayedBody):
             reply.body.pass_on()
@@ -92,7 +92,7 @@ class MainResponder:
 
     async def _send_to_worker(self, request: Request, send: Send, response: Response | None) -> bool:
         assert response
-        self.grants.register(response.reuse)
+        self.grants.register(response.lease)
         response.headers[SHARING] = _encoded(sharing_of(request, response, self.workers.setup.member.name))
         return await send(response)
 

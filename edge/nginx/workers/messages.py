@@ -52,14 +52,14 @@ from edge.wire.keys import KeyRing
 class Account(NamedTuple):
     """Where the viewers count who share a response."""
 
-    number: int = 0  # see `Reuse.number`
+    number: int = 0  # see `Lease.number`
     service: str | None = None  # its name; None: the response is no object
     is_hit: bool = False
-    edits: tuple[str, ...] = ()  # see `Reuse.edits`
+    edits: tuple[str, ...] = ()  # see `Lease.edits`
 
 
 class Sharing(msgspec.Struct, kw_only=True, omit_defaults=True):
-    """What a worker does with a response. Most fields are those of `Reuse`."""
+    """What a worker does with a response. Most fields are those of `Lease`."""
 
     account: Account = Account()
     vary: Vary = Vary.NOTHING
@@ -94,7 +94,7 @@ class Setup:
 
 
 @dataclass(frozen=True, slots=True)
-class State:
+class Rules:
     """What decides whether two viewers may share a response, and what is needed to fill it. It seldom changes."""
 
     version: int
@@ -112,7 +112,7 @@ class State:
     clock_error_s: int = 0  # see `clock_error_s` of the gossip node
 
 
-class Room(NamedTuple):
+class CacheUsage(NamedTuple):
     """How much nginx has stored."""
 
     measured_at: float
@@ -121,7 +121,7 @@ class Room(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Guidance:
+class Snapshot:
     """What an owner needs to know of the cluster and of its node."""
 
     view: ClusterView
@@ -134,7 +134,7 @@ class Guidance:
     durations: Mapping[str, float]  # see `edge.cache.durations`
     stuck_streams: frozenset[str]
     shares: Sequence[float]  # one for each owner
-    room: Room
+    usage: CacheUsage
     policy: DegradationPolicy
     caps: ZoneCaps
     ladders: Mapping[str, Ladder]  # of multivariant playlists by target, while caps apply
@@ -180,8 +180,8 @@ class Update(NamedTuple):
 
     epoch: int
     sent_at: float  # monotonic
-    state: State | None  # None: as before
-    changed: dict[str, Any]  # fields of `Guidance`
+    rules: Rules | None  # None: as before
+    changed: dict[str, Any]  # fields of `Snapshot`
     orders: list[Order]
 
 
@@ -272,7 +272,7 @@ class Uses:
 class Report:
     """A message of a worker: what it has seen since the last one. Its size has a bound, whatever the traffic."""
 
-    version: int = 0  # of its `State`
+    version: int = 0  # of its `Rules`
     viewers: int = 0  # now
     lag_s: float = 0.0
     is_log_full: bool = False  # nginx cannot write to its access log

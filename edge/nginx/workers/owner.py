@@ -13,12 +13,12 @@ from edge.http.response import Response, failure_response
 from edge.nginx.cache_state import Write
 from edge.nginx.headers import accepted_encodings
 from edge.nginx.protocol import FOR_NODE
+from edge.nginx.workers.cache import WorkerCache
 from edge.nginx.workers.counting import LogCounter
 from edge.nginx.workers.fill_responder import FillResponder
-from edge.nginx.workers.grants import sharing_of
+from edge.nginx.workers.leases import sharing_of
 from edge.nginx.workers.main_process import MainProcess
 from edge.nginx.workers.messages import BeginSession, Setup
-from edge.nginx.workers.part import CachePart
 from edge.nginx.workers.playlists import PlaylistExchange
 from edge.nginx.workers.replies import Reply
 from edge.public.authorization import Authorizer
@@ -45,7 +45,7 @@ class Owner:
     def __init__(
         self,
         setup: Setup,
-        part: CachePart,
+        part: WorkerCache,
         main: MainProcess,
         *,
         authorizer: Authorizer,
@@ -70,7 +70,7 @@ class Owner:
     def must_ask_first(self, request: Request) -> bool:
         """Whether the phase `route` or `shed` might end a request. These are for the main process to decide."""
         part, key = self._part, request.key
-        if part.guidance.asks_first or self._main.is_silent or not request.is_published:
+        if part.snapshot.asks_first or self._main.is_silent or not request.is_published:
             return True
         if (
             request.marks
@@ -83,7 +83,7 @@ class Owner:
             return False
         if part.caps.is_withheld(request):
             return True
-        policy, cache = part.guidance.policy, part.cache
+        policy, cache = part.snapshot.policy, part.cache
         if policy.admits_all:
             return False
         is_watching = request.relay is not None and request.relay.is_watching

@@ -13,10 +13,10 @@ from edge.cache.fill import FillResult
 from edge.cache.upstream.fetch import Fetch
 from edge.http.keys import linked_target, path_of
 from edge.http.response import Lifetime, StoredResponse
+from edge.nginx.workers.cache import WorkerCache
 from edge.nginx.workers.channel import Channel
 from edge.nginx.workers.client import Clients
 from edge.nginx.workers.messages import NewContent, Restart
-from edge.nginx.workers.part import CachePart
 from edge.nginx.workers.replies import HEAD_END
 from edge.playlists.dash import Mpd
 from edge.playlists.hls import MediaPlaylist, MultivariantPlaylist
@@ -48,7 +48,7 @@ class PlaylistExchange:
         main: the main process.
     """
 
-    def __init__(self, part: CachePart, clients: Clients, main: Channel) -> None:
+    def __init__(self, part: WorkerCache, clients: Clients, main: Channel) -> None:
         self._part, self._cache, self._clients, self._main = part, part.cache, clients, main
         self._cache.fills.on_playlist = self._on_filled
         self._cache.on_new_content = lambda purge: self._tell_main(NewContent(purge))
@@ -88,9 +88,9 @@ class PlaylistExchange:
 
     def _on_filled(self, fetch: Fetch, result: FillResult) -> None:
         key, stored = fetch.key, result.response
-        guidance = self._part.guidance
-        names_streams = isinstance(stored.playlist, MultivariantPlaylist) and len(guidance.shares) > 1
-        if names_streams or (guidance.policy.shed_recorded and self._cache.live.is_recording(key.target)):
+        snapshot = self._part.snapshot
+        names_streams = isinstance(stored.playlist, MultivariantPlaylist) and len(snapshot.shares) > 1
+        if names_streams or (snapshot.policy.shed_recorded and self._cache.live.is_recording(key.target)):
             self._part.report_now()  # another process needs that for the viewer's next request
         others = self._owners_of_media(key.target, stored.playlist) - {self._part.number}
         if not (others and isinstance(stored.body, bytes)):
@@ -115,7 +115,7 @@ class PlaylistExchange:
         self.errors += reply is None
 
     def _owners_of_media(self, target: str, playlist: Playlist | None) -> set[int]:
-        owners = len(self._part.guidance.shares)
+        owners = len(self._part.snapshot.shares)
         if isinstance(playlist, Mpd):  # its templates may lead to any folder below it
             return set(range(owners)) if playlist.live and not playlist.is_patch else set()
         if owners == 1 or not isinstance(playlist, MediaPlaylist):
@@ -125,4 +125,4 @@ class PlaylistExchange:
         uris = [one.uri for one in segments + parts + playlist.init_sections]
         uris += [one.text("URI") for one in playlist.keys[-_LATEST:] + playlist.preload_hints]
         by_folder = {uri[: path_of(uri).rfind("/") + 1]: uri for uri in uris}
-        return {self._part.owner_of(linked_target(target, uri)) for uri in by_folder.values()}
+        return {self._part.worker_of(linked_target(target, uri)) for uri in by_folder.values()}

@@ -24,17 +24,17 @@ from edge.net.children import (
     kill_when_blocked,
 )
 from edge.nginx.cache_state import Write
-from edge.nginx.owners import owner_count
+from edge.nginx.folders import filling_workers
 from edge.nginx.shared_folder import FIELD, SharedFolder, bind_socket
 from edge.nginx.workers.channel import Call, Channel, Result
 from edge.nginx.workers.messages import (
     Epoch,
-    Guidance,
     Order,
     Report,
+    Rules,
     Setup,
+    Snapshot,
     Started,
-    State,
     Update,
     parse_relay,
 )
@@ -50,10 +50,10 @@ ABSENCE_MAX_S = 5.0  # a restart takes about one second, and a blocked worker is
 class Coordinator(Protocol):
     """The rest of the main process. Workers are known by their numbers."""
 
-    def state(self) -> State:
+    def rules(self) -> Rules:
         """The current one; its version and number of workers are ignored."""
 
-    def guidance(self) -> Guidance:
+    def snapshot(self) -> Snapshot:
         """The current one."""
 
     def first_orders(self) -> list[Order]:
@@ -83,8 +83,8 @@ class WorkerPool:
         self._channels: dict[int, Channel] = {}
         self._write_logs: set[WriteLogReader] = set()
         # What workers have got, and what they get at the end of this turn of the event loop.
-        self._state: State | None = None
-        self._guidance: dict[str, Any] = {}
+        self._rules: Rules | None = None
+        self._snapshot: dict[str, Any] = {}
         self._sent = Update(0, -math.inf, None, {}, [])
         self._orders: list[Order] = []
         self._is_sending = self._may_have_changed = False
@@ -96,7 +96,7 @@ class WorkerPool:
     @property
     def owners(self) -> int:
         """How many of them have objects."""
-        return owner_count(self.setup.config, max(1, len(self._tasks)))
+        return filling_workers(self.setup.config, max(1, len(self._tasks)))
 
     @property
     def is_ready(self) -> bool:
@@ -141,7 +141,7 @@ class WorkerPool:
             await asyncio.sleep(_INFORM_EVERY_S)
 
     def resize(self, count: int) -> None:
-        """Run so many workers, and give them the current state.
+        """Run so many workers, and give them the current rules.
 
         Raises:
             OSError: a socket cannot be created.
@@ -167,7 +167,7 @@ class WorkerPool:
             self._epoch = None
 
     def inform(self) -> None:
-        """Send what has changed in the state and the guidance."""
+        """Send what has changed in the rules and the snapshot."""
         self._may_have_changed = True
         self._send_soon()
 
@@ -177,7 +177,7 @@ class WorkerPool:
             self._orders.append(order)
             self._send_soon()
 
-    def end_reuse(self) -> None:
+    def end_leases(self) -> None:
         """Make workers ask again for every response, and only when they have all that this turn sends them."""
         if self._epoch:
             self._epoch.advance()
@@ -200,7 +200,7 @@ class WorkerPool:
 
     def relay(self, headers: Mapping[str, str]) -> Relay | None:
         """What a worker has added to a request; None if it does not come from one."""
-        return parse_relay(headers, self.setup.secret, self._state.version) if self._state else None
+        return parse_relay(headers, self.setup.secret, self._rules.version) if self._rules else None
 
     def _send_soon(self) -> None:
         if self._epoch and not self._is_sending:
@@ -212,10 +212,10 @@ class WorkerPool:
         self._is_sending = False
         if not self._epoch:
             return
-        state, changed = (self._new_state(), self._new_guidance()) if self._may_have_changed else (None, {})
-        if state:
+        rules, changed = (self._new_rules(), self._new_snapshot()) if self._may_have_changed else (None, {})
+        if rules:
             self._epoch.advance()
-        update = Update(self._epoch.current(), time.monotonic(), state, changed, self._orders)
+        update = Update(self._epoch.current(), time.monotonic(), rules, changed, self._orders)
         self._orders, self._may_have_changed = [], False
         is_due = update.sent_at >= self._sent.sent_at + _INFORM_AT_LEAST_S
         if is_due or changed or update.orders or update.epoch != self._sent.epoch:
@@ -223,18 +223,18 @@ class WorkerPool:
             for channel in self._channels.values():
                 channel.send(update)
 
-    def _new_state(self) -> State | None:
-        version = self._state.version if self._state else 0
-        state = replace(self._node.state(), version=version, workers=len(self._tasks))
-        if state == self._state:
+    def _new_rules(self) -> Rules | None:
+        version = self._rules.version if self._rules else 0
+        rules = replace(self._node.rules(), version=version, workers=len(self._tasks))
+        if rules == self._rules:
             return None
-        self._state = replace(state, version=version + 1)
-        return self._state
+        self._rules = replace(rules, version=version + 1)
+        return self._rules
 
-    def _new_guidance(self) -> dict[str, Any]:
-        before, guidance = self._guidance, self._node.guidance()
-        self._guidance = {name: getattr(guidance, name) for name in Guidance.__slots__}
-        return {name: value for name, value in self._guidance.items() if (name, value) not in before.items()}
+    def _new_snapshot(self) -> dict[str, Any]:
+        before, snapshot = self._snapshot, self._node.snapshot()
+        self._snapshot = {name: getattr(snapshot, name) for name in Snapshot.__slots__}
+        return {name: value for name, value in self._snapshot.items() if (name, value) not in before.items()}
 
     async def _keep_running(self, number: int, listener: socket.socket) -> None:
         """Meanwhile nginx's connections wait at the socket, which this process keeps open."""
@@ -265,7 +265,7 @@ class WorkerPool:
             channel.send(replace(self.setup, number=number))
             channel.send(
                 self._sent._replace(
-                    state=self._state, changed=self._guidance, orders=self._node.first_orders()
+                    rules=self._rules, changed=self._snapshot, orders=self._node.first_orders()
                 )
             )
             self._channels[number] = channel

@@ -28,13 +28,14 @@ from edge.nginx.headers import identify
 from edge.nginx.protocol import ADDRESS_FILE, ASK_NODE, AUTHORIZE_PATH, RELAY, SHARING, URI
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers import playlists
+from edge.nginx.workers.cache import WorkerCache
 from edge.nginx.workers.client import Clients
+from edge.nginx.workers.collapsing import Answer, Collapser
 from edge.nginx.workers.counting import LogCounter
 from edge.nginx.workers.fill_responder import FillResponder
 from edge.nginx.workers.main_process import MainProcess
-from edge.nginx.workers.messages import Report, Setup, Sharing, State, parse_relay
+from edge.nginx.workers.messages import Report, Rules, Setup, Sharing, parse_relay
 from edge.nginx.workers.owner import Owner
-from edge.nginx.workers.part import CachePart
 from edge.nginx.workers.playlists import PlaylistExchange
 from edge.nginx.workers.replies import (
     CHUNKED,
@@ -45,7 +46,6 @@ from edge.nginx.workers.replies import (
     head_of,
     with_field,
 )
-from edge.nginx.workers.sharing import Answer, SharedReplies
 from edge.nginx.workers.viewer import Viewer
 from edge.public.authorization import Authorizer
 from edge.public.geo import Locator
@@ -75,7 +75,7 @@ class WorkerServer:
     def __init__(
         self,
         setup: Setup,
-        part: CachePart,
+        part: WorkerCache,
         main: MainProcess,
         *,
         responder: FillResponder,
@@ -83,7 +83,7 @@ class WorkerServer:
         locator: Locator,
         observer: Observer,
     ) -> None:
-        config, state = setup.config, part.state
+        config, rules = setup.config, part.rules
         self._setup, self._part, self._main = setup, part, main
         self._counter, self._locator = counter, locator
         self._services, self._rng = part.cache.services, random.Random()
@@ -96,13 +96,13 @@ class WorkerServer:
         )
         self._clients = Clients(config)
         self._playlists = PlaylistExchange(part, self._clients, main.channel)
-        self._replies = SharedReplies(self._forward, main.epoch)
+        self._replies = Collapser(self._forward, main.epoch)
         self._tokens: WorkerTokens | None = None
         if config.may_need_tokens:
             from edge.nginx.workers import tokens  # noqa: PLC0415
 
-            self._tokens = tokens.WorkerTokens(setup, state, self._services)
-        self._places = PlaceGuard(locator, state.protection.restricted)
+            self._tokens = tokens.WorkerTokens(setup, rules, self._services)
+        self._places = PlaceGuard(locator, rules.protection.restricted)
         self._authorizer = Authorizer(self._places, self._tokens.guard if self._tokens else None)
         self._owner = Owner(
             setup, part, main,
@@ -116,11 +116,11 @@ class WorkerServer:
         self._connections: dict[asyncio.StreamWriter, bool] = {}  # whether each has a request
         self._is_closing = False
 
-    def update(self, state: State) -> None:
-        """Use a new state of the main process."""
-        self._places.update(state.protection.restricted)
+    def update(self, rules: Rules) -> None:
+        """Use a new rules of the main process."""
+        self._places.update(rules.protection.restricted)
         if self._tokens:
-            self._tokens.update(state)
+            self._tokens.update(rules)
 
     def add_to(self, report: Report) -> None:
         """Enter what has happened since the last report."""
@@ -219,7 +219,7 @@ class WorkerServer:
             set_cors(request, token)
             refusal = Response(200, dict(ASK_NODE)) if request.client is Client.FRONT else token
             reply = Reply.of(request, refusal, Sharing(is_whole=True))
-        elif relay := parse_relay(request.headers, self._setup.secret, self._part.state.version):
+        elif relay := parse_relay(request.headers, self._setup.secret, self._part.rules.version):
             reply = await self._reply(head, msgspec.structs.replace(request, relay=relay), token)
         elif compare_digest(request.headers[RELAY].encode(errors="replace"), self._setup.secret.encode()):
             reply = await self._owner.reply(request, token)
@@ -233,13 +233,13 @@ class WorkerServer:
     async def _forward(self, viewer: Viewer) -> Reply | None:
         """The response of the main process, or of the object's owner."""
         request, secret = viewer.request, self._setup.secret
-        line = f"{RELAY}: {secret} {self._part.state.version} {viewer.is_watching:d} {viewer.shard}\r\n\r\n"
+        line = f"{RELAY}: {secret} {self._part.rules.version} {viewer.is_watching:d} {viewer.shard}\r\n\r\n"
         head = viewer.head[:-2] + line.encode()
         if not viewer.is_for_object:
             reply = await self._clients.main.request(head)
             if not (reply and reply.sharing.is_left_to_owner):
                 return reply
-        if (owner := self._part.owner_of(request.key.path)) == self._part.number:
+        if (owner := self._part.worker_of(request.key.path)) == self._part.number:
             relay = Relay(viewer.is_watching, viewer.shard, secret, is_current=True)
             return await self._reply(head, msgspec.structs.replace(request, relay=relay), viewer.token)
         self._counts["worker_relayed", ""] += 1
@@ -291,7 +291,7 @@ class WorkerServer:
     def _answer_question(self, tokens: "WorkerTokens", question: Request) -> Reply:
         rules = self._places.rules  # a thread may read a new database meanwhile
         response, allows_address = tokens.answer(
-            self._authorizer, question, may_store=not self._part.state.is_volume_full
+            self._authorizer, question, may_store=not self._part.rules.is_volume_full
         )
         if allows_address:
             self._allowed.add(question.headers.get(ADDRESS_FILE, ""), rules, time.monotonic())

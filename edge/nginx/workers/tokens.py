@@ -8,7 +8,7 @@ from edge.http.services import ServiceIndex
 from edge.nginx.authorize import Answer, answer
 from edge.nginx.revoked import RevokedIds
 from edge.nginx.shared_folder import SharedFolder
-from edge.nginx.workers.messages import Setup, State
+from edge.nginx.workers.messages import Rules, Setup
 from edge.public.authorization import Authorizer
 from edge.public.signing.guard import TokenGuard
 from edge.public.signing.uris import SignedUris
@@ -18,24 +18,24 @@ from edge.public.signing.verifier import Verifiers
 class WorkerTokens:
     """Checks the tokens of a worker's viewers."""
 
-    def __init__(self, setup: Setup, state: State, services: ServiceIndex) -> None:
-        config, self._state, self._services = setup.config, state, services
-        viewers = config.node.capacity // state.workers
+    def __init__(self, setup: Setup, rules: Rules, services: ServiceIndex) -> None:
+        config, self._rules, self._services = setup.config, rules, services
+        viewers = config.node.capacity // rules.workers
         self._verifiers = Verifiers(
-            config.signing, lambda: time.time() - self._state.clock_error_s, viewers, reads_files=False
+            config.signing, lambda: time.time() - self._rules.clock_error_s, viewers, reads_files=False
         )
         uris = SignedUris(
-            config.signing, config.public.scheme, setup.member.public, lambda: self._state.node_urls, services
+            config.signing, config.public.scheme, setup.member.public, lambda: self._rules.node_urls, services
         )
         revoked = RevokedIds(SharedFolder(Path(config.nginx.folder)))
-        self.guard = TokenGuard(self._verifiers, uris, state.protection, lambda: self._state.ring, revoked)
+        self.guard = TokenGuard(self._verifiers, uris, rules.protection, lambda: self._rules.ring, revoked)
         self._reported = 0
 
-    def update(self, state: State) -> None:
-        """Use a new state of the main process."""
-        self._state = state
-        self._verifiers.use_contents(state.keys)
-        self.guard.update_services(state.protection)
+    def update(self, rules: Rules) -> None:
+        """Use a new rules of the main process."""
+        self._rules = rules
+        self._verifiers.use_contents(rules.keys)
+        self.guard.update_services(rules.protection)
 
     def answer(self, authorizer: Authorizer, question: Request, *, may_store: bool) -> Answer:
         """The answer to nginx's question about a viewer."""

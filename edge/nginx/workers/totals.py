@@ -8,7 +8,7 @@ from edge.cache.base import NodeCache
 from edge.http.observer import Observer
 from edge.nginx import access_log
 from edge.nginx.protocol import SHED
-from edge.nginx.workers.grants import Grants
+from edge.nginx.workers.leases import Grants
 from edge.nginx.workers.messages import Report
 from edge.public.audience import Audience
 from edge.public.authorization import Authorizer

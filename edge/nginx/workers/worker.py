@@ -18,6 +18,7 @@ from edge.net.logs import configure_logging
 from edge.net.machine import allow_open_files
 from edge.nginx.access_log import AccessLog
 from edge.nginx.shared_folder import SharedFolder
+from edge.nginx.workers.cache import WorkerCache
 from edge.nginx.workers.channel import Call, Channel
 from edge.nginx.workers.client import HEAD_MAX_BYTES
 from edge.nginx.workers.counting import LogCounter
@@ -29,13 +30,12 @@ from edge.nginx.workers.messages import (
     Finish,
     Prewarm,
     Report,
+    Rules,
     Setup,
     Started,
-    State,
     TokenAddresses,
     Update,
 )
-from edge.nginx.workers.part import CachePart
 from edge.nginx.workers.server import WorkerServer
 from edge.nginx.write_log import WriteLog
 from edge.public.geo import Locator
@@ -93,7 +93,7 @@ class Worker:
             MainProcess(self._channel, Epoch(files.epoch)),
             setup.observer.create(config),
         )
-        self._part = CachePart(setup, first, self._observer, lambda: self._channel.send(self._report()))
+        self._part = WorkerCache(setup, first, self._observer, lambda: self._channel.send(self._report()))
         self._responder = FillResponder(setup, self._part, self._main, WriteLog(files.writes))
         self._locator = Locator(config.routing, must_exist=False)
         self._log = AccessLog(SharedFolder(Path(config.nginx.folder)).access_log_of(setup.number))
@@ -108,7 +108,7 @@ class Worker:
             self._locator,
             sampler,
             self._request_log,
-            durations=lambda: self._part.guidance.durations,
+            durations=lambda: self._part.snapshot.durations,
         )
         self._has_revocations = asyncio.Event()
         self._server = WorkerServer(
@@ -179,8 +179,8 @@ class Worker:
     def _update(self, update: Update) -> None:
         self._part.update(update)
         self._responder.update(update)
-        if update.state:
-            self._use(update.state)
+        if update.rules:
+            self._use(update.rules)
         for order in update.orders:
             if isinstance(order, Sampling):
                 self._counter.sample_viewers(order)
@@ -188,14 +188,14 @@ class Worker:
                 self._part.carry_out(order)
         self._main.on_applied(update)
 
-    def _use(self, state: State) -> None:
-        self._server.update(state)
-        if state.has_revocations:
+    def _use(self, rules: Rules) -> None:
+        self._server.update(rules)
+        if rules.has_revocations:
             self._has_revocations.set()
-        if state.sites != self._locator.sites:
-            self._locator.set_sites(state.sites)
+        if rules.sites != self._locator.sites:
+            self._locator.set_sites(rules.sites)
         if self._counter.sampler:
-            self._counter.sampler.per_s = max(1, SAMPLES_PER_S // state.workers)
+            self._counter.sampler.per_s = max(1, SAMPLES_PER_S // rules.workers)
 
     async def _count(self) -> None:
         """Read the log and report. While the log has a backlog, requests and reports still have their turns."""
@@ -214,7 +214,7 @@ class Worker:
     def _report(self) -> Report:
         report = self._counter.take_report(self._part.is_stuck)
         report.version, report.lag_s, report.is_log_full = (
-            self._part.state.version,
+            self._part.rules.version,
             self._lag.lag_s,
             self._log.is_full,
         )

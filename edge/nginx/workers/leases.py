@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from edge.cache.base import NodeCache
 from edge.http.body import Body
 from edge.http.request import Client, Request
-from edge.http.response import Response, Reuse, Vary
+from edge.http.response import Lease, Response, Vary
 from edge.nginx.workers.messages import Account, Sharing, Uses
 from edge.public.session_start import BEGIN_SESSIONS
 from edge.state.bounded import BoundedDict
@@ -18,7 +18,7 @@ from edge.state.bounded import BoundedDict
 MOMENT_S = 0.05
 _HELD_MAX_S = 1.0
 _GRANTS_MAX = 16_384
-_FOR_OBJECT = Reuse(vary=Vary.NOTHING)
+_FOR_OBJECT = Lease(vary=Vary.NOTHING)
 
 
 class Grants:
@@ -34,12 +34,12 @@ class Grants:
         self._numbers = itertools.count(1)
         self._counters = BoundedDict[int, tuple[Callable[[int], None], ...]](_GRANTS_MAX)
 
-    def register(self, reuse: Reuse | None) -> None:
+    def register(self, lease: Lease | None) -> None:
         """Replace the counters of a decision by a number, which a worker can get."""
-        if reuse and reuse.counters:
-            reuse.number = next(self._numbers)
-            self._counters.put(reuse.number, reuse.counters)
-            reuse.counters = ()
+        if lease and lease.counters:
+            lease.number = next(self._numbers)
+            self._counters.put(lease.number, lease.counters)
+            lease.counters = ()
 
     def count(self, reported: Mapping[Account, Uses]) -> None:
         """Count the viewers who have shared responses in a worker."""
@@ -60,16 +60,16 @@ class Grants:
 def sharing_of(request: Request, response: Response | None, name: str) -> Sharing:
     """What the viewer's worker may do with a response of the node `name`; None: nginx is to get no valid one."""
     sent = response or Response(502, {}, is_failure=True)
-    reuse = _reuse_of(request, sent) if request.relay and request.relay.is_current else None
-    sharing = _grant(request, sent, reuse, name) if reuse else Sharing()
+    lease = _lease_of(request, sent) if request.relay and request.relay.is_current else None
+    sharing = _grant(request, sent, lease, name) if lease else Sharing()
     sharing.has_token, sharing.is_dropped = sent.has_token, response is None
     sharing.is_whole, sharing.refusal = not isinstance(sent.body, Body), sent.refusal
     return sharing
 
 
-def _grant(request: Request, response: Response, reuse: Reuse, name: str) -> Sharing:
+def _grant(request: Request, response: Response, lease: Lease, name: str) -> Sharing:
     stored, status = response.stored, response.headers.get("Cache-Status", "")
-    for_s = min(reuse.for_s, _HELD_MAX_S)
+    for_s = min(lease.for_s, _HELD_MAX_S)
     if stored:
         is_playlist = stored.format is not None and response.status == 200
         for_s = max(MOMENT_S, min(for_s, stored.ttl_s(time.monotonic()))) if is_playlist else MOMENT_S
@@ -81,23 +81,23 @@ def _grant(request: Request, response: Response, reuse: Reuse, name: str) -> Sha
     is_fresh = stored is not None and "detail=" not in status and not is_hit
     is_variant = stored and (stored.varies or stored.digest or stored.key != request.key.text)
     return Sharing(
-        account=Account(reuse.number, request.key.service.name if stored else None, is_hit, reuse.edits),
-        vary=reuse.vary | Vary.FIELDS if is_variant else reuse.vary,
-        viewers_max=int(min(reuse.viewers_max, sys.maxsize)),
+        account=Account(lease.number, request.key.service.name if stored else None, is_hit, lease.edits),
+        vary=lease.vary | Vary.FIELDS if is_variant else lease.vary,
+        viewers_max=int(min(lease.viewers_max, sys.maxsize)),
         for_s=for_s,
-        starts_session=reuse.starts_session,
-        node_url=reuse.node_url,
-        retry_after_s=reuse.retry_after_s,
+        starts_session=lease.starts_session,
+        node_url=lease.node_url,
+        retry_after_s=lease.retry_after_s,
         cache_status=(waited, f'"{name}"; hit' if is_fresh else status),
     )
 
 
-def _reuse_of(request: Request, response: Response) -> Reuse | None:
+def _lease_of(request: Request, response: Response) -> Lease | None:
     """Which other viewers may get the same response; None: nobody."""
     stored = response.stored
     if stored is None:
-        return response.reuse or (_FOR_OBJECT if response.is_failure and not request.forwarded else None)
+        return response.lease or (_FOR_OBJECT if response.is_failure and not request.forwarded else None)
     if stored.personal or request.client is not Client.FRONT:  # other requests still have their conditions
         return None
     begins_session = stored.status == 200 and stored.format in BEGIN_SESSIONS
-    return response.reuse if begins_session else _FOR_OBJECT
+    return response.lease if begins_session else _FOR_OBJECT

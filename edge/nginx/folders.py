@@ -10,12 +10,12 @@ from edge.cache.segment_names import folder_of
 from edge.config import Config
 
 
-def owner_count(config: Config, workers: int) -> int:
+def filling_workers(config: Config, workers: int) -> int:
     """How many of the workers own objects. Only one process can use the folder of the disk tier."""
     return 1 if config.cache.disk_path else workers
 
 
-def owner_of(target: str, owners: int) -> int:
+def worker_of(target: str, owners: int) -> int:
     """The number of the worker for a normal target. The formula is that of nginx's directive `hash`."""
     if owners == 1:
         return 0

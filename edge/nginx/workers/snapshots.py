@@ -9,15 +9,15 @@ from edge.decide.popularity import Popularity
 from edge.gossip.node import GossipNode
 from edge.http_client import ClientTls
 from edge.nginx.workers.caches import WorkerCaches
-from edge.nginx.workers.messages import Guidance, Room
+from edge.nginx.workers.messages import CacheUsage, Snapshot
 from edge.public.audience import Audience
 from edge.public.caps import ZoneCaps
 from edge.public.ladders import Ladder, VariantIndex
 from edge.state.view import ClusterView
 
 
-class Guide:
-    """Creates `Guidance`.
+class Snapshots:
+    """Creates `Snapshot`.
 
     Args:
         gossip: knows the members and the keys.
@@ -46,16 +46,16 @@ class Guide:
 
     @property
     def has_new_ladders(self) -> bool:
-        """Whether workers need the bitrates of a playlist that the last guidance did not have."""
+        """Whether workers need the bitrates of a playlist that the last snapshot did not have."""
         return self._needed_ladders() != self._sent_ladders
 
-    def guidance(self, room: Room, *, asks_first: bool) -> Guidance:
+    def snapshot(self, usage: CacheUsage, *, asks_first: bool) -> Snapshot:
         """As of now; the arguments are fields of it."""
         audience, caches, keys, view = self._audience, self._caches, self._gossip.keys, self._view_for_fills()
         rates = self._popularity.snapshot(time.monotonic()).stream_rates
         loggers = [one for one in logging.root.manager.loggerDict.values() if isinstance(one, logging.Logger)]
         self._sent_ladders = self._needed_ladders()
-        return Guidance(
+        return Snapshot(
             view=view,
             rings={one.name: keys.ring_for(one.name) for one in view.nodes} if keys.ring.keys[1:] else {},
             wall_offset_s=round(self._gossip.wall_s(0.0), 1),
@@ -68,7 +68,7 @@ class Guide:
             durations=dict(caches.live.durations),
             stuck_streams=frozenset(caches.stuck_streams()),
             shares=caches.shares(),
-            room=room,
+            usage=usage,
             policy=audience.policy,
             caps=ZoneCaps(audience.zone_cap_kbps, frozenset(audience.withdrawn)),
             ladders=self._sent_ladders,

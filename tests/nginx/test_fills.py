@@ -19,7 +19,7 @@ from conformance.zone import started_zone
 from edge.cache.purge import Purge
 from edge.config import TOKEN_FIELD
 from edge.net.children import send_message
-from edge.nginx.owners import owner_of
+from edge.nginx.folders import worker_of
 from edge.nginx.workers import pool
 from needs import needs
 from nginx.conftest import MEDIA
@@ -49,7 +49,7 @@ SETTINGS = {"node__workers": str(WORKERS), "routing__trusted_proxies": "127.0.0.
 
 def folder_of(worker, below="/live"):
     folders = (f"{below}/{number}" for number in itertools.count())
-    return next(one for one in folders if owner_of(f"{one}/", WORKERS) == worker)
+    return next(one for one in folders if worker_of(f"{one}/", WORKERS) == worker)
 
 
 SEGMENTS = [f"{folder_of(worker)}/7.m4s" for worker in range(WORKERS)]
@@ -154,7 +154,7 @@ async def test_a_crowd_waits_at_all_workers_for_one_fill(site, running, origin, 
     assert ({one.body == body for one in await answers}, origin.counts[SEGMENTS[0]]) == ({True}, 1)
 
 
-async def test_the_owner_of_a_segment_knows_the_playlist_of_another_worker(site, running, origin):
+async def test_the_worker_of_a_segment_knows_the_playlist_of_another_worker(site, running, origin):
     node, upcoming = await site.start_node(running), f"{BELOW}/8.m4s"
     publish(origin, 7)
     await site.get(INDEX)
@@ -188,7 +188,7 @@ async def test_a_node_that_refuses_new_viewers_asks_its_main_process_only_about_
     await site.get(SEGMENT, X_Forwarded_For="10.0.0.1")
     await until(lambda: node.traffic.requests_total == 1)
     node.monsoon.order_override({"level": 3})
-    await until(lambda: all(one._part.guidance.policy.level == 3 for one in workers_of(node)))
+    await until(lambda: all(one._part.snapshot.policy.level == 3 for one in workers_of(node)))
     node._server._shed = lambda request: asked.append(request.address)
     for viewer in ("10.0.0.1", "10.0.0.2"):
         assert (await site.get(INDEX, X_Forwarded_For=viewer)).status == 200

@@ -3,9 +3,9 @@
 from types import SimpleNamespace
 
 from edge.http.body import ArrivingBody
+from edge.nginx.workers.collapsing import BODIES_MAX_BYTES, Collapser
 from edge.nginx.workers.messages import Sharing
 from edge.nginx.workers.replies import Reply
-from edge.nginx.workers.sharing import BODIES_MAX_BYTES, SharedReplies
 
 SIZE = BODIES_MAX_BYTES // 8
 
@@ -20,6 +20,6 @@ async def test_slow_recordings_leave_memory_for_live_segments():
         first, second = await replies.get(viewer), await replies.get(viewer)
         return first.reply is second.reply
 
-    replies = SharedReplies(ask, SimpleNamespace(current=lambda: 0))
+    replies = Collapser(ask, SimpleNamespace(current=lambda: 0))
     assert [await is_shared(f"/archive/{number}.ts") for number in range(10)] == [True] * 4 + [False] * 6
     assert [await is_shared(f"/live/{number}.ts") for number in range(5)] == [True] * 4 + [False]

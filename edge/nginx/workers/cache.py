@@ -22,13 +22,13 @@ from edge.http.services import ServiceIndex
 from edge.http_client import ClientTls
 from edge.model import ConfigError
 from edge.net.tls import NamedFile, client_context
-from edge.nginx.owners import owner_of
+from edge.nginx.folders import worker_of
 from edge.nginx.workers.messages import (
-    Guidance,
     Order,
     PurgeOrder,
     Report,
     Setup,
+    Snapshot,
     StreamMoved,
     StreamNames,
     Update,
@@ -45,7 +45,7 @@ log = logging.getLogger(__name__)
 _STUCK_EVERY_S = 0.25
 
 
-class CachePart:
+class WorkerCache:
     """The cache of one worker.
 
     Args:
@@ -58,9 +58,9 @@ class CachePart:
     def __init__(
         self, setup: Setup, update: Update, observer: Observer, report_now: Callable[[], None]
     ) -> None:
-        assert update.state
+        assert update.rules
         config, self.number, self.report_now = setup.config, setup.number, report_now
-        self.state, self.guidance, self._config = update.state, Guidance(**update.changed), config
+        self.rules, self.snapshot, self._config = update.rules, Snapshot(**update.changed), config
         self._settings = replace(setup.settings, disk_path="") if setup.number else setup.settings
         self._tls = ClientTls(name=config.public.tls_peer_name or None)
         self.peer_auth = PeerAuth(config.node.name, config.node.cluster, self, self.view, self._wall_s)
@@ -74,7 +74,7 @@ class CachePart:
             monsoon=config.monsoon,
         )
         self.cache.fills.owns, self.cache.streams.on_moved = self.owns, self._on_moved
-        self.caps = CapEnforcer(config.node.name, self.guidance.caps)
+        self.caps = CapEnforcer(config.node.name, self.snapshot.caps)
         self._moves: list[StreamMoved] = []
         self._recorded = 0
         self._stuck: tuple[float, dict[str, tuple[str, Stuck]]] = (-math.inf, {})  # with the time
@@ -83,56 +83,56 @@ class CachePart:
     @property
     def ring(self) -> KeyRing:
         """The cluster's keys."""
-        return self.state.ring
+        return self.rules.ring
 
     @property
     def share(self) -> float:
         """See `WorkerCaches.shares`."""
-        shares = self.guidance.shares
+        shares = self.snapshot.shares
         return shares[self.number] if self.number < len(shares) else 0.0
 
     def ring_for(self, name: str) -> KeyRing:
         """See `Rings`."""
-        return self.guidance.rings.get(name, self.ring)
+        return self.snapshot.rings.get(name, self.ring)
 
     def view(self) -> ClusterView:
         """The cluster. Its loads may be old."""
-        return self.guidance.view
+        return self.snapshot.view
 
-    def owner_of(self, target: str) -> int:
+    def worker_of(self, target: str) -> int:
         """The number of the worker that has an object."""
-        return owner_of(target, len(self.guidance.shares))
+        return worker_of(target, len(self.snapshot.shares))
 
     def owns(self, target: str) -> bool:
         """Whether that is this one."""
-        return self.owner_of(target) == self.number
+        return self.worker_of(target) == self.number
 
     def is_stuck(self, playlist: str) -> bool:
         """Whether the stream of a playlist is stuck, at whichever worker."""
-        return self.cache.streams.name_of(playlist) in self.guidance.stuck_streams
+        return self.cache.streams.name_of(playlist) in self.snapshot.stuck_streams
 
     def update(self, update: Update) -> None:
-        """Follow the state and the guidance in a message."""
+        """Follow the rules and the snapshot in a message."""
         cache, changed = self.cache, update.changed
-        if update.state:
-            self.state = update.state
-            if self.state.table != cache.services.table:
-                cache.use_services(self.state.table)  # the main process orders the purges
-            cache.origins.use_credentials(self.state.credentials)
+        if update.rules:
+            self.rules = update.rules
+            if self.rules.table != cache.services.table:
+                cache.use_services(self.rules.table)  # the main process orders the purges
+            cache.origins.use_credentials(self.rules.credentials)
         if not changed:
             return
-        levels, guidance = self.guidance.log_levels, replace(self.guidance, **changed)
-        self.guidance, self.caps.audience = guidance, guidance.caps
-        follow(cache, guidance.verdicts)
-        cache.retain(guidance.retained)
+        levels, snapshot = self.snapshot.log_levels, replace(self.snapshot, **changed)
+        self.snapshot, self.caps.audience = snapshot, snapshot.caps
+        follow(cache, snapshot.verdicts)
+        cache.retain(snapshot.retained)
         cache.store.memory.limit(int(self.share * self._settings.memory_bytes))
         cache.bodies.limit(int(self.share * self._settings.in_flight_bytes))
         for target, ladder in changed.get("ladders", {}).items():
             self.caps.ladders.learn(target, ladder)
         if "peer_tls" in changed and self._config.public.tls_ca_file:
             self._read_authorities()
-        for name in levels | guidance.log_levels if "log_levels" in changed else ():
-            logging.getLogger(name).setLevel(guidance.log_levels.get(name, logging.NOTSET))
+        for name in levels | snapshot.log_levels if "log_levels" in changed else ():
+            logging.getLogger(name).setLevel(snapshot.log_levels.get(name, logging.NOTSET))
 
     def carry_out(self, order: Order) -> None:
         """Do what an order means for the cache."""
@@ -194,8 +194,8 @@ class CachePart:
             self._tls.context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
     def _wall_s(self) -> float:
-        return time.monotonic() + self.guidance.wall_offset_s
+        return time.monotonic() + self.snapshot.wall_offset_s
 
     def _stream_rate(self, path: str, _now: float) -> float:
-        rates = self.guidance.hot_rates
+        rates = self.snapshot.hot_rates
         return rates.get(stream_of(path), 0.0) if rates else 0.0

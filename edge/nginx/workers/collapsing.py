@@ -63,7 +63,7 @@ class _Exchange:
         return len(reply.body) if reply else 0
 
 
-class SharedReplies:
+class Collapser:
     """The responses that viewers wait for, or can still get.
 
     Args:
