@@ -457,8 +457,6 @@ class Node:
         """Become unready, send viewers away for `node.drain_s`, then leave the cluster."""
         log.info("%s is leaving", self.member.name)
         self._publisher.draining = self._server.draining = True
-        if self.serving.front:
-            self.serving.front.drain()
         self._publisher.publish()
         self.serving.routes.router.refresh()
         self.serving.on_event()

@@ -30,12 +30,10 @@ class Client(Enum):
 
 
 class Relay(NamedTuple):
-    """What a worker process adds to a request. It may give the response to other viewers as well."""
+    """What the viewer's worker process knows of a request. It may give the response to other viewers as well."""
 
     is_watching: bool  # whether the viewer has a session on this node
     shard: int  # for steering
-    placeholder: str  # to write in place of the viewer's token; `AcceptedToken` adds an end for each use
-    is_current: bool  # whether the worker has the same services and keys as this process
 
 
 class Request(Struct, frozen=True, eq=False, gc=False):

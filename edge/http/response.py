@@ -105,17 +105,17 @@ class Vary(IntFlag):
 
 
 class Lease(Struct, kw_only=True):
-    """Says that a decision about one viewer holds for others, so that this process need not be asked for each."""
+    """Lets a worker process give one viewer's response to others, its followers."""
 
     vary: Vary = Vary.PLACE
-    viewers_max: float = math.inf
-    for_s: float = 1.0
+    viewers_max: float = math.inf  # of followers
+    for_s: float = 1.0  # 0: only for those who have waited for the response
     starts_session: bool = False  # on this node
-    node_url: str = ""  # of a redirect; the others go there with their own token and query
-    retry_after_s: int = 0  # of a refusal; each of the others gets its own time, from this to twice as much
-    counters: tuple[Callable[[int], None], ...] = ()  # to be called with the number of the others
+    node_url: str = ""  # of a redirect; followers go there with their own token and query
+    retry_after_s: int = 0  # of a refusal; each follower gets its own time, from this to twice as much
+    counters: tuple[Callable[[int], None], ...] = ()  # to be called with the number of followers
     number: int = 0  # stands for the counters in other processes
-    edits: tuple[str, ...] = ()  # the others count for these in `Editor.counts`
+    edits: tuple[str, ...] = ()  # followers count for these in `Editor.counts`
 
 
 class Pace(Struct, frozen=True, gc=False):
@@ -136,7 +136,7 @@ class Response(Struct, eq=False, gc=False):
     cookies: tuple[str, ...] = ()  # Set-Cookie lines, which cannot be joined
     is_personal: bool = False  # other viewers need another one, although they share `stored`
     is_failure: bool = False  # a fill has failed, so a cache in front may serve a stale response instead
-    has_token: bool = False  # its body or its Location has the viewer's token, or the placeholder of `Relay`
+    has_token: bool = False  # its body or its Location has the viewer's token, or a placeholder for it
     lease: Lease | None = None
     pace: Pace | None = None  # while a bitrate cap applies
     holder: Holder | None = None  # of the viewer's token, valid or not; for the access log

@@ -22,7 +22,6 @@ _READ_BYTES = 256 * 1024  # about 1,000 lines, which take some milliseconds
 _DECODE_ERRORS = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 HITS = frozenset({"HIT", "STALE", "UPDATING"})
 CACHE_STATUSES = (*sorted(HITS), "MISS", "EXPIRED", "BYPASS", "REVALIDATED")
-METRICS = ("nginx_log_lines", "nginx_log_junk", "nginx_log_skipped_bytes")
 
 
 class LogLine(msgspec.Struct, gc=False, array_like=True):
@@ -111,11 +110,11 @@ class AccessLog:
         self._lines += len(lines)
         return lines
 
-    def take_counts(self) -> dict[str, int]:
-        """What was read and skipped since the last call, by the names of the metrics."""
+    def take_counts(self) -> tuple[int, int, int]:
+        """The lines, the malformed lines and the skipped bytes since the last call."""
         counts = (self._lines, self._malformed_lines, self._skipped_bytes)
         self._lines = self._malformed_lines = self._skipped_bytes = 0
-        return dict(zip(METRICS, counts, strict=True))
+        return counts
 
     def _read_file(self) -> None:
         """Move all new lines to the backlog. Counting them first would give nginx the time to write more."""

@@ -34,7 +34,7 @@ def render(config: Config, machine: Machine | None = None) -> str:
         config=config,
         folder=SharedFolder(Path(config.nginx.folder)),
         sizing=(sizing := size_nginx(config, machine)),
-        owners=filling_workers(config, sizing.workers),
+        filling_workers=filling_workers(config, sizing.workers),
         capacity_warning=capacity_warning(config, machine),
         addresses=_addresses(public.bind, "public.bind"),
         proxied_addresses=_addresses(public.proxy_protocol_bind, "public.proxy_protocol_bind"),

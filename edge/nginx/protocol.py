@@ -3,8 +3,6 @@
 The templates use these names. Configurations of earlier versions use them too, so none may change its meaning.
 """
 
-from edge.public import front
-
 # Fields of nginx's requests. nginx overwrites what a viewer sends under these names.
 VIEWER_ADDRESS = "Edge-Viewer"  # the address of nginx's client
 CACHE_FILL = "Edge-Asked"  # nginx may store the response, under this key (`edge.nginx.keys.Fill`)
@@ -18,7 +16,7 @@ CACHE_STATUS_DETAIL = "Edge-Detail"  # nginx appends it to Cache-Status
 NODE_URL = "Edge-Node"  # of a stored redirect; nginx adds each viewer's path and query
 PACE = "Edge-Pace"  # bytes to send at once; bytes per second for the rest of a hit, and of a miss
 IS_LARGE = "Edge-Large"  # with `ASK_NODE`: nginx is to fetch the object in slices
-FOR_NODE = front.FOR_NODE  # another node has sent the request, so the operators' log leaves it out
+FOR_NODE = "Edge-For-Node"  # another node has sent the request, so the operators' log leaves it out
 
 # Fields of responses that are instructions to nginx.
 NO_STORE = {"X-Accel-Expires": "0"}
@@ -40,10 +38,6 @@ COOKIE_ATTRIBUTES = "Edge-Cookie"  # with which a playlist returns the token of 
 RENEWED_COOKIE = "Edge-Renewed"  # a whole cookie with a new token
 TOKEN_ID, SUBSCRIBER_ID = "Edge-Token-Id", "Edge-Subscriber-Id"  # for the log
 
-# Between the processes of a node.
-RELAY = "Edge-Relay"  # of requests: `Setup.secret`, `State.version`, whether the viewer watches, its shard
-SHARING = "Edge-Sharing"  # of responses: `Sharing`, as JSON
-
 # Fields of nginx's status.
 STATUS_PATH = "/status"
 SERVICES_VERSION, SECRETS_VERSION = "Edge-Services", "Edge-Secrets"  # of the included files that it has read
@@ -61,9 +55,7 @@ REVOKING_FLAG = "revoking"  # there was one lately: nginx uses no stored answer 
 RECORDED_FLAG = "recorded"  # from level 3: nginx refuses paths below `nginx.recorded`
 LONG_RETRY_FLAG = "long-retry"  # at level 4: these viewers are to wait twice as long
 CAPPED_FLAG = "capped"  # the zone has a bitrate cap: nginx paces the segments that were stored with a rate
-CROWDED_FLAG = (
-    "crowded"  # many viewers wait for the same media: nginx sends each to its own worker, not to the owner
-)
+CROWDED_FLAG = "crowded"  # many viewers wait for the same media: nginx sends each to the viewer's worker
 # For configurations of earlier versions.
 PURGING_FLAG = "purging"  # exists while the node does not vouch
 CACHED_ONLY_FLAG = "cached-only"  # only ever removed: with it, they fill no segments

@@ -15,7 +15,6 @@ from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState
 from edge.nginx.keys import Fill
 from edge.nginx.protocol import CACHE_FILL, NO_STORE, NODE_URL, RESPONSE_ID, VIEWER_CACHE_CONTROL
-from edge.public.front import Send
 
 _STORED_MAX_S = 10.0  # nothing of this stays in nginx's cache for longer
 
@@ -44,25 +43,20 @@ class RouteCache:
             self.purges += 1
             self._start_purge(Purge("prefix", "/v1/"))
 
-    async def deliver(self, request: Request, response: Response, send: Send) -> None:
-        """Send a response. Return when it is sent, so that a purge until then matches it."""
+    def prepare(self, request: Request, response: Response) -> None:
+        """Give a response the headers for nginx. It is small, so it counts as sent at once."""
         key, lease = _key(request, response), response.lease
         if key and lease and lease.node_url:
             del response.headers["Location"]  # it may have a token
             response.headers[NODE_URL], lease.node_url = lease.node_url, ""
         if not (key and lease and lease.vary is Vary.NOTHING and self._is_first_in_second(key)):
             response.headers |= NO_STORE
-            await send(response)
             return
         write = self._cache.expect_write(key, len(response.body) + HEADER_BYTES)
         self._last_stored_at = self._cache.clock()
         self.stored += 1
         response.headers = _storable_headers(response.headers, write.response_id, lease.for_s)
-        try:
-            if not await send(response):
-                self._stored_keys.discard(key)
-        finally:
-            write.sent_at = self._cache.clock()
+        write.sent_at = self._last_stored_at
 
     def _is_first_in_second(self, key: str) -> bool:
         """Whether nginx has not received this answer in this second. It need not store one for each request."""

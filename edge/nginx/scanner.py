@@ -1,8 +1,8 @@
 """Compares the index with the files in nginx's cache: at start, and regularly, because nginx evicts files silently."""
 
 import asyncio
+import logging
 from collections.abc import Iterator
-from typing import NamedTuple
 
 from edge.cache.disk.workers import Workers
 from edge.nginx import cache_files
@@ -11,15 +11,14 @@ from edge.nginx.cache_index import EVERYTHING, CacheEntry
 from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState, next_serial
 from edge.nginx.keys import cache_file_name, node_key
 
+log = logging.getLogger(__name__)
+
 _SLICE_FILES = 256
 _JOBS_MAX = 4
-
-
-class ScanResult(NamedTuple):
-    """The result of one scan."""
-
-    evicted: int  # entries without a file, which were removed
-    partial: int  # files that a killed nginx left behind, which were removed
+_CHECK_EVERY_S = 0.5
+_INTERVAL_S = 300.0
+_INTERVAL_OVER_SIZE_S = 30.0
+_INTERVAL_OVER_LIMIT_S = 10.0
 
 
 class Scanner:
@@ -27,13 +26,33 @@ class Scanner:
 
     Args:
         cache: state of nginx's cache.
+        max_bytes: its size.
     """
 
-    def __init__(self, cache: NginxCacheState) -> None:
+    def __init__(self, cache: NginxCacheState, max_bytes: int) -> None:
+        self._max_bytes = max_bytes
         self._cache = cache
         self._thread = Workers("edge-nginx-scan", 1, _JOBS_MAX)
+        self.evicted_files = 0  # entries without a file, which were removed
+        self.partial_files = 0  # that a killed nginx left behind, which were removed
 
-    async def scan(self) -> ScanResult:
+    async def run(self) -> None:
+        """Scan at start, then regularly, until cancelled."""
+        cache = self._cache
+        while True:
+            scanned_at = cache.clock()
+            try:
+                await self.scan()
+                if not cache.was_scanned.is_set():
+                    log.info("nginx stores %d objects in %s", len(cache.index), cache.folder.cache)
+                cache.was_scanned.set()
+            except OSError as error:
+                log.warning("%s cannot be scanned: %s", cache.folder.cache, error.strerror)
+            await asyncio.sleep(_CHECK_EVERY_S)
+            while cache.clock() < scanned_at + self._interval_s():  # noqa: ASYNC110  (the interval changes)
+                await asyncio.sleep(_CHECK_EVERY_S)
+
+    async def scan(self) -> None:
         """Add entries for unknown files, and remove entries without a file.
 
         Raises:
@@ -50,16 +69,21 @@ class Scanner:
         for unknown in _slices([name for name in existing if name not in known]):
             for name, header in await self._thread.run(cache_files.read_headers, folder, unknown):
                 self._add_file(name, header)
-        evicted = 0
         for keys in _slices([key for name, key in known.items() if name not in existing]):
-            evicted += self._remove_entries(keys, last_serial)
+            self.evicted_files += self._remove_entries(keys, last_serial)
             await asyncio.sleep(0)
-        partial = await self._thread.run(cache_files.remove_partial_files, folder, names.partial)
-        return ScanResult(evicted, partial)
+        self.partial_files += await self._thread.run(cache_files.remove_partial_files, folder, names.partial)
 
     def close(self) -> None:
         """Start no more jobs."""
         self._thread.close()
+
+    def _interval_s(self) -> float:
+        """Shorter if nginx must have evicted many files. Their entries take memory, and count in the cache's size."""
+        index = self._cache.index
+        if index.is_over_limit:
+            return _INTERVAL_OVER_LIMIT_S
+        return _INTERVAL_OVER_SIZE_S if index.size_bytes > 2 * self._max_bytes else _INTERVAL_S
 
     def _add_file(self, name: str, header: CacheFileHeader | None) -> None:
         """Add a file, unless a response of this process has replaced it. nginx deletes files that are not valid."""

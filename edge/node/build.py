@@ -33,6 +33,7 @@ from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.messages import Setup
 from edge.nginx.workers.pool import WorkerPool
 from edge.nginx.workers.snapshots import Snapshots
+from edge.nginx.workers.totals import Totals
 from edge.node.cdns import Cdns
 from edge.node.health import HealthMonitor
 from edge.node.member_queries import MemberQueries
@@ -204,7 +205,10 @@ class Serving:
             request_log=self.request_log,
             observer=self._node.observer,
         )
-        return PublicServer(parser, self.cache, self.traffic, self.routes, features)
+        server = PublicServer(parser, self.cache, self.traffic, self.routes, features)
+        if self.front:
+            self.front.attach(server)
+        return server
 
     async def watch_routes(self) -> None:
         """Keep the routes in the cache in front current until cancelled. Changes of load are not events."""
@@ -322,23 +326,31 @@ class Serving:
             ladders=self.caps.ladders,
             popularity=self.popularity,
             peer_tls=self._node.peer_tls,
+            authorizer=self.authorizer,
+            node_urls=self._node_urls,
+            locator=self.routes.locator,
+        )
+        totals = Totals(
+            self.cache,
+            self.traffic,
+            self.audience,
+            self.authorizer,
+            edits=self.editor.counts,
+            log_lines=self.log_lines,
+            observer=self._node.observer,
         )
         front = NginxBackend(
             self._node.config,
             cache=self.cache,
             snapshots=snapshots,
+            totals=totals,
             admit=self.sessions.admit,
-            edits=self.editor.counts,
             observer=self._node.observer,
-            traffic=self.traffic,
             audience=self.audience,
             gossip=self._node.gossip,
-            node_urls=self._node_urls,
-            locator=self.routes.locator,
             revocations=self.revocations,
             authorizer=self.authorizer,
             certificates=self._node.tls.copies,
-            log_lines=self.log_lines,
         )
         return front, front
 

@@ -3,7 +3,6 @@
 import re
 from collections import Counter
 from functools import partial
-from typing import TYPE_CHECKING
 
 from edge.http.keys import Kind, without_directives
 from edge.http.marks import route_of
@@ -22,10 +21,8 @@ from edge.public.node_urls import NodeUrls, split_url
 from edge.public.session_start import BEGIN_SESSIONS, Admission, SessionStart, SteeringPlan
 from edge.public.shards import QUERY, is_reload
 from edge.public.steering import STEERING_HEADER
+from edge.public.uri_tokens import UriTokens
 from edge.state.bounded import BoundedDict
-
-if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
-    from edge.public.signing.accepted import AcceptedToken
 
 EDITED_MAX_BYTES = 4 * 1024 * 1024  # a longer playlist stays as it is: it would block the event loop
 _OF_ORIGINAL = ("ETag", "Last-Modified", "Accept-Ranges")  # fields that do not fit a changed playlist
@@ -72,7 +69,7 @@ class Editor:
         )
 
     def edit(
-        self, request: Request, response: Response, token: "AcceptedToken | None", admission: Admission
+        self, request: Request, response: Response, token: UriTokens | None, admission: Admission
     ) -> None:
         """Change a response of the cache in place.
 
@@ -91,7 +88,7 @@ class Editor:
         folder = self._token_folder(request, response, token)
         body = self._without_capped(response, original, admission.listed_kbps)
         is_capped = body is not original
-        if token and form in HLS and b"#EXT-X-DEFINE:" in body and token.for_segments(request):
+        if token and form in HLS and b"#EXT-X-DEFINE:" in body and token.for_segments:
             body = self._without_variables(request, body, form, has_path_token=bool(folder))
             response.is_personal |= variables.passed_values(request.query) != ""
         route = route_of(node) if node else self._route_of(request, form)
@@ -106,7 +103,7 @@ class Editor:
             response.is_personal = True
         if form is Format.MPD and self._has_zone_address and not route:
             steered = self._with_reloads_marked(request, steered)
-        if form is Format.MPD and token and token.in_uri and not folder:
+        if form is Format.MPD and token and token.is_in_uri and not folder:
             steered = _with_session_location(request, steered)
         if folder or (request.is_routed and _has_normal_path(request)):
             links = self._links(request, token, route, folder, moves_all=bool(node))
@@ -114,7 +111,7 @@ class Editor:
         body = self._rooted(steered, form)
         if token:
             is_for_segments = form is Format.MEDIA and not folder
-            jwt = token.for_segments(request) if is_for_segments else token.for_uris(request)
+            jwt = token.for_segments if is_for_segments else token.for_queries
             if jwt and not folder:
                 body = add_token(body, form, jwt, self._own_hosts(request))
             # The cache in front looks for tokens only if the name is that of a playlist.
@@ -187,7 +184,7 @@ class Editor:
         field = variables.field_for(values) if form is Format.MULTIVARIANT else b""
         return map_uris(body, form, hosts, partial(with_field, field=field)) if field else body
 
-    def _token_folder(self, request: Request, response: Response, token: "AcceptedToken | None") -> str:
+    def _token_folder(self, request: Request, response: Response, token: UriTokens | None) -> str:
         """After which folder the URIs of a document get the token; empty if they need it in their queries."""
         if token is None or response.stored is None or (form := response.stored.format) is Format.PATCH:
             return ""
@@ -195,8 +192,7 @@ class Editor:
             assert isinstance(response.body, bytes)
             follows = form is not Format.MPD or follows_its_base(response.body, self._own_hosts(request))
             return request.marks.folder if follows else ""
-        # Only nginx gains by the exchange: this process checks a known token as fast as a seal.
-        return token.folder_for_path(request) if request.relay and self._can_mark(request, response) else ""
+        return token.folder if token.folder and self._can_mark(request, response) else ""
 
     def _route_of(self, request: Request, form: Format) -> str:
         """What the paths in a document are to begin with. A session at a zone address is routed only once."""
@@ -216,7 +212,7 @@ class Editor:
     def _links(
         self,
         request: Request,
-        token: "AcceptedToken | None",
+        token: UriTokens | None,
         route: str,
         folder: str,
         *,
@@ -229,8 +225,8 @@ class Editor:
             request,
             route,
             folder,
-            token=token.for_path(request) if token and folder else "",
-            query_token=token.for_uris(request) if token and folder else "",
+            token=token.for_path if token and folder else "",
+            query_token=token.for_queries if token and folder else "",
             node_urls=self._node_urls(),
             moved=("/",) if moves_all or folder else own_paths,
         )
@@ -248,9 +244,9 @@ class Editor:
             body = with_base_and_location(body, _own_name(request)) or body
         return map_mpd_bases(body, hosts, partial(links.link, separator=b"&amp;"))
 
-    def _edit_location(self, request: Request, response: Response, token: "AcceptedToken | None") -> None:
+    def _edit_location(self, request: Request, response: Response, token: UriTokens | None) -> None:
         location = response.headers["Location"].encode(errors="surrogateescape")
-        jwt = token.for_uris(request) if token and self._own_hosts(request).has(location) else ""
+        jwt = token.for_queries if token and self._own_hosts(request).has(location) else ""
         marks = request.marks
         if jwt and marks and marks.token:
             location = self._links(request, token, marks.route, marks.folder).link(location)

@@ -3,8 +3,11 @@
 The main process creates it from its own response, and a worker from a line of nginx's log.
 """
 
+from collections.abc import Mapping
+
 from msgspec import Struct
 
+from edge.http.cmcd import FIELDS
 from edge.http.keys import Kind
 from edge.http.request import Request, client_name
 from edge.http.response import Response
@@ -33,6 +36,8 @@ class Finished(Struct, gc=False):
     status: int
     cache_status: str  # the field of the response
     size_bytes: int  # of the body, as far as it was sent
+    cmcd: str = ""  # the raw argument of the query
+    headers: Mapping[str, str] = {}  # at least those of CMCD
 
     @classmethod
     def of(cls, request: Request, response: Response, size_bytes: int) -> "Finished":
@@ -42,7 +47,7 @@ class Finished(Struct, gc=False):
             request.method, request.path, key.target, key.kind, key.service.name, request.is_routed,
             request.address, request.headers.get("User-Agent", ""), request.session,
             holder.token_id, holder.subscriber_id,
-            response.status, response.headers.get("Cache-Status", ""), size_bytes,
+            response.status, response.headers.get("Cache-Status", ""), size_bytes, request.cmcd, request.headers,
         )  # fmt: skip
 
     @property
@@ -64,6 +69,11 @@ class Finished(Struct, gc=False):
     def segment(self) -> str | None:
         """The target, if a segment was sent. Only these count for popularity."""
         return self.target if self.kind is Kind.SEGMENT and self.status in _MEDIA_SENT else None
+
+    @property
+    def cmcd_fields(self) -> list[str]:
+        """The values of the CMCD headers, for `cmcd.parse`."""
+        return [self.headers.get(name, "") for name in FIELDS]
 
     @property
     def client(self) -> str:

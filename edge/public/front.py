@@ -1,22 +1,28 @@
 """The interface of a cache in front of this process, which serves the hits. `edge.nginx` implements it."""
 
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from edge.cache.backend import Backend
 from edge.config.protection import Protection
 from edge.decide.safe_load import Strain
-from edge.http.request import Relay, Request
+from edge.http.request import Request
 from edge.http.response import Response
+from edge.public.gate import GateSnapshot, Question
 from edge.public.health import Survey
+from edge.public.uri_tokens import UriTokens
 from edge.state.token_use import Addresses
 from edge.state.viewers import Sampling, ViewerSample
 
-FOR_NODE = "Edge-For-Node"  # marks responses to other nodes, for the log of the cache in front
 
-Send = Callable[
-    [Response | None], Awaitable[bool]
-]  # returns whether all was sent; None closes the connection
+class Decider(Protocol):
+    """What the main process decides for worker processes. `PublicServer` implements it."""
+
+    def snapshot(self) -> GateSnapshot:
+        """The condition of the node, for their gates."""
+
+    async def ask(self, request: Request, questions: Sequence[Question]) -> Response | None:
+        """The response to the questions of a gate."""
 
 
 class Forwarding(NamedTuple):
@@ -26,7 +32,6 @@ class Forwarding(NamedTuple):
     is_fill: bool  # it may store the response, and counts the request itself
     is_prefetch: bool  # this process has sent it
     shard: int | None = None  # see `Request`
-    relay: Relay | None = None
 
 
 class FrontCache(Backend, Protocol):
@@ -39,6 +44,9 @@ class FrontCache(Backend, Protocol):
     @property
     def jobs(self) -> Mapping[str, Callable[[], Awaitable[None]]]:
         """Background tasks, by name; they run from after `start` until before `close`."""
+
+    def attach(self, decider: Decider) -> None:
+        """Say who decides for the workers, before `start`."""
 
     def vouch(self) -> None:
         """This process has begun all purges and revocations that it missed: serve once they are complete."""
@@ -55,14 +63,14 @@ class FrontCache(Backend, Protocol):
     def strain(self) -> Strain:
         """How near it, and the processes that work for it, are to their limits."""
 
-    async def pass_on(self, request: Request) -> Response:
-        """Leave a request that may get its object to the process that has that."""
+    async def get_object(self, request: Request, tokens: UriTokens | None) -> Response | None:
+        """The response of the process that has an object; None if it gives none.
 
-    async def deliver(self, request: Request, response: Response, send: Send) -> None:
-        """Send a response, with headers that say whether and for how long it may be stored or given to others."""
+        Only the configurations of earlier versions send requests for objects to the main process.
+        """
 
-    def drain(self) -> None:
-        """From now on, let this process decide on every miss, so that it can send viewers away."""
+    def prepare(self, request: Request, response: Response) -> Response:
+        """A response of the main process, with headers that say whether and for how long it may be stored."""
 
     async def finish(self, within_s: float) -> None:
         """Take no more misses, and let those in flight end for some time."""

@@ -1,10 +1,8 @@
 """The phase `shed`: which requests are refused while service is degraded."""
 
-import math
 import random
 import time
 from collections.abc import Callable
-from dataclasses import replace
 from functools import partial
 
 from edge.cache.live import LiveStreams
@@ -12,7 +10,7 @@ from edge.cache.windows import Content
 from edge.decide.admission import retry_after_s
 from edge.decide.cdns import Need
 from edge.decide.degradation import REFUSALS, RequestInfo, refusal_reason
-from edge.http.keys import CacheKey, Kind, without_directives
+from edge.http.keys import Kind, without_directives
 from edge.http.request import Request
 from edge.http.response import DEGRADED, Lease, Response, add_to, count, text_response
 from edge.public.audience import Audience
@@ -53,13 +51,16 @@ class LoadShedder:
 
     def shed(self, request: Request) -> Response | None:
         """The response if a request is refused, or for playlists a redirect to another CDN."""
-        return None if self.audience.policy.admits_all else self._refuse_when_degraded(request)
-
-    def _refuse_when_degraded(self, request: Request) -> Response | None:
         policy, capacity = self.audience.policy, self.audience.safe_load.capacity
-        now, key, is_watching = time.monotonic(), request.key, self._sessions.is_watching(request)
-        info = replace(
-            request_info(key, self._live, is_cached=self._holds(key.target), is_watching=is_watching),
+        now = time.monotonic()
+        key = request.key
+        info = RequestInfo(
+            playlist=key.kind is Kind.PLAYLIST,
+            live=self._live.content(key.target) is Content.LIVE,
+            cached=self._holds(key.target),
+            # Whole folders count, because a viewer may have a newer playlist from another node.
+            running=self._live.has_live_folder(key.path) or self._live.is_watched(key.path),
+            watching=self._sessions.is_watching(request),
             admitted=self._sessions.ladders.knows(without_directives(key.target)),
             load=self._traffic.viewer_count(now) / capacity if capacity else 0.0,
         )
@@ -77,17 +78,3 @@ class LoadShedder:
             response.lease = Lease(retry_after_s=policy.retry_after_s)
         count(response, partial(add_to, self.refused, reason))
         return response
-
-
-def request_info(key: CacheKey, live: LiveStreams, *, is_cached: bool, is_watching: bool) -> RequestInfo:
-    """A request as it would be at a full node. If a policy allows that, it allows the request at any load."""
-    return RequestInfo(
-        playlist=key.kind is Kind.PLAYLIST,
-        admitted=False,
-        live=live.content(key.target) is Content.LIVE,
-        cached=is_cached,
-        # Whole folders count, because a viewer may have a newer playlist from another node.
-        running=live.has_live_folder(key.path) or live.is_watched(key.path),
-        watching=is_watching,
-        load=math.inf,
-    )

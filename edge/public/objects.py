@@ -3,7 +3,6 @@
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from edge.cache.cache import EdgeCache
 from edge.cache.upstream import peer
@@ -18,11 +17,10 @@ from edge.public.authorization import Authorizer
 from edge.public.caps import CapEnforcer
 from edge.public.compression import PlaylistCompressor
 from edge.public.editor import Editor
+from edge.public.gate import PlaylistRole
 from edge.public.service_headers import make_private, set_cors, set_response_headers
-from edge.public.session_start import Admission, Admit
-
-if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
-    from edge.public.signing.accepted import AcceptedToken
+from edge.public.session_start import BEGIN_SESSIONS, Admission, Admit
+from edge.public.uri_tokens import UriTokens
 
 log = logging.getLogger(__name__)
 
@@ -40,8 +38,10 @@ class ObjectPhases:
     accepted_encodings: Callable[[Request], str] = lambda request: request.headers.get("Accept-Encoding", "")
     compressor: PlaylistCompressor = field(default_factory=PlaylistCompressor)
 
-    async def answer(self, request: Request, token: "AcceptedToken | None") -> Response:
-        """The response. A hit in memory passes all phases without waiting."""
+    async def answer(
+        self, request: Request, tokens_of: Callable[[Request], UriTokens | None] | None
+    ) -> Response:
+        """The response. A hit in memory passes all phases without waiting, and media need no `tokens_of`."""
         cache = self.cache
         is_for_viewer = request.client is not Client.PEER  # other nodes get objects as they are stored
         # Phases `lookup` and `fill`
@@ -50,25 +50,33 @@ class ObjectPhases:
             on_found(response)
         form = response.stored.format if response.stored else None
         # Phases `admit` and `edit`
+        tokens = None
         if is_for_viewer and (form or "Location" in response.headers) and self.editor:
             start = self.editor.session_start(request, response)
             admission = await self.admit(request, start) if start and self.admit else Admission()
             if isinstance(admission, Response):
                 self.count(request, 0)
-                admission.holder = token.grant.holder if token else None
                 set_cors(request, admission)
                 return admission
             response.lease = admission.lease
-            self.editor.edit(request, response, token, admission)
+            tokens = tokens_of(request) if tokens_of else None
+            self.editor.edit(request, response, tokens, admission)
         # Phase `deliver`
-        is_final = not (response.has_token and request.relay)  # else a worker has to replace the placeholder
+        is_final = not (response.has_token and tokens and tokens.are_placeholders)
         if is_final:
             ranges.select(request, response)
         if is_for_viewer and (form or request.key.kind is Kind.PLAYLIST):
             await self.compressor.compress(self.accepted_encodings(request) if is_final else "", response)
-        self._set_headers(request, response, token)
+        self._set_headers(request, response)
         self.count(request, bytes_at_once(request, response))
         return response
+
+    def role_of(self, request: Request, response: Response) -> PlaylistRole | None:
+        """For `Gate.learn`; None unless the response is a playlist."""
+        stored = response.stored
+        if not (stored and stored.format and stored.status == 200):
+            return None
+        return PlaylistRole(stored.format in BEGIN_SESSIONS, self.cache.live.is_live(request.key))
 
     def count(self, request: Request, size_bytes: int, requests: int = 1) -> None:
         """Add to the counters of the cache and of the service."""
@@ -80,7 +88,7 @@ class ObjectPhases:
             service.requests += requests
             service.served_bytes += size_bytes
 
-    def _set_headers(self, request: Request, response: Response, token: "AcceptedToken | None") -> None:
+    def _set_headers(self, request: Request, response: Response) -> None:
         """Set the fields of an object that depend on who gets it."""
         is_for_peer = request.client is Client.PEER
         if is_for_peer and peer.PRIVATE_HEADER in request.headers:
@@ -93,9 +101,6 @@ class ObjectPhases:
             self.caps.apply(request, response)
         set_response_headers(request, response)
         set_cors(request, response)
-        if token and request.client is Client.VIEWER:  # a cache in front sets the cookie itself
-            token.add_cookie(request, response)
-            response.holder = token.grant.holder
 
 
 def bytes_at_once(request: Request, response: Response) -> int:

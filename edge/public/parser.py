@@ -5,14 +5,24 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from edge.cache.counters import CacheCounters
 from edge.http.cmcd import cmcd_argument, session_id
 from edge.http.fields import joined_field
 from edge.http.keys import BadTargetError, object_query
-from edge.http.marks import ROUTE_PATH, TOKEN_PARAMETER, before_token, split_marks, token_parameter_error
+from edge.http.marks import (
+    ROUTE_PATH,
+    TOKEN_PARAMETER,
+    TokenParameterError,
+    before_token,
+    split_marks,
+    token_parameter_error,
+)
 from edge.http.request import READ_METHODS, Client, Forwarded, Request, client_name
+from edge.http.response import Response, text_response
 from edge.http.services import ServiceIndex
 from edge.public.front import Forwarding
 from edge.public.proxies import Proxies
+from edge.public.service_headers import set_cors
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
 if TYPE_CHECKING:
@@ -60,12 +70,13 @@ class RequestParser:
             accepts_chunks=received.version >= (1, 1),
         )  # fmt: skip
 
-    def without_target(self, received: "web.BaseRequest", address: str) -> Request:
+    def without_target(
+        self, method: str, raw_path: str, headers: Mapping[str, str], address: str = ""
+    ) -> Request:
         """For CORS and the log: a request whose target is invalid, as if it ended before its token or were for `/`."""
         with suppress(BadTargetError):
-            path = before_token(received.rel_url.raw_path)
-            return self.parse_head(received.method, path, "", received.headers, address)
-        return self.parse_head(received.method, "/", "", received.headers, address)
+            return self.parse_head(method, before_token(raw_path), "", headers, address)
+        return self.parse_head(method, "/", "", headers, address)
 
     def parse_head(
         self,
@@ -88,9 +99,9 @@ class RequestParser:
             marks.path if marks else raw_path,
             "" if raw_path == ROUTE_PATH else object_query(query),
         )
-        client, scheme, is_prefetch, shard, relay = Client.VIEWER, self._scheme, False, None, None
+        client, scheme, is_prefetch, shard = Client.VIEWER, self._scheme, False, None
         if self._identify:
-            address, is_fill, is_prefetch, shard, relay = self._identify(headers)
+            address, is_fill, is_prefetch, shard = self._identify(headers)
             client = Client.FRONT if is_fill else client
         if is_proxied := self._proxies.exist and self._proxies.is_trusted(address):
             address = self._proxies.viewer_address(address, joined_field(headers, self._proxies.header))
@@ -104,8 +115,20 @@ class RequestParser:
         is_routed = marks is not None and marks.route != ""
         return Request(  # by position, which takes a third of the time
             method, key, path, raw_path, query, headers, forwarded, client, address, scheme, viewer, session, cmcd,
-            is_proxied, is_prefetch, is_routed, is_published, accepts_chunks, time.monotonic(), marks, shard, relay,
+            is_proxied, is_prefetch, is_routed, is_published, accepts_chunks, time.monotonic(), marks, shard,
         )  # fmt: skip
+
+
+def refuse_target(request: Request, error: BadTargetError, counters: CacheCounters) -> Response:
+    """The response to a request from `RequestParser.without_target`."""
+    if isinstance(error, TokenParameterError):
+        response = text_response(error.status, "", {"Location": error.location})
+    else:
+        counters.requests += 1
+        counters.refused += 1
+        response = text_response(error.status, f"{error}\n")
+    set_cors(request, response)
+    return response
 
 
 def is_utf8(target: str) -> bool:

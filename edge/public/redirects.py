@@ -179,8 +179,6 @@ class Routes:
 
     def redirect_object(self, request: Request) -> Response | None:
         """A redirect to the viewer's node, for an object at `ROUTE_PATH`/<path>; None if this node serves it."""
-        if self.zone_url and not (request.marks and request.marks.node):
-            return None
         chosen, by_place = self._sticky.find(request)
         target = _with_query(request.path_at_nodes, request.query)
         if chosen is None:

@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections.abc import Callable
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 
 from aiohttp import web
 from aiohttp.abc import AbstractStreamWriter
@@ -114,16 +114,12 @@ def to_web_response(response: Response, on_sent: OnSent, received_at: float | No
     return converted
 
 
-async def send(received: web.BaseRequest, response: web.StreamResponse | None) -> bool:
-    """Send a response now; return whether all of it was sent. Otherwise, and for None, close the connection."""
-    if response is not None:
-        try:
-            await response.prepare(received)
-            await response.write_eof()
-        except ConnectionError:
-            pass  # the client has closed the connection, or the body could not be read to its end
-        else:
-            return True
+async def send(received: web.BaseRequest, response: web.StreamResponse) -> bool:
+    """Send a response now; return whether all of it was sent. Otherwise, close the connection."""
+    with suppress(ConnectionError):  # the client has left, or the body could not be read to its end
+        await response.prepare(received)
+        await response.write_eof()
+        return True
     if received.transport:
         received.transport.abort()
     return False

@@ -11,7 +11,7 @@ PURGE /<path>                                 purges the object on every node; n
 """
 
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -21,23 +21,24 @@ from edge.cache.base import NodeCache
 from edge.cache.cache import EdgeCache
 from edge.http import cors
 from edge.http.body import Body
-from edge.http.cmcd import FIELDS
 from edge.http.keys import BadTargetError, Kind
-from edge.http.marks import ROUTE_PATH, TokenParameterError
+from edge.http.marks import ROUTE_PATH
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.request import QUESTION_PREFIX, READ_METHODS, READY_PATH, STEERING_PREFIX, Client, Request
 from edge.http.response import Response, text_response
 from edge.net.connections import SERVER
 from edge.public.authorization import Authorizer
 from edge.public.caps import CapEnforcer
+from edge.public.counting import RequestCounter
 from edge.public.echo import ECHO_PATH, EchoApi
 from edge.public.editor import Editor
 from edge.public.finished import Finished
-from edge.public.front import FOR_NODE, FrontCache
+from edge.public.front import FrontCache
+from edge.public.gate import Gate, GateSnapshot, Outcome, Question
 from edge.public.health import HealthMeter
 from edge.public.load_shedding import LoadShedder
 from edge.public.objects import ObjectPhases, bytes_at_once, log_response
-from edge.public.parser import RequestParser
+from edge.public.parser import RequestParser, refuse_target
 from edge.public.redirects import Routes
 from edge.public.request_log import RequestLog
 from edge.public.sending import send, to_web_response
@@ -47,6 +48,7 @@ from edge.public.steering import SteeringApi
 from edge.state.traffic import Traffic
 
 PURGE = "PURGE"
+_NO_RESPONSE = Response(502, {})  # the connection is closed, so that nginx may serve a stale object
 
 Purge = Callable[[web.BaseRequest, str], Awaitable[web.StreamResponse]]  # with the path inside the cluster
 AnswerNode = Callable[[Request], Awaitable[Response]]
@@ -90,20 +92,28 @@ class PublicServer:
         self._parser = parser
         self._cache = cache
         self._traffic = traffic
+        self._counter = RequestCounter(traffic, features.health)
         self._objects = _object_phases(cache, features) if isinstance(cache, EdgeCache) else None
+        self._gate = Gate(
+            cache=cache,
+            view=lambda: routes.shards.table.view,
+            has_zone_address=routes.zone_url != "",
+            authorizer=features.authorizer,
+            caps=features.caps,
+            is_watching=features.sessions.is_watching if features.sessions else lambda _: True,
+        )
 
     async def handle(self, received: web.BaseRequest, address: str = "") -> web.StreamResponse:
         """Answer a request from an address. aiohttp's router would take longer than most responses."""
-        features, address = self.features, address or received.remote or ""
+        features = self.features
+        address = address or received.remote or ""
         # Phase `parse`
         try:
             request = self._parser.parse(received, address)
         except BadTargetError as error:
-            if isinstance(error, TokenParameterError):
-                refusal = text_response(error.status, "", {"Location": error.location})
-            else:
-                refusal = self._refuse(error.status, str(error))
-            set_cors(request := self._parser.without_target(received, address), refusal)
+            path = received.rel_url.raw_path
+            request = self._parser.without_target(received.method, path, received.headers, address)
+            refusal = refuse_target(request, error, self._cache.counters)
             self._log(request, refusal, len(refusal.body))
             return self._finish(to_web_response(refusal, lambda _: None))
         with features.observer.request(request) as on_response:
@@ -115,58 +125,88 @@ class PublicServer:
             response = await self.answer(request)
             on_response(response)
             log_response(request, response)
-        if response.refusal and features.health and not request.relay:  # else the viewer's worker counts it
-            features.health.on_refused(request.viewer, request.address, response.refusal, time.monotonic())
-        if request.client is Client.PEER:
-            response.headers[FOR_NODE] = "1"
-        elif features.request_log:
+        if response.refusal:
+            self._counter.on_refused(request.viewer, request.address, response.refusal)
+        if response is _NO_RESPONSE and received.transport:
+            received.transport.abort()
+        if features.request_log and request.client is not Client.PEER:
             return await self._send_and_log(received, request, response)
-        on_sent = partial(self._count_bytes, request)
-        if not features.front:
-            return self._finish(to_web_response(response, on_sent, request.received_at))
-        sent: web.StreamResponse = web.Response(status=response.status)
-
-        async def send_to_front(response: Response | None) -> bool:
-            nonlocal sent
-            if response:
-                sent = self._finish(to_web_response(response, on_sent))
-            return await send(received, sent if response else None)
-
-        await features.front.deliver(request, response, send_to_front)
-        return sent
+        paced_from = None if features.front else request.received_at
+        return self._finish(to_web_response(response, partial(self._count_bytes, request), paced_from))
 
     async def answer(self, request: Request) -> Response:
         """Take a parsed request through its phases. A hit in memory passes all of them without waiting."""
-        features, is_for_viewer = self.features, request.client is not Client.PEER
-        # Phase `route`
-        if not is_for_viewer and features.answer_node and request.raw_path.startswith(QUESTION_PREFIX):
-            return await features.answer_node(request)
-        if response := self._route(request):
-            return _with_cors(request, response)
-        # Phase `authorize`
-        token = features.authorizer.authorize(request) if features.authorizer and is_for_viewer else None
-        if isinstance(token, Response):
-            return _with_cors(request, token)
-        # Phase `shed`
-        if is_for_viewer and (response := self._shed(request)):
-            response.holder = token.grant.holder if token else None
-            return _with_cors(request, response)
-        if self._objects is None:
-            assert features.front
-            return await features.front.pass_on(request)
-        response = await self._objects.answer(request, token)
+        front = self.features.front
+        if front and (response := front.answer(request)):
+            return response
+        # Phases `route`, `authorize` and `shed`
+        decision = self._gate.decide(request, self.snapshot())
+        token = decision.token
+        response = decision.refusal
+        if decision.outcome is Outcome.ASK:
+            response = await self.ask(request, decision.questions) or response
+        if response:
+            response.holder = token.grant.holder if token else response.holder
+            return front.prepare(request, response) if front else response
+        # Phases `lookup` to `deliver`
+        if self._objects:
+            response = await self._objects.answer(request, token.uri_tokens if token else None)
+            if request.key.kind is Kind.PLAYLIST and (role := self._objects.role_of(request, response)):
+                self._gate.learn(request.key, role)
+        else:
+            assert front
+            response = await front.get_object(request, token.uri_tokens(request) if token else None)
+            if response is None or request.client is Client.FRONT:  # nginx sets the cookie, and logs it
+                return response or _NO_RESPONSE
+        if token:
+            token.add_cookie(request, response)
+            response.holder = token.grant.holder
         # Phase `count`
-        self._count(request, response)
+        is_segment = self._counter.count_response(request, response, bytes_at_once(request, response))
+        if is_segment and self.features.on_media:  # reports without media cost nothing to invent
+            self.features.on_media(request)
         return response
 
-    def _route(self, request: Request) -> Response | None:
-        """The response to a request that does not get an object of this node."""
-        features, path = self.features, request.raw_path
+    def snapshot(self) -> GateSnapshot:
+        """The condition of this node now."""
+        shedder = self.features.load_shedder
+        return GateSnapshot(self.draining, shedder is not None and not shedder.audience.policy.admits_all)
+
+    async def ask(self, request: Request, questions: Sequence[Question]) -> Response | None:
+        """The response to the questions of a gate in any process; None if none of them leads to one."""
+        for question in questions:
+            if response := await self._answer_question(request, question):
+                set_cors(request, response)
+                return response
+        return None
+
+    async def _answer_question(self, request: Request, question: Question) -> Response | None:
+        features = self.features
+        match question:
+            case Question.ENDPOINT:
+                return await self._answer_endpoint(request)
+            case Question.MEDIA_NODE:
+                return self.routes.redirect_object(request)
+            case Question.DRAIN:
+                return self.routes.redirect_when_draining(request)
+            case Question.ACCESS if features.authorizer and request.client is not Client.PEER:
+                refusal = features.authorizer.authorize(request)
+                return refusal if isinstance(refusal, Response) else None
+            case Question.SHED if features.load_shedder and features.caps:
+                return features.load_shedder.shed(request) or features.caps.refuse_withdrawn(request)
+        return None
+
+    async def _answer_endpoint(self, request: Request) -> Response | None:
+        features = self.features
+        path = request.raw_path
+        if request.client is Client.PEER and features.answer_node and path.startswith(QUESTION_PREFIX):
+            return await features.answer_node(request)
         if request.method not in READ_METHODS:
-            if request.method != "OPTIONS":
-                return self._refuse(405, "use GET, HEAD or OPTIONS", {"Allow": "GET, HEAD, OPTIONS"})
             self._cache.counters.requests += 1
-            return Response(204, cors.preflight_fields(request.headers))
+            if request.method == "OPTIONS":
+                return Response(204, cors.preflight_fields(request.headers))
+            self._cache.counters.refused += 1
+            return text_response(405, "use GET, HEAD or OPTIONS\n", {"Allow": "GET, HEAD, OPTIONS"})
         if path == ROUTE_PATH:
             return self.routes.answer(request, features.sessions.place if features.sessions else None)
         if path == READY_PATH:
@@ -174,57 +214,15 @@ class PublicServer:
             return text_response(503 if reason else 200, f"{reason or 'ready'}\n")
         if path == ECHO_PATH and features.echo:
             return features.echo.answer(request)
-        is_routed_object = request.is_routed and request.key.kind is not Kind.PLAYLIST
-        if is_routed_object and (response := self.routes.redirect_object(request)):
-            return response
-        if features.steering and path.startswith(STEERING_PREFIX):
+        if path.startswith(STEERING_PREFIX) and features.steering:
             return features.steering.answer(request)
-        if features.front and (response := features.front.answer(request)):
-            return response
-        if (
-            self.draining
-            and not request.is_routed
-            and (response := self.routes.redirect_when_draining(request))
-        ):
-            return response
-        return None if request.is_published else text_response(404, "the service has no such path\n")
-
-    def _shed(self, request: Request) -> Response | None:
-        """The response to a viewer's request that the degradation level or a thin link to the origin rules out."""
-        shedder, caps = self.features.load_shedder, self.features.caps
-        return (shedder.shed(request) if shedder else None) or (
-            caps.refuse_withdrawn(request) if caps else None
-        )
-
-    def _refuse(self, status: int, problem: str, headers: dict[str, str] | None = None) -> Response:
-        self._cache.counters.requests += 1
-        self._cache.counters.refused += 1
-        return text_response(status, f"{problem}\n", headers)
-
-    def _count(self, request: Request, response: Response) -> None:
-        """Count a request for an object as load, with its viewer."""
-        size_bytes = bytes_at_once(request, response)
-        if request.client is Client.PEER:
-            self._traffic.add_bytes(size_bytes, time.monotonic())
-            return
-        done, now = Finished.of(request, response, size_bytes), time.monotonic()
-        viewer, segment, health = done.viewer, done.segment, self.features.health
-        if done.is_served:
-            self._traffic.record(
-                viewer, segment, size_bytes, now, done.address, client=done.client, is_guest=done.is_guest
-            )
-            if done.token_id:
-                self._traffic.tokens.record(done.token_id, done.address, now)
-        if health and health.on_request(viewer, done, now):
-            fields = [request.headers.get(name, "") for name in FIELDS]
-            health.on_segment(viewer, done.target, request.cmcd, fields, now)
-        if segment and self.features.on_media:  # reports without media cost nothing to invent
-            self.features.on_media(request)
+        return None
 
     def _count_bytes(self, request: Request, size_bytes: int) -> None:
-        """Count a piece of a body that was sent, unless another process does."""
+        """Count a piece of a body that was sent, as far as no other process does."""
         if self._objects:
             self._objects.count(request, size_bytes, requests=0)
+        if request.client is not Client.FRONT:
             address = request.address if request.client is Client.VIEWER else ""
             self._traffic.add_bytes(size_bytes, time.monotonic(), address)
 
@@ -273,8 +271,3 @@ def _object_phases(cache: EdgeCache, features: PublicFeatures) -> ObjectPhases:
         admit=features.sessions.admit if features.sessions else None,
         observer=features.observer,
     )
-
-
-def _with_cors(request: Request, response: Response) -> Response:
-    set_cors(request, response)
-    return response

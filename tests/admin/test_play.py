@@ -82,7 +82,9 @@ async def test_signed_paths_need_their_token(start_node, http, tmp_path):
     )
     relay = f"{node.member.admin}/v1/play"
     assert await follow_to_segment(http, f"{relay}{MAIN}?{TOKEN_FIELD}={signer.token()}") == b"media"
-    prefetch = {"User-Agent": node.backend.user_agent} if node.serving.front else {}  # it needs no token
+    prefetch = (
+        {"User-Agent": node.backend.workers.setup.own_user_agent} if node.serving.front else {}
+    )  # it needs no token
     for path in (MAIN, PLAYLIST, SEGMENT):
         async with http.get(relay + path, headers=prefetch) as response:
             assert response.status == 403

@@ -44,7 +44,7 @@ class Subject:
         if self.backend != "nginx":
             return True
         async with self.http.get(f"http://{self.node.config.nginx.status_bind}/status") as answer:
-            return answer.headers.get("Edge-Services", "") == self.node.backend.services.version
+            return answer.headers.get("Edge-Services", "") == self.node.backend.files.services.version
 
     @property
     def not_stored(self):

@@ -71,7 +71,7 @@ async def test_nginx_as_the_cache(running, origin, recording, signer, http, tmp_
     await site.start_nginx(by_script=True)
     try:
         node = await site.start_node(running)
-        await until(lambda: backend(node).services.version == backend(node).status.services)
+        await until(lambda: backend(node).files.services.version == backend(node).status.services)
         token = f"{TOKEN_FIELD}={signer.token(cdniuc=claim_for_prefix(f'{site.url}/live/'))}"
         for entry in (
             f"{HLS}?{token}",

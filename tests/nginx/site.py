@@ -158,7 +158,7 @@ class RecordedWorker(Worker):
 @asynccontextmanager
 async def worker_task(_module, files):
     """In place of `child_process`: the same worker with the same sockets, as a task."""
-    task = asyncio.create_task(run_worker(Files(*map(os.dup, files)), is_process=False))
+    task = asyncio.create_task(run_worker(Files.of([*map(os.dup, files)]), is_process=False))
     try:
         yield os.getpid()
     finally:
@@ -173,27 +173,27 @@ async def flags_seen():
 def viewers_of(node):
     """The names of a node's viewers, also those that its workers in this process know."""
     workers = workers_of(node) if node.serving.front else []
-    known = [node.traffic.viewers, *(one._counter.viewers for one in workers)]
+    known = [node.traffic.viewers, *(one._counter.traffic.viewers for one in workers)]
     return {name for viewers in known for name in viewers._last}
 
 
 def workers_of(node):
     """The workers of a node that run in this process."""
     return [
-        one for one in RecordedWorker.all if one._server._setup.secret == backend(node).workers.setup.secret
+        one for one in RecordedWorker.all if one._server.setup.session == backend(node).workers.setup.session
     ]
 
 
 def caches_of(node):
     """The caches that have a node's objects, with either backend."""
-    return [one._part.cache for one in workers_of(node)] if node.serving.front else [node.cache]
+    return [one._local.cache for one in workers_of(node)] if node.serving.front else [node.cache]
 
 
 async def reported(node):
     """The node, once it has counted all that its workers in this process have done so far."""
     if node.serving.front:
         for worker in workers_of(node):
-            worker._part.report_now()
+            worker._local.report_now()
         await node.backend.token_addresses(())  # the answers follow the reports
     return node
 

@@ -37,7 +37,7 @@ class Log:
 
     def counts(self):
         """Lines, malformed lines and skipped bytes so far."""
-        self._counts.update(self.reader.take_counts())
+        self._counts.update(dict(enumerate(self.reader.take_counts())))
         return tuple(self._counts.values())
 
 

@@ -1,25 +1,68 @@
-"""The memory in which a worker keeps arriving bodies for further viewers. The main process is a mock."""
+"""Which requests follow a leader. The folder's worker is a mock."""
 
+import asyncio
 from types import SimpleNamespace
 
+import pytest
+
+from edge.cache.counters import CacheCounters
 from edge.http.body import ArrivingBody
+from edge.http.request import Request
+from edge.http.response import Lease, Response, Vary
+from edge.http.services import ServiceIndex
 from edge.nginx.workers.collapsing import BODIES_MAX_BYTES, Collapser
-from edge.nginx.workers.messages import Sharing
-from edge.nginx.workers.replies import Reply
+from edge.nginx.workers.counts import Counts
+from edge.nginx.workers.replies import NoReply, Reply
+from edge.nginx.workers.transaction import Transaction
+from edge.public.gate import Decision, Outcome, Question
 
 SIZE = BODIES_MAX_BYTES // 8
+DRAIN = Decision(Outcome.ASK, questions=(Question.DRAIN,))
 
 
-async def test_slow_recordings_leave_memory_for_live_segments():
-    async def ask(viewer):
-        sharing = Sharing(viewers_max=100, for_s=1, is_live=viewer.subject.startswith("/live/"))
-        return Reply(b"HTTP/1.1 200 OK\r\n\r\n", ArrivingBody(SIZE, SIZE), sharing)
+def transaction(path="/live/7.ts", decision=DRAIN, epoch=0):
+    request = Request("GET", ServiceIndex().key_of(path), path, path, "", {})
+    return Transaction(request, decision, epoch, 0, None, None)
 
+
+async def forward(leader):
+    response = Response(200, {}, ArrivingBody(SIZE, SIZE), lease=Lease(vary=Vary.NOTHING))
+    return Reply(response, is_live=leader.request.path.startswith("/live/"))
+
+
+@pytest.fixture
+def collapser():
+    return Collapser("pune", SimpleNamespace(counters=CacheCounters()), None, Counts())
+
+
+async def follows(collapser, first, second):
+    replies = [await collapser.get(request, forward) for request in (first, second)]
+    return replies[0].response.body is replies[1].response.body
+
+
+async def test_slow_recordings_leave_memory_for_live_segments(collapser):
     async def is_shared(path):
-        viewer = SimpleNamespace(subject=path, group=lambda _: path, is_for_object=True)
-        first, second = await replies.get(viewer), await replies.get(viewer)
-        return first.reply is second.reply
+        return await follows(collapser, transaction(path), transaction(path))
 
-    replies = Collapser(ask, SimpleNamespace(current=lambda: 0))
     assert [await is_shared(f"/archive/{number}.ts") for number in range(10)] == [True] * 4 + [False] * 6
     assert [await is_shared(f"/live/{number}.ts") for number in range(5)] == [True] * 4 + [False]
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        {"epoch": 1},
+        {"decision": Decision(Outcome.ASK, questions=(Question.DRAIN, Question.SHED))},
+        {"decision": Decision(Outcome.ASK, refusal=Response(403, {}), questions=DRAIN.questions)},
+    ],
+    ids=["after a purge", "may be shed", "refused"],
+)
+async def test_a_request_follows_none_that_the_gate_has_decided_differently(collapser, other):
+    assert not await follows(collapser, transaction(), transaction(**other))
+
+
+@pytest.mark.parametrize(("result", "leaders"), [(NoReply.FAILED, 1), (NoReply.RESTART, 5)])
+async def test_a_failure_holds_for_a_moment_and_a_restart_does_not(collapser, result, leaders):
+    for _ in range(5):
+        assert await collapser.get(transaction(), lambda _: asyncio.sleep(0, result)) is result
+    assert collapser._counts.leaders == leaders

@@ -68,7 +68,7 @@ async def test_failover_keeps_service_marks_and_credentials_for_every_kind_of_ob
         return (await site.get(FILM, **fields)).status == status
 
     async with started(site, running, by_script=True, LOOK_EVERY_S="0.1", HANG_AFTER_S="2") as node:
-        await until(lambda: backend(node).status.services == backend(node).services.version)
+        await until(lambda: backend(node).status.services == backend(node).files.services.version)
         await until(lambda: (site.folder / "heartbeat").read_text() == delhi.member.public)
         await until(lambda: has_status(206))
         await running.crash("pune")

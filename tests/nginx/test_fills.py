@@ -18,9 +18,10 @@ from cache.tap import Tap
 from conformance.zone import started_zone
 from edge.cache.purge import Purge
 from edge.config import TOKEN_FIELD
-from edge.net.children import send_message
+from edge.http.response import text_response
 from edge.nginx.folders import worker_of
 from edge.nginx.workers import pool
+from edge.nginx.workers.channel import Channel
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import (
@@ -53,7 +54,7 @@ def folder_of(worker, below="/live"):
 
 
 SEGMENTS = [f"{folder_of(worker)}/7.m4s" for worker in range(WORKERS)]
-# A playlist whose segments have another owner.
+# A playlist whose segments have another worker.
 INDEX, BELOW = f"{folder_of(0)}/index.m3u8", folder_of(1, folder_of(0))
 
 
@@ -81,9 +82,11 @@ async def purged(node, purge):
     await until(lambda: node.backend.recorded)
 
 
-async def test_nginx_sends_each_miss_to_its_owner_and_none_to_the_main_process(site, running, origin):
+async def test_nginx_sends_each_miss_to_the_worker_of_its_folder_and_none_to_the_main_process(
+    site, running, origin
+):
     node = await site.start_node(running)
-    node._server.answer = None
+    node._server.answer = node._server.ask = None
     paths = [f"/{name}/{number}/7.m4s" for name in ("vod", "caf%C3%A9", "a%20b") for number in range(8)]
     for path in paths:
         origin.serve(unquote(path), b"media", MEDIA)
@@ -99,11 +102,12 @@ async def test_workers_edit_the_playlists_of_new_sessions_without_showing_them_t
 ):
     sent = []
 
-    def record(writer, message):
-        sent.append(pickle.dumps(message))
-        send_message(writer, message)
+    def record(channel, message, send=Channel.send):
+        if channel._takes_turns:  # it is not one between workers
+            sent.append(pickle.dumps(message))
+        send(channel, message)
 
-    monkeypatch.setattr("edge.nginx.workers.channel.send_message", record)
+    monkeypatch.setattr(Channel, "send", record)
     site.settings |= {"steering__enabled": "true", "steering__shards": "1", "monsoon__ladder_kbps": "800"}
     origin.serve(MAIN, MULTIVARIANT, HLS)
     origin.serve("/live/main.mpd", MPD, {"Cache-Control": "max-age=1"})
@@ -185,11 +189,11 @@ async def test_a_node_that_refuses_new_viewers_asks_its_main_process_only_about_
     """Or each miss would cost most when the node is overloaded."""
     node, asked = await site.start_node(running), []
     publish(origin, 7)
-    await site.get(SEGMENT, X_Forwarded_For="10.0.0.1")
+    await site.get(INDEX, X_Forwarded_For="10.0.0.1")
     await until(lambda: node.traffic.requests_total == 1)
     node.monsoon.order_override({"level": 3})
-    await until(lambda: all(one._part.snapshot.policy.level == 3 for one in workers_of(node)))
-    node._server._shed = lambda request: asked.append(request.address)
+    await until(lambda: all(one._local.snapshot.gate.is_degraded for one in workers_of(node)))
+    node.serving.load_shedder.shed = lambda request: asked.append(request.address)
     for viewer in ("10.0.0.1", "10.0.0.2"):
         assert (await site.get(INDEX, X_Forwarded_For=viewer)).status == 200
     assert asked == ["10.0.0.2"]
@@ -198,7 +202,7 @@ async def test_a_node_that_refuses_new_viewers_asks_its_main_process_only_about_
 async def test_workers_ask_a_main_process_that_has_been_silent(site, running, monkeypatch):
     node = await site.start_node(running)
     monkeypatch.setattr("edge.nginx.workers.main_process.SILENCE_MAX_S", 0.0)
-    node._server._shed = lambda _: node._server._refuse(451, "asked")
+    node._server.ask = lambda *_: asyncio.sleep(0, text_response(451, "asked"))
     assert (await site.get(SEGMENT)).status == 451
 
 
@@ -307,11 +311,11 @@ async def test_nginx_does_not_repeat_a_request_that_fails_in_a_worker(site, runn
     await site.start_node(running)
     attempts = []
 
-    async def fail(_owner, request, _token):
+    async def fail(_phases, request, _token):
         attempts.append(request)
         raise ValueError("a bug")
 
-    monkeypatch.setattr("edge.nginx.workers.owner.Owner.reply", fail)
+    monkeypatch.setattr("edge.public.objects.ObjectPhases.answer", fail)
     assert ((await site.get(f"{folder_of(0)}/8.m4s")).status, len(attempts)) == (503, 1)
 
 
@@ -371,7 +375,7 @@ async def test_a_node_that_stops_ends_its_transfers_and_refuses_new_ones(site, r
     waiting = asyncio.create_task(site.get(SEGMENT))
     await origin.arrivals(SEGMENT)
     stopping = asyncio.create_task(running.stop("pune"))
-    await until(lambda: all(one._server._is_closing for one in workers))
+    await until(lambda: all(one._connections._is_closing for one in workers))
     assert [(await site.get(path)).status for path in SEGMENTS] == [503] * WORKERS
     release.set()
     assert (await waiting).body == b"media"

@@ -110,10 +110,10 @@ def test_objects_are_reached_only_through_the_location_that_authorizes(locations
         assert chosen & OF_OBJECTS <= allowed, name
 
 
-def test_viewers_cannot_send_the_fields_of_nginx_and_workers(locations):
+def test_viewers_cannot_send_the_fields_of_nginx(locations):
     for name, location in locations.items():
         if location.effective("proxy_pass"):
-            own = {protocol.VIEWER_ADDRESS, protocol.CACHE_FILL, protocol.RELAY, "Host"}
+            own = {protocol.VIEWER_ADDRESS, protocol.CACHE_FILL, "Host"}
             assert own <= location.first_arguments("proxy_set_header"), name
 
 

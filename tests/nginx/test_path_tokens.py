@@ -120,10 +120,10 @@ async def test_it_ends_with_the_original(site, signer):
 
 async def test_it_survives_a_new_key_and_ends_with_its_own_without_a_reload(site, signer, tmp_path):
     async def use_keys(*signers):
-        version = backend(site.node).secrets.version
+        version = backend(site.node).files.secrets.version
         signer.file.write_text(json.dumps({"keys": [one.jwk for one in signers]}))
         site.node.serving.signing.verifiers.files.reload_all()
-        await until(lambda: backend(site.node).secrets.version != version)
+        await until(lambda: backend(site.node).files.secrets.version != version)
         workers = backend(site.node).workers
         await until(
             lambda: (

@@ -262,12 +262,13 @@ async def test_scan_removes_entries_of_evicted_files(site, running):
     path.unlink()
     for write in backend(await reported(node))._nginx.pending_writes._writes.values():
         write.sent_at -= 60  # nginx cannot store it any more
-    assert (await backend(node)._scanner.scan()).evicted == 1
+    await backend(node)._scanner.scan()
+    assert backend(node)._scanner.evicted_files == 1
     assert not node.backend.holds(SEGMENT)
 
 
 async def test_index_does_not_grow_far_beyond_what_nginx_may_store(site, running, origin, monkeypatch):
-    monkeypatch.setattr("edge.nginx.backend._SCAN_INTERVAL_OVER_SIZE_S", 0.0)
+    monkeypatch.setattr("edge.nginx.scanner._INTERVAL_OVER_SIZE_S", 0.0)
     monkeypatch.setattr("edge.nginx.cache_state.PendingWrite.is_pending", lambda *_: False)
     site.settings |= {"nginx__max_bytes": "1MiB", "nginx__fill_bytes_s": "1GiB"}
     node = await site.start_node(running)

@@ -151,7 +151,7 @@ async def reload(site):
 
 async def reloaded(site, node):
     """Wait until nginx knows the services of the node."""
-    await until(lambda: backend(node).services.version == backend(node).status.services)
+    await until(lambda: backend(node).files.services.version == backend(node).status.services)
 
 
 async def test_purge_of_a_service_removes_its_files(hosted, running):

@@ -81,7 +81,7 @@ async def test_node_is_asked_once_for_each_token_and_folder(viewer, signer, monk
         asked.append(question.headers["Edge-Uri"])
         return answer_question(authorizer, services, question, may_store=may_store)
 
-    monkeypatch.setattr("edge.nginx.workers.tokens.answer", count)
+    monkeypatch.setattr("edge.nginx.workers.access.answer", count)
     for _ in range(10):
         answer = await viewer.get(signed(SEGMENT, token))
         assert answer.status == 200

@@ -32,7 +32,7 @@ def session(number):
 @pytest.fixture
 def for_long(monkeypatch):
     """However slow the machine is, what the main process allows for a second holds for the whole test."""
-    monkeypatch.setattr("edge.nginx.workers.leases._HELD_MAX_S", 60)
+    monkeypatch.setattr("edge.nginx.workers.leases.LEASE_MAX_S", 60)
     monkeypatch.setattr("edge.nginx.workers.leases.MOMENT_S", 60)
 
 
@@ -132,13 +132,6 @@ async def test_each_viewer_is_redirected_with_its_own_query(site, running):
         assert answer.headers["Location"] == f"{site.url}{MAIN}?token={number}"
     await until(lambda: node.serving.routes.redirects == {"pune": 5})
     assert forwarded(node) < 5
-
-
-async def test_a_viewer_cannot_pose_as_a_worker(site, running):
-    await site.start_node(running)
-    answer = await site.get(SEGMENT, "POST", Edge_Relay="x 1 1 1")
-    assert (answer.status, answer.headers.get("Edge-Sharing")) == (405, None)
-    assert "Edge-Sharing" not in (await site.get(SEGMENT, Edge_Relay="x")).headers
 
 
 @pytest.mark.worker_processes

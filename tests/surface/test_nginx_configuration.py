@@ -53,8 +53,8 @@ async def test_nginx_serves_stores_and_refuses_until_its_reload_and_after_it(
         node = await site.start_node(running)
         status = backend(node).status
         assert (status.services, status.secrets) == (
-            backend(node).services.version,
-            backend(node).secrets.version,
+            backend(node).files.services.version,
+            backend(node).files.secrets.version,
         )
         is_outdated = "nginx has the configuration of an earlier version" in caplog.text
         assert is_outdated == (release not in SINCE_0_4)

@@ -82,14 +82,14 @@ class WorkerCaches(NodeCache):
 
     async def prewarm(self, target: str, only_from: tuple[str, ...] = ()) -> PrewarmResult:
         """See `NodeCache.prewarm`. nginx gets a copy."""
-        owner = worker_of(target, self.workers.owners)
-        result = await self.workers.call(owner, Prewarm(target, only_from), _PREWARM_MAX_S)
+        worker = worker_of(target, self.workers.filling)
+        result = await self.workers.call(worker, Prewarm(target, only_from), _PREWARM_MAX_S)
         return result or PrewarmResult(0, reason=Failure.CLOSING.value)
 
     async def check_stream(self, path: str) -> StreamCheck:
         """See `NodeCache.check_stream`."""
-        owner = worker_of(path, self.workers.owners)
-        result = await self.workers.call(owner, CheckStream(path), CHECK_MAX_S + 1)
+        worker = worker_of(path, self.workers.filling)
+        result = await self.workers.call(worker, CheckStream(path), CHECK_MAX_S + 1)
         return result or StreamCheck(path, "the worker process has not answered")
 
     def retain(self, keys: Collection[str]) -> None:
@@ -125,10 +125,10 @@ class WorkerCaches(NodeCache):
         return [name for report in self.workers.reports.values() for name in report.live_streams]
 
     def shares(self) -> list[float]:
-        """Each owner's share of the memory, and of what nginx may write."""
-        now, owners = self._clock(), self.workers.owners
-        rates = [self._filled[number].rate(now) + 1.0 for number in range(owners)]
-        shares = (_EQUAL_SHARE / owners + (1 - _EQUAL_SHARE) * rate / sum(rates) for rate in rates)
+        """Each worker's share of the memory, and of what nginx may write."""
+        now, filling = self._clock(), self.workers.filling
+        rates = [self._filled[number].rate(now) + 1.0 for number in range(filling)]
+        shares = (_EQUAL_SHARE / filling + (1 - _EQUAL_SHARE) * rate / sum(rates) for rate in rates)
         return [round(share * _SHARE_STEPS) / _SHARE_STEPS for share in shares]
 
     def first_orders(self) -> list[Order]:

@@ -1,4 +1,4 @@
-"""The connection between the main process and a worker: messages in order, and calls that have a result."""
+"""The connection between two processes of a node: messages in order, and calls that have a result."""
 
 import asyncio
 import itertools
@@ -32,18 +32,31 @@ class _Answered(NamedTuple):
 
 
 class Channel:
-    """One end. `answer` gives the results for the calls of the other end."""
+    """One end.
+
+    Args:
+        answer: gives the results for the calls of the other end.
+        takes_turns: each call begins before the next message is read, and other tasks run in between.
+    """
 
     def __init__(
         self,
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
         answer: Callable[[Call[Any]], Awaitable[object]],
+        *,
+        takes_turns: bool = True,
     ) -> None:
+        self._takes_turns = takes_turns
         self._reader, self._writer, self._answer = reader, writer, answer
         self._numbers = itertools.count()
         self._waiting: dict[int, asyncio.Future[Any]] = {}
         self._answering: set[asyncio.Task[None]] = set()
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether either end has closed it."""
+        return self._writer.is_closing()
 
     def send(self, message: object) -> None:
         """Send a message. If the other end has long stopped reading, close the channel, which ends the worker."""
@@ -87,7 +100,8 @@ class Channel:
             task = asyncio.create_task(self._reply(*message))
             self._answering.add(task)
             task.add_done_callback(self._answering.discard)
-            await asyncio.sleep(0)  # so that calls keep their order, and gossip has its turn between them
+            if self._takes_turns:
+                await asyncio.sleep(0)
         return message
 
     def close(self) -> None:

@@ -1,167 +1,188 @@
-"""Collapses equal requests: one response of a cache or of the main process is sent to all viewers who may share it.
+"""Collapses equal requests: the leader is forwarded, and followers get its response for as long as the `Lease` lasts.
 
-Which these are is known only from the response. So, as with `Vary` in any cache, a worker assumes that it is as it was
-the last time for the object, and viewers for whom that turns out wrong try again.
+Which requests are equal is known only from the lease. So, as with `Vary` in any cache, a worker assumes that it is as
+it was the last time for the object, and requests for which that turns out wrong try again.
 """
 
 import asyncio
+import math
 import time
-from collections import Counter
 from collections.abc import Awaitable, Callable, Hashable
-from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import NamedTuple
 
+from msgspec.structs import replace
+
+from edge.cache.base import NodeCache
 from edge.http.body import ArrivingBody
-from edge.http.response import Vary
-from edge.nginx.workers.messages import Account, Epoch, Uses
-from edge.nginx.workers.replies import RelayedBody, Reply, with_field
-from edge.nginx.workers.viewer import Viewer
+from edge.http.keys import MEDIA
+from edge.http.request import Request
+from edge.http.response import Lease, Vary
+from edge.nginx.protocol import NO_STORE
+from edge.nginx.workers.counts import Counts
+from edge.nginx.workers.leases import MOMENT_S
+from edge.nginx.workers.replies import NoReply, RelayedBody, Reply
+from edge.nginx.workers.transaction import Transaction
+from edge.public.geo import Locator
 from edge.state.bounded import BoundedDict
 
-BODIES_MAX_BYTES = 64 * 1024 * 1024  # that are kept for other viewers; slow recordings can take only half
-EXCHANGES_MAX = 16_384
-# Requests in flight whose responses are for one viewer; more would delay the main process's gossip.
-ALONE_MAX = 256
-_ALONE_WAIT_S = 10.0
+BODIES_MAX_BYTES = 64 * 1024 * 1024  # that are kept for followers; slow recordings can take only half
+LEADERS_MAX = 16_384
 _JOINS_MAX = 4
 
-
-class Answer(NamedTuple):
-    """What a viewer gets."""
-
-    head: bytes
-    reply: Reply
-    is_first: bool = True  # the viewer has caused the response
+Forward = Callable[[Transaction], Awaitable[Reply | NoReply]]
 
 
 @dataclass(slots=True, eq=False)
-class _Exchange:
-    """A request that was forwarded, and who may have its response."""
+class _Leader:
+    """A request that was forwarded."""
 
-    epoch: int
-    done: asyncio.Future[Reply | None] = field(default_factory=asyncio.Future)
-    group: Hashable = None  # of the viewer who asked, by what the response depends on
-    left: int = 0  # viewers
+    result: asyncio.Future[Reply | NoReply] = field(default_factory=asyncio.Future)
+    key: Hashable = None  # its collapse key, by the `Vary` of the lease
+    followers_left: float = 0
     until: float = 0.0  # monotonic
-    heads: dict[bool, bytes] = field(default_factory=dict)  # by whether the viewer comes later, or has waited
+    arriving: ArrivingBody | None = None  # its body, if the lease lasts for as long as that arrives
+    size_bytes: int = 0
+    copies: dict[bool, Reply] = field(default_factory=dict)  # by whether the follower has waited
 
-    def is_open(self, epoch: int) -> bool:
-        """Whether a new request can use it."""
-        if epoch != self.epoch or not self.done.done():
-            return epoch == self.epoch
-        reply = self.done.result()
-        if reply is None or not self.left:
-            return False
-        if isinstance(reply.body, ArrivingBody) and not reply.body.is_complete:
-            return reply.body.is_incomplete and reply.body.is_kept and reply.sharing.for_s > 0
-        return time.monotonic() < self.until
-
-    @property
-    def size_bytes(self) -> int:
-        reply = self.done.result() if self.done.done() else None
-        return len(reply.body) if reply else 0
+    def is_open(self) -> bool:
+        """Whether a new request can follow it."""
+        if not self.result.done():
+            return True
+        if self.arriving is not None and not self.arriving.is_complete:
+            return self.followers_left > 0 and self.arriving.is_incomplete and self.arriving.is_kept
+        return self.followers_left > 0 and time.monotonic() < self.until
 
 
 class Collapser:
-    """The responses that viewers wait for, or can still get.
+    """The leaders of one worker.
 
     Args:
-        ask: gets the response to a viewer's request.
-        epoch: of the main process.
+        name: of the node.
+        cache: counts followers as its requests.
+        locator: finds the places of viewers.
+        counts: of the worker.
     """
 
-    def __init__(self, ask: Callable[[Viewer], Awaitable[Reply | None]], epoch: Epoch) -> None:
-        self._ask, self._epoch = ask, epoch
-        self._exchanges: dict[Hashable, _Exchange] = {}  # by group
-        self._varies = BoundedDict[Hashable, Vary | None](EXCHANGES_MAX)  # by subject; None: it is not shared
+    def __init__(self, name: str, cache: NodeCache, locator: Locator, counts: Counts) -> None:
+        self._name = name
+        self._cache = cache
+        self._locator = locator
+        self._counts = counts
+        self._leaders: dict[Hashable, _Leader] = {}  # by collapse key
+        self._varies = BoundedDict[Hashable, Vary | None](LEADERS_MAX)  # by subject; None: it had no lease
         self._size_bytes = 0
-        self._alone = asyncio.Semaphore(ALONE_MAX)
-        self.uses: dict[Account, Uses] = {}  # since the last report
-        self.counts = Counter[str]()  # of requests, by what became of them
-        self.collapsed = 0  # requests for objects that have begun to wait for another one
 
-    async def get(self, viewer: Viewer) -> Answer | None:
-        """The response for a viewer; None if there is none."""
-        subject = viewer.subject
+    async def get(self, transaction: Transaction, forward: Forward) -> Reply | NoReply:
+        """The response of a leader, or else that of `forward`."""
+        subject = transaction.subject
         for joins in range(_JOINS_MAX):
             if (vary := self._varies.get(subject, Vary.NOTHING)) is None:
                 break
-            group = viewer.group(vary)
-            exchange = self._exchanges.get(group)
-            if exchange is None or not exchange.is_open(self._epoch.current()):
-                return await self._lead(viewer, group)
-            is_later = exchange.done.done()
-            self.collapsed += not (joins or is_later) and viewer.is_for_object
-            if (reply := await exchange.done) is None:
-                self.counts["shared"] += 1
-                return None
-            if reply.sharing.vary != vary:
-                group = viewer.group(reply.sharing.vary)
-            if exchange.left and group == exchange.group:
-                return self._follow(exchange, reply, is_later=is_later)
-        with suppress(TimeoutError):
-            async with asyncio.timeout(_ALONE_WAIT_S):
-                await self._alone.acquire()
-            try:
-                return await self._lead(viewer, None)
-            finally:
-                self._alone.release()
-        self.counts["dropped"] += 1
-        return None
+            key = transaction.collapse_key(vary, self._locator)
+            leader = self._leaders.get(key)
+            if leader is None or not leader.is_open():
+                return await self._lead(transaction, forward, vary, key)
+            has_waited = not leader.result.done()
+            if has_waited and not joins and not transaction.decision.refusal:
+                self._cache.counters.collapsed += 1
+            reply = await leader.result
+            if isinstance(reply, NoReply):
+                if transaction.request.forwarded:  # the origin may accept this viewer's fields
+                    break
+                self._counts.followers += 1
+                return reply
+            if (lease := reply.response.lease) and leader.followers_left:
+                if lease.vary != vary:
+                    key = transaction.collapse_key(lease.vary, self._locator)
+                if key == leader.key:
+                    self._count_follower(transaction.request, reply, lease, has_waited=has_waited)
+                    return self._follow(leader, reply, has_waited=has_waited)
+        return await self._lead(transaction, forward, None, None)
 
     def forget_closed(self) -> None:
         """Free the responses that nobody can get any more."""
-        epoch = self._epoch.current()
-        self._exchanges = {group: one for group, one in self._exchanges.items() if one.is_open(epoch)}
-        self._size_bytes = sum([one.size_bytes for one in self._exchanges.values()])
-
-    async def _lead(self, viewer: Viewer, expected: Hashable) -> Answer | None:
-        """Forward the request. Meanwhile, viewers of the expected group wait."""
-        self.counts["forwarded"] += 1
-        exchange, reply = _Exchange(self._epoch.current()), None
-        if expected and len(self._exchanges) < EXCHANGES_MAX:
-            self._exchanges[expected] = exchange
-        try:
-            reply = await self._ask(viewer)
-        finally:
-            if self._exchanges.get(expected) is exchange:
-                del self._exchanges[expected]
-            exchange.done.set_result(reply)
-        if reply is None:
-            return None
-        self._offer(viewer, exchange, reply)
-        return Answer(reply.head, reply)
-
-    def _offer(self, viewer: Viewer, exchange: _Exchange, reply: Reply) -> None:
-        """Let other viewers have a response, if that is allowed and there is memory for it."""
-        sharing, body = reply.sharing, reply.body
-        is_arriving = isinstance(body, ArrivingBody)
-        bytes_max = BODIES_MAX_BYTES if sharing.is_live or not is_arriving else BODIES_MAX_BYTES // 2
-        has_room = self._size_bytes + len(body) <= bytes_max and len(self._exchanges) < EXCHANGES_MAX
-        is_shared = sharing.viewers_max > 0 and (
-            not isinstance(body, RelayedBody) or (has_room and body.is_kept)
+        self._leaders = {key: leader for key, leader in self._leaders.items() if leader.is_open()}
+        self._size_bytes = sum(
+            [len(leader.arriving or b"") or leader.size_bytes for leader in self._leaders.values()]
         )
-        self._varies.put(viewer.subject, sharing.vary if is_shared else None)
-        if not is_shared:
-            if isinstance(body, RelayedBody):
-                body.pass_on()
-            return
-        exchange.group, exchange.left = viewer.group(sharing.vary), sharing.viewers_max
-        exchange.until = time.monotonic() + sharing.for_s
-        if has_room and (sharing.for_s or is_arriving):
-            self._exchanges[exchange.group] = exchange
-            self._size_bytes += len(body)
 
-    def _follow(self, exchange: _Exchange, reply: Reply, *, is_later: bool) -> Answer:
-        exchange.left -= 1
-        self.counts["shared"] += 1
-        uses = self.uses.get(account := reply.sharing.account) or self.uses.setdefault(account, Uses())
-        uses.later += is_later
-        uses.waited += not is_later
-        uses.size_bytes += len(reply.body)
-        if is_later not in exchange.heads:
-            head = with_field(reply.head, "X-Accel-Expires", "0")  # nginx need not store it more than once
-            status = reply.sharing.cache_status[is_later]
-            exchange.heads[is_later] = with_field(head, "Cache-Status", status) if status else head
-        return Answer(exchange.heads[is_later], reply, is_first=False)
+    async def _lead(
+        self, transaction: Transaction, forward: Forward, vary: Vary | None, key: Hashable
+    ) -> Reply | NoReply:
+        """Forward a request. Meanwhile, others with its key for the expected `vary` wait."""
+        self._counts.leaders += 1
+        leader = _Leader()
+        if key and len(self._leaders) < LEADERS_MAX:
+            self._leaders[key] = leader
+        reply: Reply | NoReply = NoReply.FAILED
+        try:
+            reply = await forward(transaction)
+        finally:
+            if self._leaders.get(key) is leader:
+                del self._leaders[key]
+            leader.result.set_result(reply)
+        if isinstance(reply, Reply):
+            if lease := reply.response.lease:
+                leader.key = (
+                    key if lease.vary == vary else transaction.collapse_key(lease.vary, self._locator)
+                )
+            self._varies.put(transaction.subject, self._offer(leader, reply))
+        elif reply is NoReply.FAILED and key and len(self._leaders) < LEADERS_MAX:
+            leader.followers_left = math.inf
+            leader.until = time.monotonic() + MOMENT_S
+            self._leaders[key] = leader
+        return reply
+
+    def _offer(self, leader: _Leader, reply: Reply) -> Vary | None:
+        """Let others follow, if there is a lease and memory for the body. Return what they need to have in common."""
+        lease = reply.response.lease
+        body = reply.response.body
+        arriving = body if isinstance(body, ArrivingBody) else None
+        bytes_max = BODIES_MAX_BYTES if reply.is_live or arriving is None else BODIES_MAX_BYTES // 2
+        has_room = self._size_bytes + len(body) <= bytes_max and len(self._leaders) < LEADERS_MAX
+        if isinstance(body, RelayedBody) and not (lease and lease.viewers_max and has_room and body.is_kept):
+            body.pass_on()
+            return None
+        if not (lease and lease.viewers_max):
+            return None
+        leader.followers_left = lease.viewers_max
+        if has_room and lease.for_s:
+            leader.until = time.monotonic() + lease.for_s
+            leader.arriving = arriving
+            leader.size_bytes = len(body)
+            self._leaders[leader.key] = leader
+            self._size_bytes += len(body)
+        return lease.vary
+
+    def _follow(self, leader: _Leader, reply: Reply, *, has_waited: bool) -> Reply:
+        leader.followers_left -= 1
+        if has_waited not in leader.copies:
+            headers = reply.response.headers | NO_STORE  # nginx need not store it more than once
+            if _is_miss(reply):
+                status = headers["Cache-Status"]
+                if has_waited:
+                    headers["Cache-Status"] = status.removesuffix("; collapsed") + "; collapsed"
+                elif reply.is_object and "detail=" not in status:
+                    headers["Cache-Status"] = f'"{self._name}"; hit'
+            leader.copies[has_waited] = Reply(replace(reply.response, headers=headers))
+        return leader.copies[has_waited]
+
+    def _count_follower(self, request: Request, reply: Reply, lease: Lease, *, has_waited: bool) -> None:
+        """Count a follower wherever its leader was counted."""
+        counts = self._counts
+        counts.followers += 1
+        counts.media_followers += request.key.kind in MEDIA
+        if lease.number:
+            counts.followers_by_lease[lease.number] += 1
+        for name in lease.edits:
+            counts.edits[name] += 1
+        if reply.is_object:
+            is_hit = not (has_waited and _is_miss(reply))
+            for counters in (self._cache.counters, self._cache.services.counters_of(request.key.service)):
+                counters.requests += 1
+                counters.hits += is_hit
+                counters.served_bytes += len(reply.response.body)
+
+
+def _is_miss(reply: Reply) -> bool:
+    return "fwd=" in reply.response.headers.get("Cache-Status", "").rpartition(",")[2]

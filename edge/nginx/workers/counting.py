@@ -2,26 +2,28 @@
 
 import math
 import time
-from collections import Counter
-from collections.abc import Callable, Collection, Mapping
+from collections import Counter, defaultdict
+from collections.abc import Callable, Mapping
 from functools import lru_cache
 
-from edge.http.cmcd import parse, session_id
+from edge.http.cmcd import FIELDS, parse, session_id
 from edge.http.keys import Kind, kind_of, path_of
-from edge.http.request import Client, Request
-from edge.http.response import DEGRADED, Response
+from edge.http.request import Request
+from edge.http.response import DEGRADED
 from edge.nginx.access_log import HITS, LogLine
 from edge.nginx.keys import encode_path
 from edge.nginx.protocol import SHED
 from edge.nginx.services import NO_SERVICE
+from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.messages import Report
+from edge.public.counting import RequestCounter
 from edge.public.finished import Finished
 from edge.public.geo import Locator
 from edge.public.health import SURVEY_EVERY_S, HealthMeter, Survey
 from edge.public.quality import Sampler, sample_of
 from edge.public.request_log import RequestLog
-from edge.state.token_use import Addresses, TokenUse
-from edge.state.traffic import CLIENTS_MIN
+from edge.state.token_use import TokenUse
+from edge.state.traffic import CLIENTS_MIN, Batch
 from edge.state.viewers import Sampling, Viewers, ViewerSample
 
 # Of one report, so that the main process has the same work with any number of viewers.
@@ -29,8 +31,72 @@ SEGMENTS_MAX, FOLDERS_MAX, ARRIVED_MAX = 64, 1024, 128
 _LIMITED = 444  # the status of a request of an address with too many
 
 
+class ReportedTraffic:
+    """The `TrafficSink` of a worker: its viewers, and what they have requested since the last report."""
+
+    def __init__(self) -> None:
+        self.viewers = Viewers()
+        self.tokens = TokenUse()
+        self._guests = Viewers()  # get only their playlists here, and count where they get their media
+        self._arrived: list[str] = []
+        self._batch = Batch()
+
+    def is_watching(self, request: Request) -> bool:
+        """Whether the viewer has sent another request lately."""
+        now = request.received_at
+        return self.viewers.is_active(request.viewer, now) or self._guests.is_active(request.viewer, now)
+
+    def add_viewer(self, request: Request) -> None:
+        """Count an admitted viewer at once, because its line is written later."""
+        if self.viewers.record(request.viewer, time.monotonic(), request.address):
+            self._arrived.append(request.viewer)
+
+    def record(
+        self,
+        viewer: str,
+        segment: str | None,
+        size_bytes: int,
+        now: float,
+        address: str,
+        *,
+        client: str,
+        is_guest: bool,
+    ) -> None:
+        """See `Traffic.record`."""
+        batch = self._batch
+        batch.requests += 1
+        batch.size_bytes += size_bytes
+        if is_guest:
+            self._guests.record(viewer, now, address, size_bytes)
+        elif self.viewers.record(viewer, now, address, size_bytes):
+            self._arrived.append(viewer)
+        if segment:
+            batch.segments[segment] = batch.segments.get(segment, 0) + 1
+            if client and len(clients := batch.clients.setdefault(segment, set())) < CLIENTS_MIN:
+                clients.add(client)
+
+    def add_bytes(self, size_bytes: int, _now: float) -> None:
+        """Count bytes that another node has got."""
+        self._batch.size_bytes += size_bytes
+
+    def add_to(self, report: Report, now: float) -> None:
+        """Enter what has happened since the last report."""
+        batch, self._batch = self._batch, Batch()
+        report.arrived, self._arrived = self._arrived[:ARRIVED_MAX], []
+        report.counts.overflowed_tokens, self.tokens.overflowed = self.tokens.overflowed, 0
+        self._guests.count(now)  # forgets those who have left
+        report.viewers = self.viewers.count(now)
+        folders = defaultdict[str, int](int)
+        for target, count in batch.segments.items():
+            folders[path_of(target).rpartition("/")[0] + "/"] += count
+        report.watched = _highest(folders, FOLDERS_MAX)
+        batch.segments = _highest(batch.segments, SEGMENTS_MAX)
+        batch.clients = {target: batch.clients[target] for target in batch.segments if "?" in target}
+        report.batch = batch
+
+
 class LogCounter:
-    """Fills reports.
+    """Takes the lines of a log through the phase `count`, and fills reports.
 
     Args:
         own_user_agent: of requests that the node sends to nginx; they are not counted.
@@ -54,128 +120,75 @@ class LogCounter:
         self._own_user_agent, self._viewer_address = own_user_agent, viewer_address
         self._locator, self.sampler = locator, sampler
         self._request_log = request_log
-        self.viewers = Viewers()
-        self._guests = Viewers()  # get only their playlists here, and count where they get their media
+        self.counts = Counts()  # of the whole worker
+        self.traffic = ReportedTraffic()
+        self._health = HealthMeter(self.traffic.viewers, locator, durations)
+        self.requests = RequestCounter(self.traffic, self._health)
         self._viewer_sample = ViewerSample()
-        self._health = HealthMeter(self.viewers, locator, durations)
-        self._survey, self._surveyed_at = Survey(), -math.inf
-        self._tokens = TokenUse()
+        self._survey = Survey()
+        self._surveyed_at = -math.inf
         self._report = Report()
-        self._segments = Counter[str]()  # requests by target
-        self._clients: dict[str, set[str]] = {}  # of those with a query
-
-    def is_watching(self, viewer: str) -> bool:
-        """Whether a viewer has sent a request lately."""
-        now = time.monotonic()
-        return self.viewers.is_active(viewer, now) or self._guests.is_active(viewer, now)
-
-    def add_viewer(self, viewer: str, address: str) -> None:
-        """Count an admitted viewer at once, because its line is written later."""
-        if self.viewers.record(viewer, time.monotonic(), address) and len(self._report.arrived) < ARRIVED_MAX:
-            self._report.arrived.append(viewer)
-
-    def on_refused(self, viewer: str, address: str, refusal: str) -> None:
-        """See `HealthMeter.on_refused`. A line does not say why a viewer was refused."""
-        self._health.on_refused(viewer, address, refusal, time.monotonic())
 
     def count(self, lines: list[LogLine]) -> None:
         """Count some requests."""
-        report, now = self._report, time.monotonic()
-        counted = [line for line in lines if line.is_counted]
-        report.counts.update([("nginx_served", line.cache_status) for line in counted if line.cache_status])
-        report.counts.update([("nginx_limited", "") for line in lines if line.status == _LIMITED])
+        counts = self.counts
+        now = time.monotonic()
         for line in lines:
+            if line.is_counted and line.cache_status:
+                counts.by_cache_status[line.cache_status] += 1
+            counts.limited += line.status == _LIMITED
             if line.user_agent == self._own_user_agent or line.for_node:
                 continue
-            request = self._finished(line)
+            done = self._finished(line)
             if self._request_log and line.ended_s:
-                self._request_log.add(request, line.ended_s, line.duration_s)
+                self._request_log.add(done, line.ended_s, line.duration_s)
             if line.cache_status == SHED:
-                self._health.on_refused(request.viewer, request.address, DEGRADED, now)
-            if line.is_counted:
-                self._count_request(request, line, now)
-
-    def count_unlogged(self, request: Request, response: Response, size_bytes: int) -> None:
-        """Count a request that nginx has passed on without its cache. Its line, if it has one, does not count."""
-        if request.client is Client.PEER:
-            self._report.batch.size_bytes += size_bytes
-        else:
-            self._count_request(Finished.of(request, response, size_bytes), None, time.monotonic())
-
-    def token_addresses(self, token_ids: Collection[str]) -> Addresses:
-        """See `TokenUse.addresses`."""
-        return self._tokens.addresses(token_ids, time.monotonic())
+                self.requests.on_refused(done.viewer, done.address, DEGRADED)
+            if not line.is_counted:
+                continue
+            if self.requests.count(done, now) and (done.cmcd or line.cmcd_request or line.cmcd_session):
+                self._sample(done, now)
+            if line.service and line.cache_status in HITS and done.is_served:
+                hits, size_bytes = self._report.service_hits.get(done.service, (0, 0))
+                self._report.service_hits[done.service] = (hits + 1, size_bytes + done.size_bytes)
 
     def sample_viewers(self, sampling: Sampling) -> None:
         """Put a new `Viewers.sample` into the next reports."""
-        self._viewer_sample = self.viewers.sample(sampling, time.monotonic())
+        self._viewer_sample = self.traffic.viewers.sample(sampling, time.monotonic())
 
     def take_report(self, is_stuck: Callable[[str], bool] = lambda _: False) -> Report:
         """What was counted since the last call. For `is_stuck`, see `HealthMeter.survey`."""
-        report, now = self._report, time.monotonic()
+        report, self._report = self._report, Report()
+        now = time.monotonic()
         if now >= self._surveyed_at + SURVEY_EVERY_S:
-            self._survey, self._surveyed_at = self._health.survey(is_stuck, now), now
+            self._survey = self._health.survey(is_stuck, now)
+            self._surveyed_at = now
         report.survey = self._survey
-        self._guests.count(now)  # forgets those who have left
-        report.viewers, report.viewer_sample = self.viewers.count(now), self._viewer_sample
-        if self._tokens.overflowed:
-            report.counts["tokens_overflowed", ""], self._tokens.overflowed = self._tokens.overflowed, 0
-        report.batch.segments = dict(self._segments.most_common(SEGMENTS_MAX))
-        report.batch.clients = {one: self._clients[one] for one in report.batch.segments if "?" in one}
-        folders = Counter[str]()
-        for target, count in self._segments.items():
-            folders[path_of(target).rpartition("/")[0] + "/"] += count
-        report.watched = dict(folders.most_common(FOLDERS_MAX))
-        self._report, self._segments, self._clients = Report(), Counter(), {}
+        report.viewer_sample = self._viewer_sample
+        report.counts = self.counts.take()
+        self.traffic.add_to(report, now)
         return report
 
     def _finished(self, line: LogLine) -> Finished:
         path, target, kind, service = _object_of(line.path, line.query, line.service)
         address = self._viewer_address(line.address, line.forwarded) if line.forwarded else line.address
         session = session_id(line.cmcd, line.cmcd_session) if line.cmcd or line.cmcd_session else ""
+        values = (line.cmcd_object, line.cmcd_request, line.cmcd_session, line.cmcd_status)
+        headers = dict(zip(FIELDS, values, strict=True)) if any(values) else {}
         return Finished(
             line.method, path, target, kind, service, line.entry != "",
             address, line.user_agent, session, line.token_id, line.subscriber_id,
-            line.status, line.sent_cache_status, line.size_bytes,
+            line.status, line.sent_cache_status, line.size_bytes, line.cmcd, headers,
         )  # fmt: skip
 
-    def _count_request(self, request: Finished, line: LogLine | None, now: float) -> None:
-        viewer = request.viewer
-        if request.is_served:
-            self._count_served(viewer, request, line, now)
-        if self._health.on_request(viewer, request, now):
-            self._health.on_segment(viewer, request.target, *_cmcd_of(line), now)
-
-    def _count_served(self, viewer: str, request: Finished, line: LogLine | None, now: float) -> None:
-        report, address, size_bytes = self._report, request.address, request.size_bytes
-        report.batch.requests += 1
-        report.batch.size_bytes += size_bytes
-        if request.token_id:
-            self._tokens.record(request.token_id, address, now)
-        if request.is_guest:
-            self._guests.record(viewer, now, address, size_bytes)
-        elif self.viewers.record(viewer, now, address, size_bytes) and len(report.arrived) < ARRIVED_MAX:
-            report.arrived.append(viewer)
-        if line and line.service and line.cache_status in HITS:
-            hits, hit_bytes = report.service_hits.get(request.service, (0, 0))
-            report.service_hits[request.service] = (hits + 1, hit_bytes + size_bytes)
-        if segment := request.segment:
-            self._segments[segment] += 1
-            if request.client and len(clients := self._clients.setdefault(segment, set())) < CLIENTS_MIN:
-                clients.add(request.client)
-            has_cmcd = line and (line.cmcd or line.cmcd_request or line.cmcd_session)
-            is_sampled = has_cmcd and self.sampler and self.sampler.selects_next(now)
-            if is_sampled and (sample := sample_of(parse(*_cmcd_of(line)), address)):
-                report.samples.append((self._locator.place_of_address(address), sample))
+    def _sample(self, done: Finished, now: float) -> None:
+        is_sampled = self.sampler and self.sampler.selects_next(now)
+        if is_sampled and (sample := sample_of(parse(done.cmcd, done.cmcd_fields), done.address)):
+            self._report.samples.append((self._locator.place_of_address(done.address), sample))
 
 
-def _cmcd_of(line: LogLine | None) -> tuple[str, tuple[str, ...]]:
-    """The arguments of `parse`."""
-    return (
-        (line.cmcd, (line.cmcd_object, line.cmcd_request, line.cmcd_session, line.cmcd_status))
-        if line
-        else ("", ())
-    )
+def _highest(counts: dict[str, int], size_max: int) -> dict[str, int]:
+    return dict(counts if len(counts) <= size_max else Counter(counts).most_common(size_max))
 
 
 @lru_cache(maxsize=4096)

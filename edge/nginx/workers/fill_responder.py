@@ -1,7 +1,6 @@
 """Responds to nginx's cache fills: nginx may store some of the responses, and only forwards the others."""
 
 import time
-from collections import Counter
 from contextlib import suppress
 
 from msgspec.structs import replace
@@ -19,11 +18,12 @@ from edge.nginx.headers import REPLACED_BY_STALE, Now, forbid_storing, reason_no
 from edge.nginx.keys import SLICE, Fill, with_variant
 from edge.nginx.prefetch import Demand, Prefetcher, as_local
 from edge.nginx.protocol import ASK_NODE, CACHE_FILL, IS_LARGE, NO_STORE, PACE
+from edge.nginx.workers.barrier import WriteLog
 from edge.nginx.workers.cache import WorkerCache
+from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.main_process import MainProcess
 from edge.nginx.workers.messages import LargeFile, MayBeStale, PurgeOrder, Report, Setup, Update, Watched
 from edge.nginx.write_limit import WriteLimiter
-from edge.nginx.write_log import WriteLog
 
 _BUSY = "busy"  # the main process is behind
 
@@ -33,23 +33,26 @@ class FillResponder:
 
     Args:
         setup: of the worker.
-        part: its cache.
+        local: its cache.
         main: the main process, which knows what nginx has.
         writes: tells it what nginx gets.
+        counts: of the worker.
     """
 
-    def __init__(self, setup: Setup, part: WorkerCache, main: MainProcess, writes: WriteLog) -> None:
-        self._session, self._part, self._cache = setup.session, part, part.cache
+    def __init__(
+        self, setup: Setup, local: WorkerCache, main: MainProcess, writes: WriteLog, counts: Counts
+    ) -> None:
+        self._session, self._local, self._cache = setup.session, local, local.cache
         self._main, self._writes, public = main, writes, setup.config.public
         url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
         self.prefetcher, self._demand = Prefetcher(url, setup.own_user_agent), Demand()
         self._write_limiter = WriteLimiter(setup.config.nginx, time.monotonic)
-        self._counts = Counter[tuple[str, str]]()
+        self._counts = counts
 
     def update(self, update: Update) -> None:
         """Follow a message of the main process, after the cache has."""
         if usage := update.changed.get("usage"):
-            self._write_limiter.update_usage(usage.volume, usage.cache_bytes, self._part.share)
+            self._write_limiter.update_usage(usage.volume, usage.cache_bytes, self._local.share)
         for order in update.orders:
             if isinstance(order, PurgeOrder):
                 self.prefetcher.on_purge(order.purge)
@@ -58,11 +61,9 @@ class FillResponder:
 
     def add_to(self, report: Report) -> None:
         """Enter what has happened since the last report."""
-        prefetcher, counts, self._counts = self.prefetcher, self._counts, Counter()
-        counts["nginx_warmed", ""], counts["nginx_warm_errors", ""] = prefetcher.fetched, prefetcher.failed
-        prefetcher.fetched = prefetcher.failed = 0
-        report.counts += counts
-        report.is_volume_full = self._write_limiter.is_volume_full and self._part.share > 0
+        report.counts.prefetched, self.prefetcher.fetched = self.prefetcher.fetched, 0
+        report.counts.prefetch_errors, self.prefetcher.failed = self.prefetcher.failed, 0
+        report.is_volume_full = self._write_limiter.is_volume_full and self._local.share > 0
         report.sent, self._writes.sent = self._writes.sent, []
 
     async def prewarm(self, target: str, only_from: tuple[str, ...]) -> PrewarmResult:
@@ -138,22 +139,18 @@ class FillResponder:
         reason = reason or self._write_limiter.reason_not_stored(size_bytes, urgent=is_urgent)
         if stored and not reason:
             created_at = int(now.unix - stored.age_s(now.monotonic))
-            response_id = ResponseId(self._session, next_serial(self._part.number), created_at)
+            response_id = ResponseId(self._session, next_serial(self._local.number), created_at)
             write = Write(key, size_bytes, response_id, stored.tags, stored.lifetime.stale_if_error_s > 0)
             if not (reason := await self._enter(write, request, stored)):
                 response.headers = storable_headers(response, stored, response_id, now)
                 return write
         if stored or response.is_failure:  # refusals have counters of their own
-            self._counts["nginx_answers_passed", reason] += 1
+            self._counts.not_stored[reason] += 1
         forbid_storing(request, response, reason)
         return None
 
     async def _enter(self, write: Write, request: Request, stored: StoredResponse) -> str:
-        """Make a response known to purges; return a reason if nginx must not store it after all.
-
-        The main process advances the epoch and then reads the log. This does the reverse. So if the two meet, either
-        the purge finds the response there, or the response finds the purge here.
-        """
+        """A worker's side of the `barrier`. Return a reason if nginx must not store the response after all."""
         if not self._writes.add(write):
             return _BUSY
         reason = _BUSY
@@ -163,7 +160,7 @@ class FillResponder:
         if reason:
             self.on_sent(write, 0)
             return reason
-        self._counts["nginx_answers_stored", ""] += 1
+        self._counts.stored += 1
         self.prefetcher.in_nginx.put(write.key, None)
         return ""
 
@@ -191,7 +188,7 @@ class FillResponder:
 
     def _reason(self, request: Request, fill: Fill, response: Response, stored: StoredResponse) -> str:
         """Why nginx must not store a response, whatever its size; empty if it may."""
-        live, rules = self._cache.live, self._part.rules
+        live, rules = self._cache.live, self._local.rules
         reason = reason_not_storable(response, stored, fill.key, time.monotonic())
         if reason in ("", "key") and fill.services != rules.services_version:
             return "services"  # nginx knows former ones, with which other requests may lead to the same key

@@ -1,17 +1,9 @@
-"""What the main process and its workers tell each other.
+"""The messages between the processes of a node."""
 
-Header fields go with requests and responses. All else goes over a pair of sockets that only the two processes have.
-"""
-
-import os
 import secrets
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from hmac import compare_digest
-from typing import Any, NamedTuple
-
-import msgspec
+from typing import Any, Literal, NamedTuple
 
 from edge.cache.backend import Figures
 from edge.cache.base import PrewarmResult
@@ -25,56 +17,30 @@ from edge.config import Config
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.config.signing import KeysFile
-from edge.decide.degradation import DegradationPolicy
 from edge.decide.routing import Place
 from edge.decide.sightings import Stuck
 from edge.decide.sites import Sites
 from edge.decide.stream_checks import StreamCheck
 from edge.http.observer import Observer
-from edge.http.request import Relay, Request
-from edge.http.response import Response, Vary
+from edge.http.request import Request
+from edge.http.response import Response
 from edge.model import ConfigError, Member
 from edge.nginx.cache_files import VolumeUsage
-from edge.nginx.protocol import RELAY
 from edge.nginx.workers.channel import Call
+from edge.nginx.workers.counts import Counts
+from edge.nginx.workers.replies import NoReply, Reply
 from edge.public.caps import ZoneCaps
+from edge.public.gate import GateSnapshot, Outcome, Question
 from edge.public.health import Survey
 from edge.public.ladders import Ladder
 from edge.public.session_start import Admission, SessionStart
+from edge.public.uri_tokens import UriTokens
 from edge.state.quality import Sample
 from edge.state.token_use import Addresses
 from edge.state.traffic import Batch
 from edge.state.view import ClusterView
 from edge.state.viewers import Sampling, ViewerSample
 from edge.wire.keys import KeyRing
-
-
-class Account(NamedTuple):
-    """Where the viewers count who share a response."""
-
-    number: int = 0  # see `Lease.number`
-    service: str | None = None  # its name; None: the response is no object
-    is_hit: bool = False
-    edits: tuple[str, ...] = ()  # see `Lease.edits`
-
-
-class Sharing(msgspec.Struct, kw_only=True, omit_defaults=True):
-    """What a worker does with a response. Most fields are those of `Lease`."""
-
-    account: Account = Account()
-    vary: Vary = Vary.NOTHING
-    viewers_max: int = 0  # besides the one who asked
-    for_s: float = 0.0  # 0: only for those who have waited for it
-    starts_session: bool = False
-    node_url: str = ""
-    retry_after_s: int = 0
-    refusal: str = ""  # see `Response`
-    has_token: bool = False
-    is_live: bool = False  # then it may use all memory for shared bodies
-    is_whole: bool = False  # its body follows at once
-    is_dropped: bool = False  # nginx is to get `INVALID_HEAD`, so that it serves a stale object
-    is_left_to_owner: bool = False  # the main process has no objection, so the owner sends the object
-    cache_status: tuple[str, str] = ("", "")  # for those who have waited, and for those who come later
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,18 +53,18 @@ class Setup:
     settings: CacheSettings  # of the whole node
     observer: type[Observer]
     number: int = 0
-    # Proves that a request comes from a process of this node; also the placeholder for tokens.
-    secret: str = field(default_factory=lambda: secrets.token_hex(16))
+    # Stands for tokens in playlists. An origin cannot guess it, and so cannot make them appear elsewhere.
+    placeholder: str = field(default_factory=lambda: secrets.token_hex(16))
     own_user_agent: str = field(default_factory=lambda: f"edge-{secrets.token_hex(8)}")  # of prefetches
     session: str = field(default_factory=lambda: secrets.token_hex(8))  # see `ResponseId`
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Rules:
-    """What decides whether two viewers may share a response, and what is needed to fill it. It seldom changes."""
+    """How requests are parsed, authorized and filled. They seldom change, and each change begins an epoch."""
 
-    version: int
-    workers: int  # how many there are
+    version: int = 0
+    workers: int = 0  # how many there are
     protection: Protection
     table: ServiceTable  # with the origins that operators have changed
     credentials: Credentials
@@ -122,7 +88,7 @@ class CacheUsage(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Snapshot:
-    """What an owner needs to know of the cluster and of its node."""
+    """What a worker needs to know of the cluster and of its node. It may be 0.1 s old."""
 
     view: ClusterView
     rings: Mapping[str, KeyRing]  # for requests to each node, while there are several keys
@@ -133,12 +99,11 @@ class Snapshot:
     retained: frozenset[str]  # see `NodeCache.retain`
     durations: Mapping[str, float]  # see `edge.cache.durations`
     stuck_streams: frozenset[str]
-    shares: Sequence[float]  # one for each owner
+    shares: Sequence[float]  # see `WorkerCaches.shares`
     usage: CacheUsage
-    policy: DegradationPolicy
     caps: ZoneCaps
     ladders: Mapping[str, Ladder]  # of multivariant playlists by target, while caps apply
-    asks_first: bool  # the main process has to see every request
+    gate: GateSnapshot
     log_levels: dict[str, int]
 
 
@@ -201,7 +166,7 @@ class TokenAddresses(Call[Addresses]):
 
 @dataclass(frozen=True, slots=True)
 class Prewarm(Call[PrewarmResult]):
-    """To the owner: see `NodeCache.prewarm`."""
+    """To the folder's worker: see `NodeCache.prewarm`."""
 
     target: str
     only_from: tuple[str, ...]
@@ -209,7 +174,7 @@ class Prewarm(Call[PrewarmResult]):
 
 @dataclass(frozen=True, slots=True)
 class CheckStream(Call[StreamCheck]):
-    """To the owner: see `NodeCache.check_stream`."""
+    """To the folder's worker: see `NodeCache.check_stream`."""
 
     path: str
 
@@ -219,6 +184,35 @@ class Finish(Call[None]):
     """To a worker: see `FrontCache.finish`."""
 
     within_s: float
+
+
+@dataclass(slots=True)
+class GetObject(Call[Reply | NoReply]):
+    """To the folder's worker: the response to a request that has passed the gate."""
+
+    request: Request
+    tokens: UriTokens | None
+    rules_version: int  # with which it was parsed and authorized
+
+
+@dataclass(frozen=True, slots=True)
+class NewPlaylist(Call[bool]):
+    """To the workers that have its media: a playlist that another worker has filled."""
+
+    target: str
+    body: bytes
+    origin: str
+    stream: str
+    forwarded: dict[str, str | None]
+    is_stored: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Ask(Call[Response | Literal[Outcome.SERVE]]):
+    """To the main process: see `PublicServer.ask`. `SERVE`: it has no response, so the gate's decision stands."""
+
+    request: Request
+    questions: tuple[Question, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -260,15 +254,6 @@ class LargeFile(Call[bool]):
 
 
 @dataclass(slots=True)
-class Uses:
-    """How many viewers have got a response after the first."""
-
-    waited: int = 0
-    later: int = 0
-    size_bytes: int = 0
-
-
-@dataclass(slots=True)
 class Report:
     """A message of a worker: what it has seen since the last one. Its size has a bound, whatever the traffic."""
 
@@ -283,9 +268,8 @@ class Report:
     watched: dict[str, int] = field(default_factory=dict)  # requests for segments, by folder/
     samples: list[tuple[Place, Sample]] = field(default_factory=list)
     service_hits: dict[str, tuple[int, int]] = field(default_factory=dict)  # number and bytes, by name
-    uses: dict[Account, Uses] = field(default_factory=dict)
-    counts: Counter[tuple[str, str]] = field(default_factory=Counter)  # by metric and reason
-    # As an owner
+    counts: Counts = field(default_factory=Counts)
+    # Of its folders
     cache: CacheReport | None = None
     figures: Figures = field(default_factory=lambda: Figures([]))
     stuck: dict[str, tuple[str, Stuck]] = field(default_factory=dict)  # see `Streams.stuck`
@@ -294,30 +278,3 @@ class Report:
     sent: list[int] = field(default_factory=list)  # see `WriteLog.sent`
     is_volume_full: bool = False  # it lets nginx store nothing
     recorded: int = 0  # the number of the last purge that its disk tier has recorded
-
-
-class Epoch(NamedTuple):
-    """A number that all processes share. A worker uses no response that it has requested in an earlier epoch.
-
-    It also answers no request before it has the `Update` of the current one: after a purge, the very next request
-    must get the new object. The number is the position in an empty file that the workers have inherited.
-    """
-
-    fd: int
-
-    def current(self) -> int:
-        """Its value."""
-        return os.lseek(self.fd, 0, os.SEEK_CUR)
-
-    def advance(self) -> None:
-        """Begin a new one."""
-        os.lseek(self.fd, 1, os.SEEK_CUR)
-
-
-def parse_relay(headers: Mapping[str, str], secret: str, version: int) -> Relay | None:
-    """What a viewer's worker has added to a request; None if it does not come from one."""
-    sent, *fields = headers.get(RELAY, "").split(" ")
-    if not (fields and sent.isascii() and compare_digest(sent, secret)):
-        return None
-    its_version, is_watching, shard = map(int, fields)
-    return Relay(bool(is_watching), shard, secret, is_current=its_version == version)

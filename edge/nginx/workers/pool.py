@@ -7,14 +7,18 @@ import math
 import os
 import socket
 import time
-from collections.abc import Mapping
 from contextlib import AsyncExitStack
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
-from edge.http.request import Relay
+import msgspec
+from multidict import CIMultiDict
+
+from edge.decide.sizing import WORKERS_MAX
+from edge.http.request import Request
+from edge.http.response import Response
 from edge.model import ConfigError
 from edge.net.children import (
     SILENCE_MAX_S,
@@ -24,11 +28,13 @@ from edge.net.children import (
     kill_when_blocked,
 )
 from edge.nginx.cache_state import Write
-from edge.nginx.folders import filling_workers
+from edge.nginx.folders import filling_workers, worker_of
 from edge.nginx.shared_folder import FIELD, SharedFolder, bind_socket
+from edge.nginx.workers.barrier import Epoch, WriteLogReader
 from edge.nginx.workers.channel import Call, Channel, Result
+from edge.nginx.workers.links import Links, create_inbox
 from edge.nginx.workers.messages import (
-    Epoch,
+    GetObject,
     Order,
     Report,
     Rules,
@@ -36,10 +42,10 @@ from edge.nginx.workers.messages import (
     Snapshot,
     Started,
     Update,
-    parse_relay,
 )
+from edge.nginx.workers.replies import RelayedBody, Reply
 from edge.nginx.workers.worker import BACKLOG, Files
-from edge.nginx.write_log import WriteLogReader
+from edge.public.uri_tokens import UriTokens
 
 log = logging.getLogger(__name__)
 
@@ -47,11 +53,11 @@ _INFORM_EVERY_S, _INFORM_AT_LEAST_S = 0.1, 1.0
 ABSENCE_MAX_S = 5.0  # a restart takes about one second, and a blocked worker is killed after two
 
 
-class Coordinator(Protocol):
+class Node(Protocol):
     """The rest of the main process. Workers are known by their numbers."""
 
     def rules(self) -> Rules:
-        """The current one; its version and number of workers are ignored."""
+        """The current ones; their version and number of workers are ignored."""
 
     def snapshot(self) -> Snapshot:
         """The current one."""
@@ -94,7 +100,7 @@ class WorkerPool:
         self.restarts = 0
 
     @property
-    def owners(self) -> int:
+    def filling(self) -> int:
         """How many of them have objects."""
         return filling_workers(self.setup.config, max(1, len(self._tasks)))
 
@@ -112,7 +118,7 @@ class WorkerPool:
             for number in range(len(self._tasks))
         )
 
-    async def start(self, node: Coordinator) -> bool:
+    async def start(self, node: Node) -> bool:
         """Start the first worker, which every nginx needs. Return whether its disk tier has objects.
 
         Raises:
@@ -120,6 +126,8 @@ class WorkerPool:
         """
         self._node, self._started = node, asyncio.Future[Started]()
         try:
+            self._inboxes, self._outboxes = zip(*(create_inbox() for _ in range(WORKERS_MAX)), strict=True)
+            self._links = Links(self.setup.config, self._outboxes)
             self._epoch = Epoch(os.open(self._folder.lock, os.O_RDONLY))
             self.resize(max(1, self.setup.config.node.workers))
         except OSError as error:
@@ -149,6 +157,12 @@ class WorkerPool:
         while len(self._tasks) > count:
             self._tasks.pop().cancel()
         while (number := len(self._tasks)) < count:
+            if number == 1 and self.setup.config.cache.disk_path:
+                log.warning(
+                    "with cache.disk_path, one of %d worker processes fills everything; "
+                    "remove the setting, as nginx has its own cache on disk",
+                    count,
+                )
             listener = bind_socket(self._folder, self._folder.worker_socket(number), socket.SOCK_STREAM)
             listener.listen(BACKLOG)
             self._tasks.append(
@@ -165,6 +179,9 @@ class WorkerPool:
         if self._epoch:
             os.close(self._epoch.fd)
             self._epoch = None
+            await self._links.close()
+            for sock in (*self._inboxes, *self._outboxes):
+                sock.close()
 
     def inform(self) -> None:
         """Send what has changed in the rules and the snapshot."""
@@ -183,6 +200,11 @@ class WorkerPool:
             self._epoch.advance()
             self._send_soon()
 
+    def begin_purge(self) -> None:
+        """The main process's side of the `barrier`."""
+        self.end_leases()
+        self.read_writes()
+
     def read_writes(self) -> None:
         """Enter all responses that workers have let nginx store."""
         for write_log in self._write_logs:
@@ -198,9 +220,20 @@ class WorkerPool:
         results = await asyncio.gather(*(self.call(worker, call, timeout_s) for worker in self.reports))
         return [one for one in results if one is not None]
 
-    def relay(self, headers: Mapping[str, str]) -> Relay | None:
-        """What a worker has added to a request; None if it does not come from one."""
-        return parse_relay(headers, self.setup.secret, self._rules.version) if self._rules else None
+    async def get_object(self, request: Request, tokens: UriTokens | None) -> Response | None:
+        """See `FrontCache.get_object`."""
+        self._send()
+        assert self._rules
+        request = msgspec.structs.replace(
+            request, headers=CIMultiDict(request.headers)
+        )  # aiohttp's has no pickle
+        worker = worker_of(request.key.path, self.filling)
+        reply = await self._links.get_object(worker, GetObject(request, tokens, self._rules.version))
+        if not isinstance(reply, Reply):
+            return None
+        if isinstance(reply.response.body, RelayedBody):
+            reply.response.body.pass_on()
+        return reply.response
 
     def _send_soon(self) -> None:
         if self._epoch and not self._is_sending:
@@ -253,9 +286,16 @@ class WorkerPool:
             self._write_logs.add(write_log)
             stack.callback(self._on_end, number, write_log)
             with other, io.FileIO(write_log.writer_fd, "w"):
-                files = Files(other.fileno(), listener.fileno(), self._epoch.fd, write_log.writer_fd)
+                files = Files(
+                    other.fileno(),
+                    listener.fileno(),
+                    self._epoch.fd,
+                    write_log.writer_fd,
+                    self._inboxes[number].fileno(),
+                    [sock.fileno() for sock in self._outboxes],
+                )
                 self.pids[number] = await stack.enter_async_context(
-                    child_process("edge.nginx.workers", files)
+                    child_process("edge.nginx.workers", files.numbers())
                 )
             channel = Channel(*await asyncio.open_connection(sock=own), partial(self._node.on_call, number))
             stack.callback(channel.close)  # ends the worker

@@ -1,82 +1,78 @@
-"""Responses in the form in which a worker sends them: the head as bytes, so that many viewers cost one conversion."""
+"""A response on its way from the process that has made it to nginx."""
 
-from collections.abc import Callable, Collection
+import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from email.utils import formatdate
+from enum import Enum, auto
+from functools import lru_cache
 from http import HTTPStatus
 
 from edge.http.body import ArrivingBody, Body
-from edge.http.request import Request
 from edge.http.response import Response
-from edge.nginx.workers.messages import Sharing
+from edge.public.gate import PlaylistRole
 
-HEAD_END = b"\r\n\r\n"
-CHUNKED = b"\r\nTransfer-Encoding: chunked\r\n"
-# Says that there is no response; nginx then serves a stale object or its own error. If a worker only closed the
-# connection, nginx would take it for dead and repeat the request.
-INVALID_HEAD = b"HTTP/1.1 502 Bad Gateway\r\n\0\r\n\r\n"
 WITHOUT_BODY = (204, 304)
 _PHRASES = {status.value: status.phrase for status in HTTPStatus}
 
 
+class NoReply(Enum):
+    """Why there is no response."""
+
+    FAILED = auto()
+    """nginx is to serve a stale object, or its own error."""
+    RESTART = auto()
+    """The folder's worker has died or has other `Rules`. The request is to begin again."""
+
+
 class RelayedBody(ArrivingBody):
-    """A body from another process. No cache looks after it, so it ends when nobody can read it any more."""
+    """A body from another process. No cache looks after it."""
+
+    def cancel_if_unused(self) -> None:
+        """Stop receiving it if nobody reads it, and nobody can begin to."""
+        if not (self.is_read or self.is_kept):
+            self.cancel()
 
 
 @dataclass(slots=True)
 class Reply:
-    """A response of this worker's cache, or of another process."""
+    """A response, and what the viewer's worker needs to know of its object."""
 
-    head: bytes
-    body: bytes | memoryview | Body
-    sharing: Sharing
-    on_sent: Callable[[int], None] | None = None  # gets the bytes of a `Body` that the first viewer has got
+    response: Response
+    is_object: bool = False  # False: the node has generated it
+    is_live: bool = False  # then it may use all memory for leased bodies
+    role: PlaylistRole | None = None
+    on_sent: Callable[[int], None] | None = None  # gets the bytes of a `Body` that were sent
+    _head: bytes = b""
 
-    @classmethod
-    def of(cls, request: Request, response: Response, sharing: Sharing) -> "Reply":
-        """Convert a response."""
-        headers, body = response.headers, response.body
-        size = body.size if isinstance(body, Body) else len(body)
-        if "Date" not in headers:
-            headers["Date"] = formatdate(usegmt=True)
-        if response.status in WITHOUT_BODY:
-            body = b""
-        else:
-            headers |= {"Transfer-Encoding": "chunked"} if size is None else {"Content-Length": str(size)}
-            if size != 0:
-                headers.setdefault("Content-Type", "application/octet-stream")
-        head = head_of(
-            response.status, (*headers.items(), *(("Set-Cookie", one) for one in response.cookies))
-        )
-        return cls(head, b"" if request.method == "HEAD" else body, sharing)
+    def head(self) -> bytes:
+        """The head in HTTP/1.1. Followers cost no further conversion.
 
-    def to_response(self) -> Response:
-        """The reverse of `of`."""
-        response = Response(int(self.head[9:12]), {}, self.body, is_failure=self.sharing.is_dropped)
-        for line in self.head[:-4].decode(errors="surrogateescape").split("\r\n")[1:]:
-            name, _, value = line.partition(": ")
-            if name == "Set-Cookie":
-                response.cookies += (value,)
-            elif name != "Transfer-Encoding":
-                response.headers[name] = value
-        return response
+        Raises:
+            ValueError: a field has a line break, which would begin another field.
+        """
+        self._head = self._head or _head_of(self.response)
+        return self._head
 
 
-def head_of(status: int, fields: Collection[tuple[str, str]]) -> bytes:
-    """The head of a response.
-
-    Raises:
-        ValueError: a field has a line break, which would begin another field.
-    """
-    lines = "".join([f"{name}: {value}\r\n" for name, value in fields])
-    if not lines.count("\r") == lines.count("\n") == len(fields):
+def _head_of(response: Response) -> bytes:
+    status = response.status
+    headers = dict(response.headers)
+    if "Date" not in headers:
+        headers["Date"] = _date(int(time.time()))
+    if status not in WITHOUT_BODY:
+        size = response.body.size if isinstance(response.body, Body) else len(response.body)
+        headers |= {"Transfer-Encoding": "chunked"} if size is None else {"Content-Length": str(size)}
+        if size != 0:
+            headers.setdefault("Content-Type", "application/octet-stream")
+    lines = [f"{name}: {value}\r\n" for name, value in headers.items()]
+    lines += [f"Set-Cookie: {cookie}\r\n" for cookie in response.cookies]
+    text = "".join(lines)
+    if not text.count("\r") == text.count("\n") == len(lines):
         raise ValueError("a header field has a line break")
-    return f"HTTP/1.1 {status} {_PHRASES.get(status, '')}\r\n{lines}\r\n".encode(errors="surrogateescape")
+    return f"HTTP/1.1 {status} {_PHRASES.get(status, '')}\r\n{text}\r\n".encode(errors="surrogateescape")
 
 
-def with_field(head: bytes, name: str, value: str) -> bytes:
-    """A head with one field replaced or added."""
-    start = f"\r\n{name}: ".encode()
-    before, found, after = head.partition(start)
-    line = start + value.encode(errors="surrogateescape")
-    return before + line + after[after.index(b"\r") :] if found else head[:-4] + line + HEAD_END
+@lru_cache(maxsize=1)
+def _date(second: int) -> str:
+    return formatdate(second, usegmt=True)

@@ -1,325 +1,187 @@
-"""Answers the requests of nginx and of the node's other processes in a worker.
+"""The way of a request through a worker, from top to bottom.
 
-nginx has checked their syntax, and sends neither bodies nor several at once. So this needs no general HTTP server, with
-which a request would cost three times as much.
+    parse ─▶ gate ─┬─ REFUSE ───────────────────────────────────────────────┬─▶ deliver ─▶ count
+      ▲            └─ SERVE, ASK ─▶ collapse ─┬─ a follower ────────────────┤
+      │                                       └─ the leader ─┬─ ask ────────┤   in the main process
+      └───────────────────────── RESTART ────────────────────┴─ get object ─┘   in the folder's worker
+
+nginx sends a miss of media to the folder's worker, so no other process takes part.
 """
 
-import asyncio
-import logging
 import random
-import time
-from collections import Counter
-from contextlib import aclosing, suppress
-from hmac import compare_digest
-from pathlib import Path
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
 
-import msgspec
-from multidict import CIMultiDict
+from msgspec.structs import replace
 
 from edge.http.body import Body
-from edge.http.cmcd import cmcd_argument, session_id
 from edge.http.keys import MEDIA, BadTargetError
-from edge.http.observer import Observer
 from edge.http.request import Client, Relay, Request
 from edge.http.response import Response
-from edge.nginx.addresses import AllowedAddresses
-from edge.nginx.headers import identify
-from edge.nginx.protocol import ADDRESS_FILE, ASK_NODE, AUTHORIZE_PATH, RELAY, SHARING, URI
-from edge.nginx.shared_folder import SharedFolder
-from edge.nginx.workers import playlists
+from edge.nginx.cache_state import Write
+from edge.nginx.protocol import AUTHORIZE_PATH, FOR_NODE
 from edge.nginx.workers.cache import WorkerCache
-from edge.nginx.workers.client import Clients
-from edge.nginx.workers.collapsing import Answer, Collapser
+from edge.nginx.workers.collapsing import Collapser
+from edge.nginx.workers.connections import Connection, Head
 from edge.nginx.workers.counting import LogCounter
+from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.fill_responder import FillResponder
+from edge.nginx.workers.leases import final_lease
+from edge.nginx.workers.links import Links
 from edge.nginx.workers.main_process import MainProcess
-from edge.nginx.workers.messages import Report, Rules, Setup, Sharing, parse_relay
-from edge.nginx.workers.owner import Owner
+from edge.nginx.workers.messages import Ask, GetObject, Setup
+from edge.nginx.workers.personal import personalize
 from edge.nginx.workers.playlists import PlaylistExchange
-from edge.nginx.workers.replies import (
-    CHUNKED,
-    HEAD_END,
-    INVALID_HEAD,
-    RelayedBody,
-    Reply,
-    head_of,
-    with_field,
-)
-from edge.nginx.workers.viewer import Viewer
-from edge.public.authorization import Authorizer
-from edge.public.geo import Locator
-from edge.public.parser import RequestParser
-from edge.public.proxies import Proxies
-from edge.public.restrictions import PlaceGuard
-from edge.public.service_headers import set_cors
+from edge.nginx.workers.replies import NoReply, RelayedBody, Reply
+from edge.nginx.workers.transaction import Transaction
+from edge.public.gate import Gate, Outcome
+from edge.public.objects import ObjectPhases, log_response
+from edge.public.parser import RequestParser, refuse_target
 from edge.public.shards import shard_number
 
-if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
-    from edge.nginx.workers.tokens import WorkerTokens
-    from edge.public.signing.accepted import AcceptedToken
+_ATTEMPTS = 3  # see `NoReply.RESTART`
+_RNG = random.Random()
 
 
-log = logging.getLogger(__name__)
-
-
+@dataclass(frozen=True, slots=True, kw_only=True)
 class WorkerServer:
-    """The HTTP server of one worker.
+    """Answers requests, with the parts that `Worker` has built."""
 
-    Args:
-        setup: of the worker.
-        part: its cache.
-        main: the main process.
-    """
+    setup: Setup
+    main: MainProcess
+    links: Links
+    counts: Counts
+    # As the viewer's worker
+    parser: RequestParser
+    answer_auth_request: Callable[[Request], Response] | None  # None: no path needs a token
+    gate: Gate
+    collapser: Collapser
+    counter: LogCounter
+    # As the folder's worker
+    local: WorkerCache
+    phases: ObjectPhases
+    playlists: PlaylistExchange
+    responder: FillResponder
 
-    def __init__(
-        self,
-        setup: Setup,
-        part: WorkerCache,
-        main: MainProcess,
-        *,
-        responder: FillResponder,
-        counter: LogCounter,
-        locator: Locator,
-        observer: Observer,
-    ) -> None:
-        config, rules = setup.config, part.rules
-        self._setup, self._part, self._main = setup, part, main
-        self._counter, self._locator = counter, locator
-        self._services, self._rng = part.cache.services, random.Random()
-        self._parser = RequestParser(
-            self._services,
-            Proxies(config.routing),
-            config.public.scheme,
-            part.peer_auth.is_peer,
-            lambda headers: identify(headers, setup.own_user_agent),
-        )
-        self._clients = Clients(config)
-        self._playlists = PlaylistExchange(part, self._clients, main.channel)
-        self._replies = Collapser(self._forward, main.epoch)
-        self._tokens: WorkerTokens | None = None
-        if config.may_need_tokens:
-            from edge.nginx.workers import tokens  # noqa: PLC0415
+    async def handle(self, head: Head, connection: Connection) -> None:
+        """Answer a request of nginx, unless that fails."""
+        for _ in range(_ATTEMPTS):
+            epoch = await self.main.catch_up()
+            request = self._parse(head)
+            if isinstance(request, Response):
+                await connection.send(Reply(request))
+                return
+            transaction = self._pass_gate(request, epoch)
+            reply = await self._collapse(transaction)
+            if isinstance(reply, Reply):
+                await self._deliver(transaction, reply, connection)
+            if reply is not NoReply.RESTART:
+                return
 
-            self._tokens = tokens.WorkerTokens(setup, rules, self._services)
-        self._places = PlaceGuard(locator, rules.protection.restricted)
-        self._authorizer = Authorizer(self._places, self._tokens.guard if self._tokens else None)
-        self._owner = Owner(
-            setup, part, main,
-            authorizer=self._authorizer, playlists=self._playlists, responder=responder, counter=counter,
-            observer=observer,
-        )  # fmt: skip
-        self._allowed = AllowedAddresses(
-            SharedFolder(Path(config.nginx.folder)), setup.number, config.node.capacity
-        )
-        self._counts = Counter[tuple[str, str]]()  # as in a report
-        self._connections: dict[asyncio.StreamWriter, bool] = {}  # whether each has a request
-        self._is_closing = False
-
-    def update(self, rules: Rules) -> None:
-        """Use a new rules of the main process."""
-        self._places.update(rules.protection.restricted)
-        if self._tokens:
-            self._tokens.update(rules)
-
-    def add_to(self, report: Report) -> None:
-        """Enter what has happened since the last report."""
-        replies, counts, self._counts = self._replies, self._counts, Counter()
-        counts.update({("worker_requests", result): count for result, count in replies.counts.items()})
-        replies.counts.clear()
-        counts.update({("edits", name): count for name, count in self._owner.editor.counts.items()})
-        self._owner.editor.counts.clear()
-        counts["cache_collapsed", ""], replies.collapsed = replies.collapsed, 0
-        counts["worker_playlist_errors", ""], self._playlists.errors = self._playlists.errors, 0
-        counts["signing_verified", ""] = self._tokens.take_verified() if self._tokens else 0
-        report.counts += counts
-        report.uses, replies.uses = replies.uses, {}
-
-    def forget_outdated(self) -> None:
-        """Remove responses and allowed addresses that no longer count."""
-        self._replies.forget_closed()
-        self._allowed.remove_outdated(self._places.rules, time.monotonic())
-
-    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Answer the requests of a connection. nginx has the timeouts, and closes it."""
-        connections, is_open, is_unanswered = self._connections, True, False
+    def _parse(self, head: Head) -> Request | Response:
+        """The request; or the response to one that is invalid, or is nginx's own."""
         try:
-            while is_open and not self._is_closing:
-                connections[writer] = False
-                head = await reader.readuntil(HEAD_END)
-                connections[writer] = is_unanswered = True
-                await self._main.catch_up()
-                if head.startswith(playlists.METHOD):
-                    await self._playlists.receive(await reader.readexactly(int(head.split()[1])))
-                    answer, viewer = _answer_of(Reply(head_of(204, ()), b"", Sharing())), None
-                else:
-                    answer, viewer = await self._answer(head)
-                is_unanswered = False
-                is_open = await self._send(answer, viewer, writer)
-        except (OSError, EOFError, asyncio.LimitOverrunError, asyncio.CancelledError) as error:
-            error.__traceback__ = None  # the stream keeps its error, which would keep the body
-        except Exception:
-            log.exception("a request to worker process %d has failed", self._setup.number)
-        finally:
-            if is_unanswered:
-                _fail(writer)
-            del connections[writer]
-            writer.close()
+            request = self.parser.parse_head(*head)
+        except BadTargetError as error:
+            request = self.parser.without_target(head.method, head.path, head.headers)
+            return refuse_target(request, error, self.local.cache.counters)
+        if self.answer_auth_request and head.path == AUTHORIZE_PATH:
+            return self.answer_auth_request(request)
+        steering = self.setup.config.steering
+        shard = shard_number(request, steering.shards, _RNG) if steering.enabled else 0
+        return replace(request, relay=Relay(self.counter.traffic.is_watching(request), shard))
 
-    async def close(self, within_s: float) -> None:
-        """Let responses end for some time, and close all connections. New requests fail at once."""
-        self._is_closing, end = True, time.monotonic() + within_s
-        while self._connections and time.monotonic() < end:
-            for writer in [one for one, is_busy in self._connections.items() if not is_busy]:
-                writer.close()
-            await asyncio.sleep(0.005)
-        for writer in self._connections:
-            writer.transport.abort()
-        self._playlists.close()
-        self._clients.close()
+    def _pass_gate(self, request: Request, epoch: int) -> Transaction:
+        snapshot = self.local.snapshot.gate
+        if self.main.is_silent:
+            snapshot = replace(snapshot, may_be_outdated=True)
+        decision = self.gate.decide(request, snapshot)
+        token = decision.token
+        tokens = token.uri_tokens(request, may_seal=request.key.kind not in MEDIA) if token else None
+        placeholders = tokens.as_placeholders(self.setup.placeholder) if tokens else None
+        return Transaction(request, decision, epoch, self.local.rules.version, tokens, placeholders)
 
-    async def _answer(self, head: bytes) -> tuple[Answer | None, Viewer | None]:
-        """The response to a request, and its viewer if this is the viewer's worker."""
-        first, *lines = head[:-4].decode(errors="surrogateescape").split("\r\n")
-        method, target, *_ = first.split(" ")
-        path, _, query = target.partition("#")[0].partition("?")
-        headers = CIMultiDict([(name, value) for name, _, value in (line.partition(": ") for line in lines)])
-        with suppress(BadTargetError):
-            request = self._parser.parse_head(method, path, query, headers)
-            if self._tokens and path == AUTHORIZE_PATH:
-                return _answer_of(self._answer_question(self._tokens, request)), None
-            token = None if request.client is Client.PEER else self._authorizer.authorize(request)
-            if RELAY in request.headers:
-                return await self._answer_process(head, request, token), None
-            if not isinstance(token, Response):
-                steering = self._setup.config.steering
-                shard = shard_number(request, steering.shards, self._rng) if steering.enabled else 0
-                viewer = Viewer(
-                    head, request, token, self._counter.is_watching(request.viewer), shard, self._locator
-                )
-                return await self._answer_viewer(viewer), viewer
-        self._replies.counts["forwarded"] += 1
-        return _answer_of(await self._clients.main.request(head)), None  # which refuses and counts it
+    async def _collapse(self, transaction: Transaction) -> Reply | NoReply:
+        decision = transaction.decision
+        # nginx removes a viewer's conditions, such as If-None-Match, only from requests for its cache.
+        has_conditions = transaction.request.client is not Client.FRONT and not decision.refusal
+        if decision.outcome is not Outcome.REFUSE and not has_conditions:
+            return await self.collapser.get(transaction, self._forward)
+        reply = await self._forward(transaction)
+        if isinstance(reply, Reply) and isinstance(reply.response.body, RelayedBody):
+            reply.response.body.pass_on()
+        return reply
 
-    async def _answer_viewer(self, viewer: Viewer) -> Answer | None:
-        request = viewer.request
-        if request.client is not Client.FRONT and viewer.is_for_object:  # it still has its conditions
-            return _answer_of(await self._forward(viewer))
-        answer = await self._replies.get(viewer)
-        if answer and not answer.is_first and request.key.kind in MEDIA:
-            self._counts["shared_media", ""] += 1
-        return answer
+    async def _forward(self, transaction: Transaction) -> Reply | NoReply:
+        """The response to a request that follows no other."""
+        request = transaction.request
+        decision = transaction.decision
+        if decision.outcome is Outcome.ASK:
+            answer = await self.main.ask(Ask(request, decision.questions))
+            if answer is not Outcome.SERVE:
+                return Reply(answer) if answer else NoReply.FAILED
+            await self.main.catch_up()
+        if decision.refusal:
+            with self.phases.observer.request(request) as on_response:
+                on_response(decision.refusal)
+            return await self._for_nginx(request, decision.refusal)
+        transaction.is_from_cache = True
+        call = GetObject(request, transaction.placeholders, transaction.rules_version)
+        if (worker := self.local.worker_of(request.key.path)) == self.local.number:
+            return await self.get_object(call)
+        self.counts.relayed += 1
+        return await self.links.get_object(worker, call)
 
-    async def _answer_process(
-        self, head: bytes, request: Request, token: "AcceptedToken | Response | None"
-    ) -> Answer | None:
-        """The response to a viewer's worker, or to the main process. The request is never passed to a third worker."""
-        reply: Reply | None
-        if isinstance(token, Response):  # it has just expired, or was just revoked
-            set_cors(request, token)
-            refusal = Response(200, dict(ASK_NODE)) if request.client is Client.FRONT else token
-            reply = Reply.of(request, refusal, Sharing(is_whole=True))
-        elif relay := parse_relay(request.headers, self._setup.secret, self._part.rules.version):
-            reply = await self._reply(head, msgspec.structs.replace(request, relay=relay), token)
-        elif compare_digest(request.headers[RELAY].encode(errors="replace"), self._setup.secret.encode()):
-            reply = await self._owner.reply(request, token)
-        else:
-            reply = None
-        if reply is None:
-            return None
-        with_sharing = with_field(reply.head, SHARING, msgspec.json.encode(reply.sharing).decode())
-        return Answer(with_sharing, reply)
+    async def get_object(self, call: GetObject) -> Reply | NoReply:
+        """In the folder's worker: the phases from `lookup` to `deliver`. Nothing is parsed or authorized again."""
+        if call.rules_version != self.local.rules.version:
+            return NoReply.RESTART
+        request = call.request
+        with self.phases.observer.request(request) as on_response:
+            response = await self.phases.answer(request, lambda _: call.tokens)
+            on_response(response)
+        if response.stored and response.stored.playlist:
+            await self.playlists.wait(request.key.target)
+        return await self._for_nginx(request, response)
 
-    async def _forward(self, viewer: Viewer) -> Reply | None:
-        """The response of the main process, or of the object's owner."""
-        request, secret = viewer.request, self._setup.secret
-        line = f"{RELAY}: {secret} {self._part.rules.version} {viewer.is_watching:d} {viewer.shard}\r\n\r\n"
-        head = viewer.head[:-2] + line.encode()
-        if not viewer.is_for_object:
-            reply = await self._clients.main.request(head)
-            if not (reply and reply.sharing.is_left_to_owner):
-                return reply
-        if (owner := self._part.worker_of(request.key.path)) == self._part.number:
-            relay = Relay(viewer.is_watching, viewer.shard, secret, is_current=True)
-            return await self._reply(head, msgspec.structs.replace(request, relay=relay), viewer.token)
-        self._counts["worker_relayed", ""] += 1
-        client = self._clients.worker(owner)
-        return await client.request(head) or await client.request(head)  # its successor, if it has just died
-
-    async def _reply(self, head: bytes, request: Request, token: "AcceptedToken | None") -> Reply | None:
-        """The response for an object of this worker."""
-        if self._owner.must_ask_first(request):
-            reply = await self._clients.main.request(head)
-            if not (reply and reply.sharing.is_left_to_owner):
-                return reply
-            await self._main.catch_up()
-        return await self._owner.reply(request, token)
-
-    async def _send(self, answer: Answer | None, viewer: Viewer | None, writer: asyncio.StreamWriter) -> bool:
-        """Send a response; return whether the connection can stay open."""
-        if answer is None:
-            return _fail(writer)
-        head, reply, is_first = answer
-        sharing, body, streamed_bytes = reply.sharing, reply.body, 0
-        try:
-            if (viewer and sharing.is_dropped) or writer.is_closing():
-                if isinstance(body, RelayedBody) and not body.is_kept and not body.is_read:
-                    body.cancel()
-                return _fail(writer)
-            if viewer and sharing.refusal:
-                self._counter.on_refused(viewer.request.viewer, viewer.request.address, sharing.refusal)
-            if viewer and sharing.starts_session:
-                self._counter.add_viewer(viewer.request.viewer, viewer.request.address)
-            if viewer and (sharing.has_token or sharing.node_url or sharing.retry_after_s):
-                whole = await viewer.own_response(head, reply, self._services, self._setup.secret)
-                return _fail(writer) if whole is None else await _write(writer, whole)
-            if not isinstance(body, Body):
-                return await _write(writer, head, body)
-            is_chunked = CHUNKED in head
-            writer.write(head)
-            async with aclosing(body.pieces()) as pieces:
-                async for piece in pieces:
-                    framed = (b"%x\r\n" % len(piece), piece, b"\r\n") if is_chunked else (piece,)
-                    if piece and not await _write(writer, *framed):
-                        return False
-                    streamed_bytes += len(piece)
-            return not is_chunked or await _write(writer, b"0\r\n\r\n")
-        finally:
-            if is_first and reply.on_sent:
-                reply.on_sent(streamed_bytes)
-
-    def _answer_question(self, tokens: "WorkerTokens", question: Request) -> Reply:
-        rules = self._places.rules  # a thread may read a new database meanwhile
-        response, allows_address = tokens.answer(
-            self._authorizer, question, may_store=not self._part.rules.is_volume_full
-        )
-        if allows_address:
-            self._allowed.add(question.headers.get(ADDRESS_FILE, ""), rules, time.monotonic())
-        self._replies.counts["authorized"] += 1
-        if response.refusal:
-            self._counts["refused", response.refusal] += 1
-            session = session_id(cmcd_argument(question.headers.get(URI, "").partition("?")[2]), "")
-            self._counter.on_refused(session or question.viewer, question.address, response.refusal)
+    async def _for_nginx(self, request: Request, response: Response) -> Reply | NoReply:
+        """Say whether nginx may store a response, and who may follow it."""
+        log_response(request, response)
+        role = self.phases.role_of(request, response)
+        write = None
+        if request.client is Client.FRONT:
+            prepared, write = await self.responder.prepare(request, response)
+            if prepared is None:
+                return NoReply.FAILED
+            response = prepared
+        elif request.client is Client.PEER:
+            response.headers[FOR_NODE] = "1"
+        response.lease = final_lease(request, response)
+        is_live = isinstance(response.body, Body) and self.local.cache.live.is_live(request.key)
         return Reply(
-            head_of(response.status, (response.headers | {"Content-Length": "0"}).items()), b"", Sharing()
+            response, response.stored is not None, is_live, role, partial(self._on_sent, request, write)
         )
 
+    def _on_sent(self, request: Request, write: Write | None, streamed_bytes: int) -> None:
+        if streamed_bytes:
+            self.phases.count(request, streamed_bytes, requests=0)
+        if write:
+            self.responder.on_sent(write, streamed_bytes)
 
-def _answer_of(reply: Reply | None) -> Answer | None:
-    return Answer(reply.head, reply) if reply else None
-
-
-def _fail(writer: asyncio.StreamWriter) -> bool:
-    """Say that there is no response, so that nginx does not try again. False: the connection cannot stay open."""
-    if not writer.is_closing():
-        writer.write(INVALID_HEAD)
-    return False
-
-
-async def _write(writer: asyncio.StreamWriter, *pieces: bytes | memoryview) -> bool:
-    """Send some bytes, and wait while the other end is behind. False if it has closed the connection."""
-    if writer.is_closing():
-        return False
-    writer.writelines(pieces)
-    await writer.drain()
-    return True
+    async def _deliver(self, transaction: Transaction, reply: Reply, connection: Connection) -> None:
+        """Back in the viewer's worker: send the response, and count what nginx's log will not show."""
+        request = transaction.request
+        if reply.role:
+            self.gate.learn(request.key, reply.role)
+        reply = await personalize(transaction, reply, self.local.cache.services, self.setup.placeholder)
+        response = reply.response
+        if response.refusal:
+            self.counter.requests.on_refused(request.viewer, request.address, response.refusal)
+        elif response.lease and response.lease.starts_session:
+            self.counter.traffic.add_viewer(request)
+        try:
+            await connection.send(reply)
+        finally:
+            if transaction.is_from_cache and request.client is not Client.FRONT:
+                self.counter.requests.count_response(request, response, connection.sent_bytes)

@@ -8,16 +8,21 @@ from edge.decide.degradation import is_last_resort
 from edge.decide.popularity import Popularity
 from edge.gossip.node import GossipNode
 from edge.http_client import ClientTls
+from edge.nginx.services import ServicesFile
 from edge.nginx.workers.caches import WorkerCaches
-from edge.nginx.workers.messages import CacheUsage, Snapshot
+from edge.nginx.workers.messages import CacheUsage, Rules, Snapshot
 from edge.public.audience import Audience
+from edge.public.authorization import Authorizer
 from edge.public.caps import ZoneCaps
+from edge.public.gate import GateSnapshot
+from edge.public.geo import Locator
 from edge.public.ladders import Ladder, VariantIndex
+from edge.public.node_urls import NodeUrls
 from edge.state.view import ClusterView
 
 
 class Snapshots:
-    """Creates `Snapshot`.
+    """Creates `Rules` and `Snapshot`.
 
     Args:
         gossip: knows the members and the keys.
@@ -26,6 +31,9 @@ class Snapshots:
         ladders: as new sessions have got them.
         popularity: of streams in the zone.
         peer_tls: how this process verifies other nodes.
+        authorizer: has the keys of tokens.
+        node_urls: by which tokens may name nodes.
+        locator: has the sites.
     """
 
     def __init__(
@@ -37,7 +45,13 @@ class Snapshots:
         ladders: VariantIndex,
         popularity: Popularity,
         peer_tls: ClientTls,
+        authorizer: Authorizer,
+        node_urls: NodeUrls,
+        locator: Locator,
     ) -> None:
+        self._guard = authorizer.tokens
+        self._node_urls = node_urls
+        self._locator = locator
         self._gossip, self._caches, self._audience = gossip, caches, audience
         self._ladders, self._popularity, self._peer_tls = ladders, popularity, peer_tls
         self._view = self._seen = gossip.view()
@@ -49,7 +63,23 @@ class Snapshots:
         """Whether workers need the bitrates of a playlist that the last snapshot did not have."""
         return self._needed_ladders() != self._sent_ladders
 
-    def snapshot(self, usage: CacheUsage, *, asks_first: bool) -> Snapshot:
+    def rules(self, services: ServicesFile, *, has_revocations: bool, is_volume_full: bool) -> Rules:
+        """As of now, without their version and the number of workers."""
+        return Rules(
+            protection=services.protection,
+            table=self._caches.services.table,
+            credentials=self._caches.origins.credentials,
+            services_version=services.version,
+            keys=self._guard.verifiers.contents if self._guard else {},
+            ring=self._gossip.keys.ring,
+            node_urls=self._node_urls() if self._guard else {},
+            sites=self._locator.sites,
+            has_revocations=has_revocations,
+            is_volume_full=is_volume_full,
+            clock_error_s=self._gossip.clock_error_s,
+        )
+
+    def take(self, usage: CacheUsage, gate: GateSnapshot) -> Snapshot:
         """As of now; the arguments are fields of it."""
         audience, caches, keys, view = self._audience, self._caches, self._gossip.keys, self._view_for_fills()
         rates = self._popularity.snapshot(time.monotonic()).stream_rates
@@ -69,10 +99,9 @@ class Snapshots:
             stuck_streams=frozenset(caches.stuck_streams()),
             shares=caches.shares(),
             usage=usage,
-            policy=audience.policy,
             caps=ZoneCaps(audience.zone_cap_kbps, frozenset(audience.withdrawn)),
             ladders=self._sent_ladders,
-            asks_first=asks_first,
+            gate=gate,
             log_levels={one.name: one.level for one in (logging.root, *loggers) if one.level},
         )
 

@@ -1,25 +1,26 @@
 """Adds the reports of workers to what the main process knows and counts."""
 
+import itertools
 import math
 import time
 from collections import Counter
+from collections.abc import Callable
 
-from edge.cache.base import NodeCache
 from edge.http.observer import Observer
+from edge.http.response import Lease
 from edge.nginx import access_log
 from edge.nginx.protocol import SHED
-from edge.nginx.workers.leases import Grants
-from edge.nginx.workers.messages import Report
+from edge.nginx.workers.caches import WorkerCaches
+from edge.nginx.workers.counts import Counts, add_by_label
+from edge.nginx.workers.messages import Report, Watched
 from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
+from edge.state.bounded import BoundedDict
 from edge.state.decaying_sum import DecayingSum
 from edge.state.traffic import Traffic
 
-_TOTALS = (
-    *("nginx_log_lost_lines", "nginx_limited", "nginx_answers_stored", "nginx_warmed", "nginx_warm_errors"),
-    *("worker_relayed", "worker_playlist_errors"),
-)
-# From so many requests a second that share the response with media, these are spread over all workers for a while.
+_LEASES_MAX = 16_384
+# From so many requests a second for media that follow another one, these are spread over all workers for a while.
 CROWD_RATE, _CROWDED_S = 500.0, 30.0
 
 
@@ -30,36 +31,69 @@ class Totals:
         cache: has the counters of services, and knows which streams are watched.
         traffic: gets requests and viewers.
         audience: gets CMCD data, and the number of refused recordings.
-        grants: count the responses that workers have used again.
         authorizer: counts tokens and refused viewers.
+        edits: see `Editor.counts`.
         log_lines: counts the lines of the access log, by result.
         observer: counts spans.
     """
 
     def __init__(
         self,
-        cache: NodeCache,
+        cache: WorkerCaches,
         traffic: Traffic,
         audience: Audience,
-        grants: Grants,
         authorizer: Authorizer,
         *,
+        edits: Counter[str],
         log_lines: dict[str, int],
         observer: Observer,
     ) -> None:
-        self._cache, self._traffic, self._quality, self._grants = cache, traffic, audience.quality, grants
-        self._guard, self._refused = authorizer.tokens, authorizer.places.refused
-        self._shed, self._log_lines = audience.shed, log_lines
+        self._cache = cache
+        self._traffic = traffic
+        self._audience = audience
+        self._authorizer = authorizer
+        self._edits = edits
+        self._log_lines = log_lines
         self._observer = observer
-        self.watched = Counter[str]()  # requests by folder, until the owners are told
-        self._shared_media, self._crowded_until = DecayingSum(), -math.inf
+        self._counts = Counts()
+        self._lease_numbers = itertools.count(1)
+        self._lease_counters = BoundedDict[int, tuple[Callable[[int], None], ...]](_LEASES_MAX)
+        self._watched = Counter[str]()  # requests by folder, until the next `update`
+        self._media_followers = DecayingSum()
+        self._crowded_until = -math.inf
         self._unlogged = 0  # requests without a line, for whatever reason
-        # By the names of metrics.
-        self.totals = dict.fromkeys((*access_log.METRICS, *_TOTALS), 0)
-        self.reasons = {
-            "nginx_answers_passed": {},
-            "nginx_served": dict.fromkeys(access_log.CACHE_STATUSES, 0),
-            "worker_requests": dict.fromkeys(("forwarded", "shared", "authorized", "dropped"), 0),
+        self._lost_lines = 0
+
+    @property
+    def totals(self) -> dict[str, int]:
+        """See `Figures`."""
+        counts = self._counts
+        return {
+            "nginx_log_lines": counts.log_lines,
+            "nginx_log_junk": counts.malformed_lines,
+            "nginx_log_skipped_bytes": counts.skipped_log_bytes,
+            "nginx_log_lost_lines": self._lost_lines,
+            "nginx_limited": counts.limited,
+            "nginx_answers_stored": counts.stored,
+            "nginx_warmed": counts.prefetched,
+            "nginx_warm_errors": counts.prefetch_errors,
+            "worker_relayed": counts.relayed,
+            "worker_playlist_errors": counts.playlist_errors,
+        }
+
+    @property
+    def reasons(self) -> dict[str, dict[str, int]]:
+        """See `Figures`."""
+        counts = self._counts
+        return {
+            "nginx_answers_passed": dict(counts.not_stored),
+            "nginx_served": {status: counts.by_cache_status[status] for status in access_log.CACHE_STATUSES},
+            "worker_requests": {
+                "forwarded": counts.leaders,
+                "shared": counts.followers,
+                "authorized": counts.authorized,
+                "dropped": counts.dropped,
+            },
         }
 
     @property
@@ -67,57 +101,60 @@ class Totals:
         """See `CROWDED_FLAG`."""
         return time.monotonic() < self._crowded_until
 
+    def register(self, lease: Lease | None) -> None:
+        """Replace the counters of a lease by a number, under which a worker will report its followers."""
+        if lease and lease.counters:
+            lease.number = next(self._lease_numbers)
+            self._lease_counters.put(lease.number, lease.counters)
+            lease.counters = ()
+
     def add(self, worker: int, report: Report) -> None:
         """Count a report of the worker with a number."""
         now = time.monotonic()
         self._traffic.set_viewers(worker, report.viewers, report.arrived)
         self._traffic.record_batch(report.batch, now)
-        self._grants.count(report.uses)
         for folder in report.watched:
             self._cache.live.on_viewer_request(folder)
-        self.watched.update(report.watched)
-        self._shared_media.add(report.counts["shared_media", ""], now)
-        if self._shared_media.rate(now) >= CROWD_RATE:
+        self._watched.update(report.watched)
+        self._media_followers.add(report.counts.media_followers, now)
+        if self._media_followers.rate(now) >= CROWD_RATE:
             self._crowded_until = now + _CROWDED_S
         for place, sample in report.samples:
-            self._quality.add(place, sample)
+            self._audience.quality.add(place, sample)
         services = self._cache.services
         for name, (hits, size_bytes) in report.service_hits.items():
             if counters := services.counters.get(name) if name else services.others:
                 counters.requests += hits
                 counters.hits += hits
                 counters.served_bytes += size_bytes
-        for (metric, reason), count in report.counts.items():
-            self._count(metric, reason, count)
+        self._add_counts(report.counts)
 
-    def count_lost_lines(self, requests: int, *, is_log_full: bool) -> None:
-        """While nginx cannot write its log, count the lines that are missing for its total of `requests`."""
-        unlogged = requests - self.totals["nginx_log_lines"]
-        if is_log_full:
+    def update(self, nginx_requests: int) -> None:
+        """Send all workers the watched folders. Count the lines that nginx could not log for its total of requests."""
+        workers = self._cache.workers
+        if self._watched:
+            workers.tell(Watched(dict(self._watched)))
+            self._watched.clear()
+        unlogged = nginx_requests - self._counts.log_lines
+        if any(report.is_log_full for report in workers.reports.values()):
             unlogged = max(unlogged, self._unlogged)  # some lines were only late
-            self.totals["nginx_log_lost_lines"] += unlogged - self._unlogged
+            self._lost_lines += unlogged - self._unlogged
         self._unlogged = unlogged
 
-    def _count(self, metric: str, reason: str, count: int) -> None:
-        if metric in self.totals:
-            self.totals[metric] += count
-        elif reason in self.reasons.get(metric, ()):
-            self.reasons[metric][reason] += count
-        elif metric == "nginx_answers_passed":
-            self.reasons[metric][reason] = count
-        elif metric == "spans":
-            self._observer.add_count(reason, count)
-        elif reason == SHED:
-            self._shed["recorded"] += count
-        elif metric == "tokens_overflowed":
-            self._traffic.tokens.overflowed += count
-        elif metric == "cache_collapsed":
-            self._cache.counters.collapsed += count
-        elif metric == "edits":
-            self._grants.edits[reason] += count
-        elif metric == "log_lines":
-            self._log_lines[reason] += count
-        elif self._guard and metric == "refused":
-            (self._refused if reason in self._refused else self._guard.refused)[reason] += count
-        elif self._guard and metric == "signing_verified":
-            self._guard.verifiers.verified_elsewhere += count
+    def _add_counts(self, counts: Counts) -> None:
+        """Add them up, also where the main process counts the same events."""
+        while counts.followers_by_lease:
+            number, followers = counts.followers_by_lease.popitem()
+            for counter in self._lease_counters.get(number, ()):
+                counter(followers)
+        self._counts.add(counts)
+        self._audience.shed["recorded"] += counts.by_cache_status[SHED]
+        self._traffic.tokens.overflowed += counts.overflowed_tokens
+        add_by_label(self._edits, counts.edits)
+        add_by_label(self._log_lines, counts.operators_log)
+        add_by_label(self._authorizer.places.refused, counts.refused_places)
+        if guard := self._authorizer.tokens:
+            add_by_label(guard.refused, counts.refused_tokens)
+            guard.verifiers.verified_elsewhere += counts.verified_tokens
+        for outcome, count in counts.spans.items():
+            self._observer.add_count(outcome, count)

@@ -4,11 +4,11 @@ import asyncio
 import io
 import socket
 import time
-from collections import Counter
-from contextlib import closing, suppress
+from collections.abc import Sequence
+from contextlib import ExitStack, closing, suppress
 from operator import attrgetter
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from edge.model import ConfigError
 from edge.net.children import receive_message
@@ -17,17 +17,23 @@ from edge.net.log_file import RESULTS
 from edge.net.logs import configure_logging
 from edge.net.machine import allow_open_files
 from edge.nginx.access_log import AccessLog
+from edge.nginx.headers import accepted_encodings, identify
 from edge.nginx.shared_folder import SharedFolder
+from edge.nginx.workers.barrier import Epoch, WriteLog
 from edge.nginx.workers.cache import WorkerCache
 from edge.nginx.workers.channel import Call, Channel
-from edge.nginx.workers.client import HEAD_MAX_BYTES
+from edge.nginx.workers.collapsing import Collapser
+from edge.nginx.workers.connections import HEAD_MAX_BYTES, Connections
 from edge.nginx.workers.counting import LogCounter
+from edge.nginx.workers.counts import Counts, move_by_label
 from edge.nginx.workers.fill_responder import FillResponder
+from edge.nginx.workers.links import Links
 from edge.nginx.workers.main_process import MainProcess
 from edge.nginx.workers.messages import (
     CheckStream,
-    Epoch,
     Finish,
+    GetObject,
+    NewPlaylist,
     Prewarm,
     Report,
     Rules,
@@ -36,13 +42,21 @@ from edge.nginx.workers.messages import (
     TokenAddresses,
     Update,
 )
+from edge.nginx.workers.playlists import PlaylistExchange
 from edge.nginx.workers.server import WorkerServer
-from edge.nginx.write_log import WriteLog
+from edge.public.editor import Editor
+from edge.public.gate import Gate
 from edge.public.geo import Locator
+from edge.public.node_urls import NodeUrls
+from edge.public.objects import ObjectPhases
+from edge.public.parser import RequestParser
 from edge.public.proxies import Proxies
 from edge.public.quality import SAMPLES_PER_S, Sampler
 from edge.public.request_log import RequestLog
 from edge.state.viewers import Sampling
+
+if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
+    from edge.nginx.workers.access import WorkerAccess
 
 REPORT_EVERY_S = 0.1
 REPORT_AT_LEAST_S = 1.0
@@ -57,15 +71,29 @@ class Files(NamedTuple):
     listener: int
     epoch: int
     writes: int  # see `WriteLog`
+    inbox: int  # see `Links`
+    outboxes: Sequence[int]
+
+    @classmethod
+    def of(cls, numbers: Sequence[int]) -> Self:
+        """The reverse of `numbers`."""
+        channel, listener, epoch, writes, inbox, *outboxes = numbers
+        return cls(channel, listener, epoch, writes, inbox, outboxes)
+
+    def numbers(self) -> list[int]:
+        """All of them."""
+        return [*self[:-1], *self.outboxes]
 
 
 async def run_worker(files: Files, *, is_process: bool = True) -> None:
     """Work until the main process closes the channel; `is_process`: False if it runs in a process that is set up."""
-    with (
-        socket.socket(fileno=files.listener) as listener,
-        io.FileIO(files.epoch),
-        io.FileIO(files.writes, "w"),
-    ):
+    with ExitStack() as stack:
+        listener, inbox, *outboxes = (
+            stack.enter_context(socket.socket(fileno=fd))
+            for fd in (files.listener, files.inbox, *files.outboxes)
+        )
+        stack.enter_context(io.FileIO(files.epoch))
+        stack.enter_context(io.FileIO(files.writes, "w"))
         reader, writer = await asyncio.open_connection(sock=socket.socket(fileno=files.channel))
         with closing(writer), suppress(EOFError, ConnectionError):
             setup: Setup = await receive_message(reader)
@@ -73,7 +101,8 @@ async def run_worker(files: Files, *, is_process: bool = True) -> None:
                 configure_logging(setup.config.log)
                 allow_open_files()
             first: Update = await receive_message(reader)
-            await Worker(setup, first, files, reader, writer).run(listener, first)
+            worker = Worker(setup, first, files, (reader, writer), Links(setup.config, outboxes))
+            await worker.run(listener, inbox, first)
 
 
 class Worker:
@@ -84,17 +113,15 @@ class Worker:
         setup: Setup,
         first: Update,
         files: Files,
-        reader: asyncio.StreamReader,
-        writer: asyncio.StreamWriter,
+        streams: tuple[asyncio.StreamReader, asyncio.StreamWriter],
+        links: Links,
     ) -> None:
         config = setup.config
-        self._channel, self._lag = Channel(reader, writer, self._answer), LagMeter()
-        self._main, self._observer = (
-            MainProcess(self._channel, Epoch(files.epoch)),
-            setup.observer.create(config),
-        )
-        self._part = WorkerCache(setup, first, self._observer, lambda: self._channel.send(self._report()))
-        self._responder = FillResponder(setup, self._part, self._main, WriteLog(files.writes))
+        self._channel = Channel(*streams, self._answer)
+        self._links = links
+        self._lag = LagMeter()
+        self._observer = setup.observer.create(config)
+        self._local = WorkerCache(setup, first, self._observer, lambda: self._channel.send(self._report()))
         self._locator = Locator(config.routing, must_exist=False)
         self._log = AccessLog(SharedFolder(Path(config.nginx.folder)).access_log_of(setup.number))
         sampler = Sampler(SAMPLES_PER_S) if config.quality.enabled else None
@@ -108,17 +135,66 @@ class Worker:
             self._locator,
             sampler,
             self._request_log,
-            durations=lambda: self._part.snapshot.durations,
+            durations=lambda: self._local.snapshot.durations,
         )
-        self._has_revocations = asyncio.Event()
-        self._server = WorkerServer(
-            setup, self._part, self._main,
-            responder=self._responder, counter=self._counter, locator=self._locator, observer=self._observer,
-        )  # fmt: skip
+        counts = self._counter.counts
+        self._main = MainProcess(self._channel, Epoch(files.epoch), counts)
+        self._responder = FillResponder(setup, self._local, self._main, WriteLog(files.writes), counts)
+        self._playlists = PlaylistExchange(self._local, links, self._channel, counts)
+        self._editor = Editor(setup.member, NodeUrls(self._local.view, *setup.entry_urls))
+        self._access: WorkerAccess | None = None
+        if config.may_need_tokens:
+            from edge.nginx.workers import access  # noqa: PLC0415
 
-    async def run(self, listener: socket.socket, first: Update) -> None:
+            self._access = access.WorkerAccess(setup, self._local, self._locator, self._counter)
+        self._has_revocations = asyncio.Event()
+        self._server = self._create_server(setup)
+        self._connections = Connections(self._server.handle)
+
+    def _create_server(self, setup: Setup) -> WorkerServer:
+        config = setup.config
+        local = self._local
+        authorizer = self._access.authorizer if self._access else None
+        return WorkerServer(
+            setup=setup,
+            main=self._main,
+            links=self._links,
+            counts=self._counter.counts,
+            parser=RequestParser(
+                local.cache.services,
+                Proxies(config.routing),
+                config.public.scheme,
+                local.peer_auth.is_peer,
+                lambda headers: identify(headers, setup.own_user_agent),
+            ),
+            answer_auth_request=self._access.answer_auth_request if self._access else None,
+            gate=Gate(
+                cache=local.cache,
+                view=local.view,
+                has_zone_address=setup.member.zone_url != "",
+                authorizer=authorizer,
+                caps=local.caps,
+                is_watching=self._counter.traffic.is_watching,
+            ),
+            collapser=Collapser(config.node.name, local.cache, self._locator, self._counter.counts),
+            counter=self._counter,
+            local=local,
+            phases=ObjectPhases(
+                cache=local.cache,
+                authorizer=authorizer,
+                caps=local.caps,
+                editor=self._editor,
+                admit=self._main.admit,
+                observer=self._observer,
+                accepted_encodings=accepted_encodings,
+            ),
+            playlists=self._playlists,
+            responder=self._responder,
+        )
+
+    async def run(self, listener: socket.socket, inbox: socket.socket, first: Update) -> None:
         """Work until the main process closes the channel."""
-        cache = self._part.cache
+        cache = self._local.cache
         try:
             await cache.start()
         except ConfigError as error:
@@ -130,8 +206,15 @@ class Worker:
         self._log.open()
         if self._request_log:
             self._request_log.file.start()
-        jobs = (self._follow(), self._count(), self._lag.run(), self._locator.places.files.run())
-        tasks = [asyncio.create_task(job) for job in (self._accept(listener), *jobs)]
+        jobs = (
+            self._accept(listener),
+            self._links.accept(inbox, self._answer),
+            self._follow(),
+            self._count(),
+            self._lag.run(),
+            self._locator.places.files.run(),
+        )
+        tasks = [asyncio.create_task(job) for job in jobs]
         try:
             done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
             done.pop().result()
@@ -141,13 +224,14 @@ class Worker:
             self._channel.close()
             self._close_logs()
             await self._responder.prefetcher.close()
-            await asyncio.gather(cache.close(), self._server.close(CLOSE_S), self._observer.close())
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await asyncio.gather(cache.close(), self._connections.close(CLOSE_S), self._observer.close())
+            self._playlists.close()
+            await asyncio.gather(self._links.close(), *tasks, return_exceptions=True)
 
     async def _accept(self, listener: socket.socket) -> None:
-        """Requests wait at the socket until no revoked token can pass: it would share the response to a valid one."""
+        """Requests wait at the socket until no revoked token can pass."""
         await self._has_revocations.wait()
-        serve = self._server.serve
+        serve = self._connections.serve
         with closing(
             await asyncio.start_unix_server(serve, sock=listener, limit=HEAD_MAX_BYTES, backlog=BACKLOG)
         ):
@@ -166,18 +250,23 @@ class Worker:
     async def _answer(self, call: Call[Any]) -> object:
         await self._main.catch_up()
         match call:
+            case GetObject():
+                return await self._server.get_object(call)
+            case NewPlaylist():
+                await self._playlists.receive(call)
+                return True
             case TokenAddresses(token_ids):
-                return self._counter.token_addresses(token_ids)
+                return self._counter.traffic.tokens.addresses(token_ids, time.monotonic())
             case Prewarm(target, only_from):
                 return await self._responder.prewarm(target, only_from)
             case CheckStream(path):
-                return await self._part.cache.check_stream(path)
+                return await self._local.cache.check_stream(path)
             case Finish(within_s):
-                await self._server.close(within_s)
+                await self._connections.close(within_s)
         return None
 
     def _update(self, update: Update) -> None:
-        self._part.update(update)
+        self._local.update(update)
         self._responder.update(update)
         if update.rules:
             self._use(update.rules)
@@ -185,11 +274,12 @@ class Worker:
             if isinstance(order, Sampling):
                 self._counter.sample_viewers(order)
             else:
-                self._part.carry_out(order)
+                self._local.carry_out(order)
         self._main.on_applied(update)
 
     def _use(self, rules: Rules) -> None:
-        self._server.update(rules)
+        if self._access:
+            self._access.update(rules)
         if rules.has_revocations:
             self._has_revocations.set()
         if rules.sites != self._locator.sites:
@@ -203,7 +293,9 @@ class Worker:
         while True:
             self._counter.count(self._log.read_chunk())
             if (now := time.monotonic()) >= due_at:
-                self._server.forget_outdated()
+                self._server.collapser.forget_closed()
+                if self._access:
+                    self._access.forget_outdated()
                 due_at, report = now + REPORT_EVERY_S, self._report()
                 if _has_news(report, last) or now >= sent_at + REPORT_AT_LEAST_S:
                     last, sent_at = report, now
@@ -212,26 +304,27 @@ class Worker:
             await asyncio.sleep(0 if self._log.has_backlog else REPORT_EVERY_S)
 
     def _report(self) -> Report:
-        report = self._counter.take_report(self._part.is_stuck)
-        report.version, report.lag_s, report.is_log_full = (
-            self._part.rules.version,
-            self._lag.lag_s,
-            self._log.is_full,
-        )
+        report = self._counter.take_report(self._local.is_stuck)
+        report.version = self._local.rules.version
+        report.lag_s = self._lag.lag_s
+        report.is_log_full = self._log.is_full
+        counts = report.counts
+        counts.log_lines, counts.malformed_lines, counts.skipped_log_bytes = self._log.take_counts()
         before, self._reported_lines = self._reported_lines, dict(self._log_lines)  # a thread counts them
-        counts = {
-            ("log_lines", result): count - before[result] for result, count in self._reported_lines.items()
-        }
-        counts |= {(metric, ""): count for metric, count in self._log.take_counts().items()}
-        counts |= {("spans", outcome): count for outcome, count in self._observer.take_counts().items()}
-        report.counts += Counter(counts)
-        for part in (self._server, self._part, self._responder):
-            part.add_to(report)
+        move_by_label(
+            counts.operators_log, {result: self._reported_lines[result] - before[result] for result in before}
+        )
+        move_by_label(counts.spans, self._observer.take_counts())
+        move_by_label(counts.edits, self._editor.counts)
+        self._local.add_to(report)
+        self._responder.add_to(report)
+        if self._access:
+            self._access.add_to(report)
         return report
 
 
 def _has_news(report: Report, last: Report) -> bool:
     """Whether a report has anything but gauges, or one has changed that the main process waits for."""
     gauges = attrgetter("viewers", "survey", "version", "recorded")
-    counted = report.counts or report.sent or report.batch.requests or report.batch.size_bytes
+    counted = report.counts != Counts() or report.sent or report.batch.requests or report.batch.size_bytes
     return bool(counted or (report.cache and report.cache.has_news)) or gauges(report) != gauges(last)

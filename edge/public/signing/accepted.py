@@ -13,6 +13,7 @@ from edge.public.signing.formats.akamai import begin_session
 from edge.public.signing.seals import Seals
 from edge.public.signing.token import TOKEN_MAX, Grant, has_compact_form
 from edge.public.signing.verifier import TokenVerifier
+from edge.public.uri_tokens import UriTokens
 
 _COOKIE_PATH = re.compile(r"/[A-Za-z0-9/._~!$&'()*+:@%=-]*")
 _COOKIE_MAX_S = 365 * 86_400
@@ -40,42 +41,44 @@ class AcceptedToken(NamedTuple):
             return begin_session(self.token, self.grant)
         return self.token, self.grant
 
-    def for_uris(self, request: Request) -> str:
+    def uri_tokens(self, request: Request, *, may_seal: bool = False) -> UriTokens:
+        """What the URIs in the response get. `may_seal`: a token of the query moves into paths, for nginx to check."""
+        if request.marks and request.marks.token:
+            folder = request.marks.folder
+            for_path = str(request.marks.token)
+        else:
+            folder = self._widest_folder(request) if may_seal else ""
+            for_path = folder and self._sealed(request, folder)
+        return UriTokens(
+            self.in_uri, self._for_queries(request), self._for_segments(request), for_path, folder
+        )
+
+    def _for_queries(self, request: Request) -> str:
         """The token to write into queries, renewed if that is due; empty if it is from a cookie, which is secret."""
         if not self.in_uri:
             return ""
         token = self.verifier.renew(self.token, self.grant) or self.for_session(request)[0]
-        if not has_compact_form(token):
-            return ""
-        return request.relay.placeholder if request.relay else token
+        return token if has_compact_form(token) else ""
 
-    def for_segments(self, request: Request) -> str:
-        """As `for_uris`, for a media playlist. Players stop if a segment's URI changes (RFC 8216 §6.3.4).
+    def _for_segments(self, request: Request) -> str:
+        """As `_for_queries`, for a media playlist. Players stop if a segment's URI changes (RFC 8216 §6.3.4).
 
         So this is always the token in the playlist's own URI, also after a cookie has replaced it.
         """
         token = self.token if self.in_uri else token_in_uri(request)
-        if len(token) > TOKEN_MAX or not has_compact_form(token):
-            return ""
-        return f"{request.relay.placeholder}-segments" if request.relay else token
+        return token if len(token) <= TOKEN_MAX and has_compact_form(token) else ""
 
-    def for_path(self, request: Request) -> str:
-        """The token to write into paths, after the folder that `folder_for_path` gives."""
-        if request.relay:
-            return f"{request.relay.placeholder}-path"
-        if request.marks and request.marks.token:
-            return str(request.marks.token)
-        folder = request.scope + self.folder_for_path(request)
-        return str(self.seals.seal(*self.for_session(request), request.key.service.name, folder))
+    def _sealed(self, request: Request, folder: str) -> str:
+        return str(
+            self.seals.seal(*self.for_session(request), request.key.service.name, request.scope + folder)
+        )
 
-    def folder_for_path(self, request: Request) -> str:
+    def _widest_folder(self, request: Request) -> str:
         """The widest folder of a request's path that the token is valid for; empty if it cannot go into paths.
 
         It has the first segment of the path, by which a proxy may choose this cluster. Tokens that are renewed stay in
         queries and cookies, because players keep their paths.
         """
-        if request.marks and request.marks.token:
-            return request.marks.folder
         path, widest = request.viewer_path, ""
         if not self.in_uri or self.grant.renewal or not has_compact_form(self.token) or "%2F" in path:
             return ""

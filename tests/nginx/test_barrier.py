@@ -7,7 +7,7 @@ import pytest
 
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_state import Write
-from edge.nginx.write_log import WriteLog, WriteLogReader
+from edge.nginx.workers.barrier import WriteLog, WriteLogReader
 
 
 @pytest.mark.parametrize("tags", [(), ("long\n" * 5000,)], ids=["short", "cut off"])

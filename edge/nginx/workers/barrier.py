@@ -1,12 +1,16 @@
-"""How the main process learns which responses a worker lets nginx store, without being woken for each.
+"""The barrier between purges and responses. Neither side waits for the other, or wakes it.
 
-The worker writes a line to a pipe before nginx gets the response. The main process reads the pipe with each report, and
-before each purge. So a purge finds every file, also if the worker has died meanwhile.
+    a purge, in the main process     advances the `Epoch`, then reads the `WriteLog`
+    a response, in a worker          is entered in the `WriteLog`, then reads the `Epoch`
+
+So if the two meet, either the purge finds the response, also if the worker has died meanwhile, or the response waits
+for the purge. Messages alone could not do this: they may still be on their way.
 """
 
 import fcntl
 import os
 from contextlib import suppress
+from typing import NamedTuple
 
 import msgspec
 
@@ -16,8 +20,25 @@ _PIPE_BYTES = 1024 * 1024
 _decode = msgspec.json.Decoder(Write).decode_lines
 
 
+class Epoch(NamedTuple):
+    """A number that all processes share. A worker answers no request before it has the `Update` of the current one.
+
+    It is the position in an empty file that the workers inherit. Unlike a mapped file, that works on a full volume.
+    """
+
+    fd: int
+
+    def current(self) -> int:
+        """Its value."""
+        return os.lseek(self.fd, 0, os.SEEK_CUR)
+
+    def advance(self) -> None:
+        """Begin a new one, which ends all leases."""
+        os.lseek(self.fd, 1, os.SEEK_CUR)
+
+
 class WriteLogReader:
-    """The end of the main process. `writer_fd` is for the worker; the caller closes it."""
+    """The main process's end of a pipe, which it also reads with each report. `writer_fd` is for the worker."""
 
     def __init__(self) -> None:
         self._fd, self.writer_fd = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
@@ -39,7 +60,7 @@ class WriteLogReader:
 
 
 class WriteLog:
-    """The end of a worker."""
+    """A worker's end: the responses that it lets nginx store."""
 
     def __init__(self, fd: int) -> None:
         self._fd = fd

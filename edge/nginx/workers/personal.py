@@ -1,0 +1,50 @@
+"""What a response gets for one viewer, after collapsing: token, cookie, and the target or time of the next attempt."""
+
+import random
+
+from msgspec.structs import replace
+
+from edge.http.request import Client
+from edge.http.response import Response
+from edge.http.services import ServiceIndex
+from edge.nginx.workers.replies import Reply
+from edge.nginx.workers.transaction import Transaction
+from edge.public.compression import choose_encoding, compressed
+from edge.public.redirects import redirect_target
+
+
+async def personalize(
+    transaction: Transaction, reply: Reply, services: ServiceIndex, placeholder: str
+) -> Reply:
+    """A copy of a reply for the viewer of a transaction; the reply itself if it fits all viewers."""
+    request = transaction.request
+    token = transaction.decision.token
+    lease = reply.response.lease
+    needs_cookie = token is not None and request.client is Client.VIEWER  # else nginx sets it
+    if not (needs_cookie or reply.response.has_token or (lease and (lease.node_url or lease.retry_after_s))):
+        return reply
+    response = replace(reply.response, headers=dict(reply.response.headers))
+    if lease and lease.node_url:
+        response.headers["Location"] = lease.node_url + redirect_target(request, services)
+    if lease and lease.retry_after_s:
+        response.headers["Retry-After"] = str(random.randint(lease.retry_after_s, 2 * lease.retry_after_s))
+    if response.has_token:
+        await _write_tokens(transaction, response, placeholder)
+    if token and needs_cookie:
+        token.add_cookie(request, response)
+        response.holder = token.grant.holder
+    return Reply(response, on_sent=reply.on_sent)
+
+
+async def _write_tokens(transaction: Transaction, response: Response, placeholder: str) -> None:
+    tokens = transaction.tokens
+    assert tokens
+    if location := response.headers.get("Location", "").encode(errors="surrogateescape"):
+        location = tokens.replace_placeholders(location, placeholder)
+        response.headers["Location"] = location.decode(errors="surrogateescape")
+    if isinstance(response.body, bytes):
+        response.body = tokens.replace_placeholders(response.body, placeholder)
+        encoding = choose_encoding("gzip" if transaction.request.client is Client.FRONT else "")
+        if smaller := await compressed(encoding, response.body):
+            response.headers["Content-Encoding"] = "gzip"
+            response.body = smaller

@@ -1,0 +1,73 @@
+"""The phase `count`, for both backends: what a request means for load, popularity, tokens and viewers' health."""
+
+import time
+from dataclasses import dataclass
+from typing import Protocol
+
+from edge.http.request import Client, Request
+from edge.http.response import Response
+from edge.public.finished import Finished
+from edge.public.health import HealthMeter
+from edge.state.token_use import TokenUse
+
+
+class TrafficSink(Protocol):
+    """`Traffic`, or the next report of a worker process."""
+
+    tokens: TokenUse
+
+    def record(
+        self,
+        viewer: str,
+        segment: str | None,
+        size_bytes: int,
+        now: float,
+        address: str,
+        *,
+        client: str,
+        is_guest: bool,
+    ) -> None:
+        """See `Traffic.record`."""
+
+    def add_bytes(self, size_bytes: int, now: float, /) -> None:
+        """Count bytes that another node has got."""
+
+
+@dataclass(frozen=True, slots=True)
+class RequestCounter:
+    """Counts requests for objects."""
+
+    traffic: TrafficSink
+    health: HealthMeter | None
+
+    def count(self, done: Finished, now: float) -> bool:
+        """Count a viewer's request; return whether a segment was sent."""
+        viewer = done.viewer
+        segment = done.segment
+        if done.is_served:
+            self.traffic.record(
+                viewer,
+                segment,
+                done.size_bytes,
+                now,
+                done.address,
+                client=done.client,
+                is_guest=done.is_guest,
+            )
+            if done.token_id:
+                self.traffic.tokens.record(done.token_id, done.address, now)
+        if self.health and self.health.on_request(viewer, done, now):
+            self.health.on_segment(viewer, done.target, done.cmcd, done.cmcd_fields, now)
+        return segment is not None
+
+    def count_response(self, request: Request, response: Response, size_bytes: int) -> bool:
+        """As `count`, for a response of this process to a viewer or a node."""
+        if request.client is Client.PEER:
+            self.traffic.add_bytes(size_bytes, time.monotonic())
+            return False
+        return self.count(Finished.of(request, response, size_bytes), time.monotonic())
+
+    def on_refused(self, viewer: str, address: str, refusal: str) -> None:
+        """A viewer has got a response with a `Response.refusal`."""
+        if self.health:
+            self.health.on_refused(viewer, address, refusal, time.monotonic())
