@@ -47,10 +47,10 @@ class KeysApi:
         """The keys of the cluster, as far as this node knows."""
         keys = self._keys
         nodes = self._keyring.node.view().nodes
-        names = sorted(one.member.name for one in nodes if one.member.status is not Status.LEFT)
+        names = sorted(node.member.name for node in nodes if node.member.status is not Status.LEFT)
         key_ids = {name: keys.ids_of(name) for name in names}
         fingerprints = {key_id(key): fingerprint(key) for key in keys.ring.keys}
-        foreign = sorted({one for ids in key_ids.values() for one in ids if one not in fingerprints})
+        foreign = sorted({ident for ids in key_ids.values() for ident in ids if ident not in fingerprints})
         return {
             "self": self._events.node_name,
             "cluster": self._keyring.cluster,
@@ -147,7 +147,7 @@ class KeysApi:
         }
 
     def _live_names(self) -> list[str]:
-        return [one.member.name for one in self._keyring.node.view().nodes if one.member.status in _LIVE]
+        return [node.member.name for node in self._keyring.node.view().nodes if node.member.status in _LIVE]
 
 
 def _is_private(request: web.Request) -> bool:

@@ -76,8 +76,8 @@ class LogLevels:
             "configured": logging.getLevelName(configured).lower(),
             "format": "json" if as_json else "console",
             "changed": [
-                {"logger": name, "level": one.level, "until": one.until}
-                for name, one in sorted(self._changes.items())
+                {"logger": name, "level": active.level, "until": active.until}
+                for name, active in sorted(self._changes.items())
             ],
         }
 

@@ -47,7 +47,7 @@ class ScheduleApi:
         if ends_s - now_s > AHEAD_MAX_DAYS * 86_400:
             raise ConfigError("at", "is too far ahead", f"an event must end within {AHEAD_MAX_DAYS} days")
         ttl_s = min(TTL_MAX_S, int(ends_s - now_s) + DELAY_MAX_S)  # renewed if that is too short
-        names = [one.name for one in self.schedule.events]
+        names = [planned.name for planned in self.schedule.events]
         if event.name not in names and self.schedule.is_full:
             raise ConfigError("name", f"there are {SCHEDULED_MAX} events already", "remove one first")
         created = self._events.create_schedule(event.key, event.body, ttl_s)
@@ -60,7 +60,7 @@ class ScheduleApi:
             ConfigError: there is no such event.
             EventRejectedError: the event log is full.
         """
-        name, names = fields["name"], [one.name for one in self.schedule.events]
+        name, names = fields["name"], [event.name for event in self.schedule.events]
         if name not in names:
             near = difflib.get_close_matches(name, names, n=1)
             hint = f"did you mean {near[0]}?" if near else "`edge schedule list` lists them"
@@ -74,7 +74,7 @@ class ScheduleApi:
     def status(self) -> dict[str, Any]:
         """All events, and the capacity for them."""
         view, available = self._view(), self.schedule.capacity()
-        reached = {one["key"]: one["reached"] for one in self._events.events_json()}
+        reached = {event["key"]: event["reached"] for event in self._events.events_json()}
         return {
             "self": view.self_name,
             "clock_ahead_s": round(cluster_clock_offset_s(view), 4),
@@ -84,8 +84,8 @@ class ScheduleApi:
             "safe_load": self.schedule.config.safe_load,
             "scale_up_minutes": self.schedule.config.scale_up_minutes,
             "events": [
-                self._event_json(one) | self._capacity_json(one) | {"reached": reached.get(one.key, [])}
-                for one in self.schedule.events
+                self._event_json(event) | self._capacity_json(event) | {"reached": reached.get(event.key, [])}
+                for event in self.schedule.events
             ],
         }
 
@@ -107,19 +107,19 @@ class ScheduleApi:
         """Whether there is capacity for an event together with all that overlap it."""
         available, config = self.schedule.capacity(), self.schedule.config
         overlapping = [
-            one
-            for one in self.schedule.events
-            if one.name != event.name
-            and (one.at_ms or 0) < event.ends_ms
-            and (event.at_ms or 0) < one.ends_ms
+            other
+            for other in self.schedule.events
+            if other.name != event.name
+            and (other.at_ms or 0) < event.ends_ms
+            and (event.at_ms or 0) < other.ends_ms
         ]
         together = [event, *overlapping]
-        needed = sum(self.schedule.needed_streams(one) for one in together)
+        needed = sum(self.schedule.needed_streams(concurrent) for concurrent in together)
         zones = capacity.check_zones(together, available, config.scale_up_minutes, config.safe_load)
         shares = capacity.zone_shares(event, available)
         return {
             "needed": self.schedule.needed_streams(event),
-            "beside": [one.name for one in overlapping],
+            "beside": [other.name for other in overlapping],
             "verdict": _check_json(capacity.check_capacity(needed, available, config.safe_load)),
             "zones": {
                 zone: _check_json(check) | {"share": round(shares.get(zone, 0.0), 4)}
@@ -129,7 +129,7 @@ class ScheduleApi:
         }
 
     def _check_zones(self, event: ScheduledEvent) -> None:
-        known = sorted({one.member.zone for one in self._view().nodes if one.member.zone})
+        known = sorted({node.member.zone for node in self._view().nodes if node.member.zone})
         for zone in event.zones:
             if zone not in known:
                 near = difflib.get_close_matches(zone, known, n=1)

@@ -12,8 +12,9 @@ from edge.http.services import ServiceIndex
 def services_json(node_name: str, services: ServiceIndex, pools: Mapping[str, OriginPool]) -> dict[str, Any]:
     """The body of `GET /v1/services`; `pools` are the origins by name of the service."""
     listed = [
-        _settings(one) | {"origins": _origins(pools[one.name]), "totals": asdict(services.counters[one.name])}
-        for one in services.table.services
+        _settings(service)
+        | {"origins": _origins(pools[service.name]), "totals": asdict(services.counters[service.name])}
+        for service in services.table.services
     ]
     return {"self": node_name, "services": listed, "others": asdict(services.others) if listed else None}
 
@@ -21,8 +22,13 @@ def services_json(node_name: str, services: ServiceIndex, pools: Mapping[str, Or
 def service_totals(services: ServiceIndex) -> list[dict[str, Any]]:
     """What the view of the cluster has of each service."""
     return [
-        {"name": name, "requests": one.requests, "hits": one.hits, "served_bytes": one.served_bytes}
-        for name, one in services.counters.items()
+        {
+            "name": name,
+            "requests": counters.requests,
+            "hits": counters.hits,
+            "served_bytes": counters.served_bytes,
+        }
+        for name, counters in services.counters.items()
     ]
 
 

@@ -31,7 +31,7 @@ def view_json(
 ) -> dict[str, Any]:
     """The body of `GET /v1/view`. `now` is monotonic, in seconds."""
     alive = view.alive
-    loads = [one.load.value for one in alive if one.load]
+    loads = [node.load.value for node in alive if node.load]
     return {
         "self": view.self_name,
         "cluster": cluster,
@@ -46,7 +46,7 @@ def view_json(
         },
         "partition": partition_json(view.partition, now),
         "regions": {region: _region_json(sums) for region, sums in sorted(view.regions.items())},
-        "members": [node_json(one, now) for one in view.nodes],
+        "members": [node_json(node, now) for node in view.nodes],
         "hot": [
             {"path": path, "rate": round(rate, 1), "nodes": nodes} for path, rate, nodes in view.hot(HOT_MAX)
         ],
@@ -106,7 +106,9 @@ def node_json(node: NodeView, now: float) -> dict[str, Any]:
         "quarantined": node.quarantined,
         "key": fingerprint(member.key) if member.key else "",
         "load": _load_json(node, now),
-        "top": [{"path": one.path, "rate": one.rate} for one in node.top.value] if node.top else [],
+        "top": [{"path": segment.path, "rate": segment.rate} for segment in node.top.value]
+        if node.top
+        else [],
         "link": {"rtt_ms": round(node.link.rtt_s * 1000, 2), "loss": round(node.link.loss, 3)}
         if node.link
         else None,

@@ -46,15 +46,15 @@ def viewers_json(health: ClusterHealth, watching: int, streams: Mapping[str, boo
         },
     }
     places = [
-        {"zone": zone, "isp": isp, "viewers": one.viewers, "troubled": one.troubled}
+        {"zone": zone, "isp": isp, "viewers": place.viewers, "troubled": place.troubled}
         | {
-            "share": round(one.share, 4),
-            "level": level_of(one.share),
-            "reason": one.reasons.most_common(1)[0][0],
+            "share": round(place.share, 4),
+            "level": level_of(place.share),
+            "reason": place.reasons.most_common(1)[0][0],
         }
-        for (zone, isp), one in health.troubled_places()[:PLACES_TOLD]
+        for (zone, isp), place in health.troubled_places()[:PLACES_TOLD]
     ]
-    level = max((str(one["level"]) for one in (*parts.values(), *places)), key=LEVELS.index)
+    level = max((str(part["level"]) for part in (*parts.values(), *places)), key=LEVELS.index)
     return {"level": level, "watching": watching, **parts, "places": places}
 
 

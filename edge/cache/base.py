@@ -82,7 +82,7 @@ class NodeCache(ABC):
 
         The objects in the scope of a removed service are dropped, because no rule protects them any longer.
         """
-        scopes = tuple(f"{one.scope}/" for one in table.services if one.hosts)
+        scopes = tuple(f"{service.scope}/" for service in table.services if service.hosts)
         for prefix in self.use_services(table):
             is_removed = prefix.startswith(SCOPE) and not prefix.startswith(scopes)
             self._on_restart(Purge("prefix", prefix, soft=not is_removed))

@@ -46,8 +46,8 @@ class _Share:
             return True
         is_full = self.limit.used > self.limit.size
         return body is next(
-            one
-            for one, other in self._growing.items()
+            growing
+            for growing, other in self._growing.items()
             if is_full or (other.service, other.priority) == (claim.service, claim.priority)
         )
 

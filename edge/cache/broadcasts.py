@@ -63,7 +63,7 @@ class _Broadcast:
             self.advanced_at, self.unseen_s = old.advanced_at, old.unseen_until(self.seen_at)
 
     def remember(self, uris: Iterable[str]) -> None:
-        for uri in (one for one in map(path_of, uris) if len(one) <= _URI_MAX):
+        for uri in (path for path in map(path_of, uris) if len(path) <= _URI_MAX):
             known = self.uris.get(form := _DIGITS.sub("0", uri), uri)
             common = commonprefix((known, uri))  # noqa: RUF071
             self.uris.put(form, uri if known == uri else common.rstrip(digits) + _ANY)
@@ -145,18 +145,18 @@ def _has_resumed(new: _Broadcast, old: _Broadcast) -> bool:
 
 
 def _keys_and_init(playlist: MediaPlaylist) -> list[str]:
-    keys = (one.text("URI") for one in playlist.keys[-_LAST:])
-    return [uri for uri in (*keys, *(one.uri for one in playlist.init_sections[-1:])) if uri]
+    keys = (key.text("URI") for key in playlist.keys[-_LAST:])
+    return [uri for uri in (*keys, *(section.uri for section in playlist.init_sections[-1:])) if uri]
 
 
 def _listed_uris(playlist: MediaPlaylist | Mpd) -> list[str]:
     """Examples of all that a version leads to."""
     if isinstance(playlist, Mpd):
-        uris = [one.replace(NUMBER, number) for one in playlist.templates for number in "01"]
+        uris = [template.replace(NUMBER, number) for template in playlist.templates for number in "01"]
         return [*uris, _ANY] if playlist.live and playlist.has_other_media else uris
     segments = playlist.segments[:1] + playlist.segments[-_LAST:]
-    parts = (*(part for one in segments for part in one.parts[:1]), *playlist.parts[-1:])
-    return [one.uri for one in segments + parts if not one.is_gap] + _keys_and_init(playlist)
+    parts = (*(part for segment in segments for part in segment.parts[:1]), *playlist.parts[-1:])
+    return [media.uri for media in segments + parts if not media.is_gap] + _keys_and_init(playlist)
 
 
 def _purges(playlist: CacheKey, uri: str) -> Iterator[Purge]:

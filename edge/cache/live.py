@@ -133,10 +133,10 @@ class LiveStreams:
             return self._text_of(linked_target(path, uri))
 
         last, segment_s = playlist.segments[-1], playlist.target_duration_s
-        parts = [one for one in (*last.parts, *playlist.parts)[-_LISTED_MAX:] if not one.is_gap]
+        parts = [part for part in (*last.parts, *playlist.parts)[-_LISTED_MAX:] if not part.is_gap]
         recent = playlist.segments[-_LISTED_MAX:]
-        segments = [key_of(one.uri) for one in recent if not one.is_gap]
-        listed, newest = [key_of(one.uri) for one in parts] + segments, key_of(last.uri)
+        segments = [key_of(segment.uri) for segment in recent if not segment.is_gap]
+        listed, newest = [key_of(part.uri) for part in parts] + segments, key_of(last.uri)
         hinted = [key_of(uri) for hint in playlist.preload_hints[-1:] if (uri := hint.text("URI"))]
         listings = dict.fromkeys(following(newest), Listing.NEXT) | dict.fromkeys(listed, Listing.LISTED)
         listings |= dict.fromkeys(hinted, Listing.HINTED)
@@ -151,15 +151,15 @@ class LiveStreams:
             self._expect(path, listings, segment_s, whole=() if last.byte_range else segments)
         has_files = parts and not has_ranges
         newest_parts = (listed[len(parts) - 1], hinted[0] if hinted else "") if has_files else ("", "")
-        part_s = max((one.duration_s for one in parts), default=0.0)
+        part_s = max((part.duration_s for part in parts), default=0.0)
         played = () if parts or hinted else tuple(segments)
         self._edges.put(path, _Edge(played, tuple(listings), newest_parts, segment_s, part_s))
-        for key in (newest, *(key_of(one.uri) for one in playlist.init_sections[-1:])):
+        for key in (newest, *(key_of(section.uri) for section in playlist.init_sections[-1:])):
             self._target_s.put(folder_of(key), segment_s)
         if len(segments) > 1 and not last.byte_range:
             patterns = {split_number(key)[0] for key in segments[-2:]}
             others = [folder_of(listed[0])] if parts or len(patterns) > 1 else []
-            mean_s = sum(one.duration_s for one in recent) / len(recent)
+            mean_s = sum(segment.duration_s for segment in recent) / len(recent)
             self.durations.learn([*(patterns if len(patterns) == 1 else ()), *others], mean_s)
         return listed
 
@@ -197,7 +197,7 @@ class LiveStreams:
     def forget(self, prefix: str) -> None:
         """The segments whose paths begin so will be written again."""
         for table in (self._filled_up_to, self._whole):
-            for key in [one for one in table if one.startswith(prefix)]:
+            for key in [key for key in table if key.startswith(prefix)]:
                 del table[key]
 
     def has_been_live(self, target: str) -> bool:
@@ -297,5 +297,7 @@ class LiveStreams:
 
 def _latest_uris(playlist: MediaPlaylist) -> list[str]:
     """The URIs of what a new viewer begins with: the last segments, part, initialization section and keys."""
-    media = [one.uri for one in playlist.segments[-3:] + playlist.parts[-1:] + playlist.init_sections[-1:]]
-    return media + [one.text("URI") for one in playlist.keys[-3:] + playlist.preload_hints[-1:]]
+    media = [
+        entry.uri for entry in playlist.segments[-3:] + playlist.parts[-1:] + playlist.init_sections[-1:]
+    ]
+    return media + [tag.text("URI") for tag in playlist.keys[-3:] + playlist.preload_hints[-1:]]

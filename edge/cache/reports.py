@@ -60,7 +60,7 @@ def take_report(cache: NodeCache) -> CacheReport:
     decided, cache.streams.decided = cache.streams.decided, Counter()
     return CacheReport(
         take_counts(cache.counters),
-        {name: counts for name, one in counters.items() if (counts := take_counts(one))},
+        {name: counts for name, counter in counters.items() if (counts := take_counts(counter))},
         {name: taken for name, (state, _) in _origins(cache).items() if (taken := state.take_report())},
         cache.remedies.outages.take_fills(),
         {name: link.take_report(cache.origins.clock()) for name, link in links.states.items()},
@@ -100,8 +100,8 @@ def verdicts_of(cache: NodeCache) -> Verdicts:
         remedies.policies,
         remedies.outages.streams,
         {name: link.verdict for name, link in links.states.items()} if links.is_enabled else None,
-        {name: (one.checks, one.check_failures_in_row) for name, (one, _) in _origins(cache).items()},
-        {name: one.health for name, (one, _) in _origins(cache).items() if one.failures_by_reason},
+        {name: (state.checks, state.check_failures_in_row) for name, (state, _) in _origins(cache).items()},
+        {name: state.health for name, (state, _) in _origins(cache).items() if state.failures_by_reason},
     )
 
 
@@ -125,7 +125,7 @@ def follow(cache: NodeCache, verdicts: Verdicts) -> None:
 def take_counts(counters: CacheCounters | ServiceCounters) -> dict[str, Any]:
     """The fields that have counted something, which then begin again at 0."""
     taken = {name: value for name in counters.__slots__ if (value := getattr(counters, name))}
-    if "fill_s" in taken and not any(one.total for one in taken["fill_s"].values()):
+    if "fill_s" in taken and not any(histogram.total for histogram in taken["fill_s"].values()):
         del taken["fill_s"]
     empty = type(counters)() if taken else None
     for name in taken:
@@ -138,7 +138,7 @@ def add_counts(counters: CacheCounters | ServiceCounters, taken: dict[str, Any])
     for name, value in taken.items():
         total = getattr(counters, name)
         if isinstance(total, dict):
-            total |= {key: total[key] + one if key in total else one for key, one in value.items()}
+            total |= {key: total[key] + amount if key in total else amount for key, amount in value.items()}
         else:
             setattr(counters, name, total + value)
 

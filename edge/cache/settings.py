@@ -53,7 +53,7 @@ class CacheSettings(CacheConfig):
             ConfigError: `cache.origins` cannot be parsed.
         """
         cache = config.cache
-        values = {one.name: getattr(cache, one.name) for one in fields(cache)}
+        values = {setting.name: getattr(cache, setting.name) for setting in fields(cache)}
         values["origins"] = parse_origins(cache.origin, cache.origins)
         return cls(**values, origin_rules=config.origin)
 

@@ -132,9 +132,17 @@ class SharedLimit:
     def _grant(self) -> None:
         """End the waits that can end: by priority, then for the service that has least, then the oldest."""
         while self._queues and (
-            ready := [one for one in map(_first, self._queues.values()) if self._is_next(one)]
+            ready := [
+                candidate for candidate in map(_first, self._queues.values()) if self._is_next(candidate)
+            ]
         ):
-            waiter = min(ready, key=lambda one: (one.claim.priority, self._used_by.get(one.claim.service, 0)))
+            waiter = min(
+                ready,
+                key=lambda candidate: (
+                    candidate.claim.priority,
+                    self._used_by.get(candidate.claim.service, 0),
+                ),
+            )
             self._dequeue(waiter)
             if not waiter.granted.done():  # else it was cancelled
                 self.count(waiter.holder, waiter.claim, waiter.amount)

@@ -101,7 +101,7 @@ class Versions:
         log.info(
             "the encoder of %s may have restarted; revalidating %s",
             key.path,
-            ", ".join(one.value for one in purges),
+            ", ".join(purge.value for purge in purges),
         )
         is_for_all = is_from_origin and (is_exclusive or without_directives(key.target) == key.path)
         for purge in purges:

@@ -32,11 +32,11 @@ def show(file: str | None, changed: bool, output: str, **flags: str | None) -> N
     sources = setting_sources(file, flags)
     settings, places = load(*sources), places_of_settings(*sources)
     rows = []
-    for one in field_types():
-        if one.path in places or not changed:
-            value = _without_secrets(one, getattr(getattr(settings, one.section), one.name))
-            place = places.get(one.path, "default").removesuffix(f": {one.path}")
-            rows.append((one.path, format_value(one, value, plain=True), place))
+    for field in field_types():
+        if field.path in places or not changed:
+            value = _without_secrets(field, getattr(getattr(settings, field.section), field.name))
+            place = places.get(field.path, "default").removesuffix(f": {field.path}")
+            rows.append((field.path, format_value(field, value, plain=True), place))
     if output == "json":
         print_json({path: {"value": value, "from": place} for path, value, place in rows})
         return
@@ -73,5 +73,5 @@ def _without_secrets(field: FieldType, value: Any) -> Any:
     if field.path == "node.event_handlers":
         return tuple(f"{handler.partition('=')[0]}=..." for handler in value)
     if isinstance(value, tuple):
-        return tuple(_without_secrets(field, one) for one in value)
+        return tuple(_without_secrets(field, item) for item in value)
     return without_password(value).partition("?")[0] if isinstance(value, str) and "://" in value else value

@@ -72,7 +72,11 @@ def doctor(
             "omitted": report.omitted,
         }
         print_json(
-            {"url": shown(options.url), **counts, "findings": [one._asdict() for one in report.findings]}
+            {
+                "url": shown(options.url),
+                **counts,
+                "findings": [finding._asdict() for finding in report.findings],
+            }
         )
     else:
         _print(report)
@@ -104,12 +108,12 @@ def _print(report: Report) -> None:
     def wrapped(text: str) -> str:
         return f"\n{_INDENT}".join(textwrap.wrap(text, width, break_long_words=False, break_on_hyphens=False))
 
-    for one in report.findings:
+    for finding in report.findings:
         click.echo(
-            f"{click.style(f'{one.level:8}', fg=_COLORS[one.level])} {one.topic:12} {wrapped(one.text)}"
+            f"{click.style(f'{finding.level:8}', fg=_COLORS[finding.level])} {finding.topic:12} {wrapped(finding.text)}"
         )
-        if one.remedy:
-            click.echo(_INDENT + wrapped(f"What to do: {one.remedy}"))
+        if finding.remedy:
+            click.echo(_INDENT + wrapped(f"What to do: {finding.remedy}"))
     counts = [(report.count("problem"), "problem"), (report.count("warning"), "warning")]
     summary = ", ".join(f"{count or 'no'} {name}{'s' * (count != 1)}" for count, name in counts)
     click.echo(f"\n{summary}" + (", and more of the same kinds" if report.omitted else ""))

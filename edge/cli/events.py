@@ -185,7 +185,7 @@ def applied_by(event: dict[str, Any]) -> str:
 
 def is_confirmed(event: dict[str, Any]) -> bool:
     """Whether all members have applied a durable event, also those that are unreachable; and other CDNs a purge."""
-    at_cdns = all(one["outcome"] == "done" for one in event.get("cdns", {}).values())
+    at_cdns = all(cdn["outcome"] == "done" for cdn in event.get("cdns", {}).values())
     return at_cdns and not (event["missing"] or event.get("unreachable"))
 
 
@@ -206,7 +206,7 @@ def wait_until_applied(
 
 
 def _is_pending(event: dict[str, Any]) -> bool:
-    at_cdns = any(one["outcome"] == "pending" for one in event.get("cdns", {}).values())
+    at_cdns = any(cdn["outcome"] == "pending" for cdn in event.get("cdns", {}).values())
     return at_cdns or len(event["reached"]) < event["members"]
 
 

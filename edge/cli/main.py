@@ -61,9 +61,15 @@ class Commands(click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002
         """List the commands with the first sentence of their help, which click would cut to the width of a line."""
-        shown = {name: one for name in NAMES if (one := _import_command(name)) and not one.hidden}
+        shown = {
+            name: subcommand
+            for name in NAMES
+            if (subcommand := _import_command(name)) and not subcommand.hidden
+        }
         with formatter.section("Commands"):
-            formatter.write_dl([(name, one.get_short_help_str(_SUMMARY_MAX)) for name, one in shown.items()])
+            formatter.write_dl(
+                [(name, subcommand.get_short_help_str(_SUMMARY_MAX)) for name, subcommand in shown.items()]
+            )
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]

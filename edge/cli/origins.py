@@ -153,13 +153,13 @@ def _state(item: dict[str, Any]) -> str:
 
 def _stream_table(streams: list[dict[str, Any]]) -> Table:
     """The stuck streams first, and of these the oldest."""
-    services = ("SERVICE",) if any(one["service"] for one in streams) else ()
+    services = ("SERVICE",) if any(stream["service"] for stream in streams) else ()
     table = plain_table(texts=(*services, "STREAM", "STATE", "SINCE", "WHAT"))
-    for one in sorted(streams, key=lambda one: (not one["stuck"], one["since"])):
-        state = Text("stuck", "red") if one["stuck"] else Text("moved", "yellow")
-        service = [one["service"] or "-"] if services else []
-        path = Text(printable(one["stream"]))  # in a string, rich would replace :name: with an emoji
-        table.add_row(*service, path, state, date_and_clock(one["since"]), _describe_stream(one))
+    for stream in sorted(streams, key=lambda stream: (not stream["stuck"], stream["since"])):
+        state = Text("stuck", "red") if stream["stuck"] else Text("moved", "yellow")
+        service = [stream["service"] or "-"] if services else []
+        path = Text(printable(stream["stream"]))  # in a string, rich would replace :name: with an emoji
+        table.add_row(*service, path, state, date_and_clock(stream["since"]), _describe_stream(stream))
     return table
 
 
@@ -181,18 +181,18 @@ def _request_checks(admin: str, token_file: str | None, **query: str) -> StreamC
 
 def _print_checks(checks: StreamChecks) -> None:
     table = plain_table(texts=("STREAM", "DEAD ENCODER", "ORIGIN", "ROLE", "STATE", "ALIGNED"))
-    for one in checks.streams:
-        first = [Text(printable(one.stream)), _NOTICED[one.noticed]]
-        for number, at in enumerate(one.origins):
-            role = "backup" if number else "in use" if len(one.origins) > 1 else "no backup"
+    for stream_check in checks.streams:
+        first = [Text(printable(stream_check.stream)), _NOTICED[stream_check.noticed]]
+        for number, at in enumerate(stream_check.origins):
+            role = "backup" if number else "in use" if len(stream_check.origins) > 1 else "no backup"
             state = Text(at.state, "green" if at.state is State.LIVE else "red")
             table.add_row(
                 *(["", ""] if number else first), Text(printable(at.url)), role, state, _ALIGNED[at.aligned]
             )
     make_console(markup=False).print(table)
-    for one in checks.streams:
-        if one.reason:
-            click.echo(printable(f"{one.stream}: {one.reason}"))
+    for stream_check in checks.streams:
+        if stream_check.reason:
+            click.echo(printable(f"{stream_check.stream}: {stream_check.reason}"))
     if checks.omitted:
         click.echo(
             f"{checks.omitted} more streams were not checked. `edge origins check PATH` checks any one."

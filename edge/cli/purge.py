@@ -71,14 +71,16 @@ def purge(
     if service:
         table = _service_table(request(admin, "/v1/services", token_file))
         named = [
-            (where, one) for where, value in named for one in _values_in_service(table, service, kind, value)
+            (where, scoped_value)
+            for where, value in named
+            for scoped_value in _values_in_service(table, service, kind, value)
         ]
     if "urls" in what:
         events = post_list(admin, "/v1/purge", token_file, named, lambda batch: {"urls": batch} | options)
     else:
         parts = {
-            f"{at} of {len(named)} prefixes were accepted": {kind: one} | options
-            for at, (_, one) in enumerate(named)
+            f"{at} of {len(named)} prefixes were accepted": {kind: scoped_value} | options
+            for at, (_, scoped_value) in enumerate(named)
         }
         events = post_all(admin, "/v1/purge", token_file, parts)
     deadline = time.monotonic() + wait_s
@@ -87,9 +89,9 @@ def purge(
         left_s = max(deadline - time.monotonic(), min(wait_s, _LOOK_S))
         return wait_until_applied(event, left_s, admin, token_file)
 
-    events = [_wait_for_batches(events, wait)] if "urls" in what else [wait(one) for one in events]
-    for one in events:
-        print_event(one, output)
+    events = [_wait_for_batches(events, wait)] if "urls" in what else [wait(event) for event in events]
+    for purge_event in events:
+        print_event(purge_event, output)
     if kind != "tag" and not service and output != "json":
         with suppress(ConfigError):  # the purge itself is accepted
             _print_other_services(_service_table(request(admin, "/v1/services", token_file)), named)
@@ -130,10 +132,12 @@ def _print_other_services(table: ServiceTable, named: list[tuple[str, str]]) -> 
     """Name the services that have the same paths at hosts of their own, and so keep their objects."""
     services = ServiceIndex()
     services.update(table)
-    hosted = [one for one in table.services if one.hosts]
+    hosted = [service for service in table.services if service.hosts]
     paths = {target_inside(services, url, where) for where, url in named if hosted and url != "/"}
     paths = {path for path in paths if table.of_path(path) is None}
-    if names := [one.name for one in hosted if any(path.startswith(one.prefixes) for path in paths)]:
+    if names := [
+        service.name for service in hosted if any(path.startswith(service.prefixes) for path in paths)
+    ]:
         text = f"not purged in the services {', '.join(names)}; for these, use --service, or a URL with their host"
         click.echo(printable(text))
 
@@ -142,8 +146,8 @@ def _service_table(data: dict[str, Any]) -> ServiceTable:
     """The services in a node's response to /v1/services."""
     return ServiceTable(
         tuple(
-            Service(name=one["name"], hosts=tuple(one["hosts"]), paths=tuple(one["paths"]))
-            for one in data["services"]
+            Service(name=service["name"], hosts=tuple(service["hosts"]), paths=tuple(service["paths"]))
+            for service in data["services"]
         )
     )
 
@@ -161,7 +165,7 @@ def _values_in_service(table: ServiceTable, name: str, kind: str, value: str) ->
         ConfigError: there is no such service, or it does not have the path.
     """
     if (service := table.named(name)) is None:
-        known = ", ".join(one.name for one in table.services) or "none"
+        known = ", ".join(other.name for other in table.services) or "none"
         raise ConfigError("--service", f"no service is called {name}", f"known are: {known}")
     if kind == "tag":
         raise ConfigError("--tag", "purges the objects of all services", "leave out --service")

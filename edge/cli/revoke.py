@@ -70,13 +70,13 @@ def revoke(
             raise ConfigError("--for", f"is {ttl_s} s", "use between 1s and 366d")
         options["ttl_s"] = ttl_s
     # Before the first request, so that a mistake leaves all unchanged.
-    count = len({one for where, value in named for one in _ids_of(kind, value, where)})
+    count = len({ident for where, value in named for ident in _ids_of(kind, value, where)})
     if count > REVOCATIONS_MAX:
         raise ConfigError(
             "--from", f"{file} has {count:,} ids", f"at most {REVOCATIONS_MAX:,} can be revoked at a time"
         )
     events = post_list(admin, _PATH, token_file, named, lambda batch: {f"{kind}s": batch} | options)
-    ids = [one for event in events for one in event["ids"]]
+    ids = [ident for event in events for ident in event["ids"]]
     last = wait_until_applied(events[-1], wait_s, admin, token_file)  # nodes apply them in order
     last |= {"key": ids[0], "ids": ids, "count": len(ids)}
     if output == "json":
@@ -97,14 +97,16 @@ def revocations(kind: str | None, value: str | None, admin: str, token_file: str
     if kind and not value:
         raise ConfigError("revocations", f"names no {kind}", "add one to the command")
     ids = _ids_of(kind, value, "VALUE") if kind and value else [""]
-    answers, ident = [request(admin, f"{_PATH}?id={one}", token_file) for one in ids], ids[-1]
-    data = answers[0] | {"revocations": [one for answer in answers for one in answer["revocations"]]}
+    answers, ident = [request(admin, f"{_PATH}?id={wanted_id}", token_file) for wanted_id in ids], ids[-1]
+    data = answers[0] | {
+        "revocations": [revocation for answer in answers for revocation in answer["revocations"]]
+    }
     if output == "json":
         print_json(data)
         return
     table = plain_table(("ID", "UNTIL"))
-    for one in data["revocations"]:
-        table.add_row(one["id"], date_and_clock(one["until"]))
+    for revocation in data["revocations"]:
+        table.add_row(revocation["id"], date_and_clock(revocation["until"]))
     if data["revocations"]:
         make_console(markup=False).print(table)
     if not ident:
@@ -132,8 +134,10 @@ def shared_tokens(addresses: int, admin: str, token_file: str | None, output: st
         print_json(data)
         return
     table = plain_table(("TOKEN",), ("ADDRESSES", "NODES"), ("REVOKED",))
-    for one in data["tokens"]:
-        table.add_row(one["id"], str(one["addresses"]), str(one["nodes"]), "yes" if one["revoked"] else "no")
+    for token in data["tokens"]:
+        table.add_row(
+            token["id"], str(token["addresses"]), str(token["nodes"]), "yes" if token["revoked"] else "no"
+        )
     if data["tokens"]:
         make_console(markup=False).print(table)
     else:

@@ -79,9 +79,11 @@ def _show_dns(data: dict[str, Any], explain: bool, output: str) -> None:
 
 def _zones_table(zones: list[dict[str, Any]]) -> Table:
     table = plain_table(("ZONE",), ("LOAD", "INTAKE", "ANSWERS"), ("VERDICT",))
-    for one in zones:
-        load = f"{one['load']:.2f}" if one["addresses"] else "-"
-        table.add_row(one["zone"] or "-", load, f"{one['intake']:.0%}", f"{one['share']:.0%}", one["reason"])
+    for zone in zones:
+        load = f"{zone['load']:.2f}" if zone["addresses"] else "-"
+        table.add_row(
+            zone["zone"] or "-", load, f"{zone['intake']:.0%}", f"{zone['share']:.0%}", zone["reason"]
+        )
     return table
 
 

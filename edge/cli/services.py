@@ -45,10 +45,13 @@ def check(file: str, output: str) -> None:
     """
     text = read_text(file, "FILE")
     found = parse_services(text, file).services
-    cdns = parse_cdns(text, file, frozenset(one.name for one in found))
+    cdns = parse_cdns(text, file, frozenset(service.name for service in found))
     if output == "json":
         print_json(
-            {"services": [_service_fields(one) for one in found], "cdns": [_cdn_fields(one) for one in cdns]}
+            {
+                "services": [_service_fields(service) for service in found],
+                "cdns": [_cdn_fields(cdn) for cdn in cdns],
+            }
         )
         return
     out = make_console(markup=False)
@@ -56,9 +59,15 @@ def check(file: str, output: str) -> None:
         click.echo("no services: the settings of section cache are for all hosts and paths")
     else:
         table = plain_table(("NAME",), texts=("HOSTS", "PATHS", "ORIGINS", "QUERY"))
-        for one in map(_service_fields, found):
-            origins = ", ".join(one["origins"]) or _DEFAULT_ORIGINS
-            table.add_row(one["name"], _listed(one["hosts"]), _listed(one["paths"]), origins, one["query"])
+        for service in map(_service_fields, found):
+            origins = ", ".join(service["origins"]) or _DEFAULT_ORIGINS
+            table.add_row(
+                service["name"],
+                _listed(service["hosts"]),
+                _listed(service["paths"]),
+                origins,
+                service["query"],
+            )
         out.print(table)
     if cdns:
         table = plain_table(("CDN", "ROLE"), texts=("URL", "SERVICES"))
@@ -79,10 +88,10 @@ def _cdn_fields(cdn: Cdn) -> dict[str, Any]:
 
 def _services_table(data: dict[str, Any]) -> Table:
     table = plain_table(("NAME",), ("REQUESTS", "HITS", "SENT"), ("HOSTS", "PATHS", "ORIGINS", "QUERY"))
-    for one in data["services"]:
-        origins = ", ".join(f"{origin['url']} {_state(origin)}" for origin in one["origins"])
-        texts = (_listed(one["hosts"]), _listed(one["paths"]), origins, one["query"])
-        table.add_row(one["name"], *_figures(one["totals"]), *texts)
+    for service in data["services"]:
+        origins = ", ".join(f"{origin['url']} {_state(origin)}" for origin in service["origins"])
+        texts = (_listed(service["hosts"]), _listed(service["paths"]), origins, service["query"])
+        table.add_row(service["name"], *_figures(service["totals"]), *texts)
     if data["others"]["requests"]:
         table.add_row("-", *_figures(data["others"]), "", "", _DEFAULT_ORIGINS, "all")
     return table

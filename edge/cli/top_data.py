@@ -188,9 +188,9 @@ class ServiceRates:
         if self._samples and uptime_s < self._samples[-1][0]:  # the node has restarted
             self._samples.clear()
         begin_s, before = self._samples[0] if self._samples else (0.0, {})
-        self._samples.append((uptime_s, {one["name"]: one for one in services}))
+        self._samples.append((uptime_s, {service["name"]: service for service in services}))
         past_s = max(uptime_s - begin_s, 0.1)
-        rows = [_service_row(one, before.get(one["name"], {}), past_s) for one in services]
+        rows = [_service_row(service, before.get(service["name"], {}), past_s) for service in services]
         return tuple(sorted(rows, key=lambda row: (-row.rps, row.name)))
 
 

@@ -143,10 +143,12 @@ def _traffic_line(head: ClusterSummary) -> Text:
 def _services_line(services: tuple[ServiceRow, ...]) -> Text:
     """The services with the most requests; a narrow terminal cuts the end."""
     line = Text.assemble(("services here: ", "dim"))
-    for index, one in enumerate(services):
-        line.append(", " if index else "").append(printable(one.name), "bold").append(f" {one.rps:g}/s")
-        if one.hit_ratio is not None:
-            line.append(f" hits {one.hit_ratio:.0%}")
+    for index, service in enumerate(services):
+        line.append(", " if index else "").append(printable(service.name), "bold").append(
+            f" {service.rps:g}/s"
+        )
+        if service.hit_ratio is not None:
+            line.append(f" hits {service.hit_ratio:.0%}")
     return _line(line)
 
 

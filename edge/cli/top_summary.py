@@ -62,7 +62,7 @@ def _affected(part: dict[str, Any]) -> _Answer:
     if len(reasons) == 1:
         text += f"; {reasons[0]['text']}"
     else:
-        text += "".join(f"; {one['text']} ({format_count(one['viewers'])})" for one in reasons)
+        text += "".join(f"; {reason['text']} ({format_count(reason['viewers'])})" for reason in reasons)
     return _Answer(part["level"], text, reasons[0] if reasons else None)
 
 
@@ -72,8 +72,8 @@ def _streams(streams: dict[str, Any]) -> _Answer:
         text = f"{len(advancing)} advancing; {', '.join(advancing)}" if advancing else "none is watched"
         return _Answer(streams["level"], text, streams)
     names = [
-        one["stream"] + (f" in {', '.join(zones)}" if (zones := [*filter(None, one["zones"])]) else "")
-        for one in stuck
+        stream["stream"] + (f" in {', '.join(zones)}" if (zones := [*filter(None, stream["zones"])]) else "")
+        for stream in stuck
     ]
     return _Answer(
         streams["level"], "; ".join([f"{len(stuck)} stuck, {len(advancing)} advancing", *names]), streams
@@ -82,7 +82,7 @@ def _streams(streams: dict[str, Any]) -> _Answer:
 
 def _places(places: list[dict[str, Any]], reasons: list[dict[str, Any]]) -> _Answer:
     """The places with trouble by reason, in the node's order."""
-    by_name = {one["reason"]: one for one in reasons}
+    by_name = {reason["reason"]: reason for reason in reasons}
     by_text: dict[str, list[str]] = {}
     for place in places:
         name = "/".join(filter(None, (place["zone"], place["isp"]))) or "no zone"

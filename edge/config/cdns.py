@@ -185,7 +185,7 @@ def parse_cdns(text: str, where: str, services: frozenset[str] = frozenset()) ->
     for values, place in read_tables(text, where, "cdns", CDNS_MAX):
         cdn = Cdn(**convert_table(cdn_fields(), values, place))
         check_cdn(cdn, place)
-        if any(one.name == cdn.name for one in cdns):
+        if any(other.name == cdn.name for other in cdns):
             raise ConfigError(place("name"), f"{cdn.name} is used twice", "give each CDN its own name")
         if unknown := sorted(set(cdn.services) - services):
             known = ", ".join(sorted(services)) or "none"

@@ -106,7 +106,9 @@ class DnsConfig:
     def delegation(self) -> list[str]:
         """The records that the parent zone needs, as lines of a zone file."""
         servers = self.name_servers
-        glue = [f"{name}. IN {'AAAA' if ':' in one else 'A'} {one}" for name, one in servers.items()]
+        glue = [
+            f"{name}. IN {'AAAA' if ':' in address else 'A'} {address}" for name, address in servers.items()
+        ]
         return [*(f"{self.apex}. IN NS {name}." for name in servers), *glue]
 
 

@@ -43,8 +43,8 @@ class Source:
         Raises:
             ConfigError: a variable names a section, but no field of it.
         """
-        known = {one.variable: one.path for one in field_types()}
-        sections = tuple(f"EDGE_{one.name}_".upper() for one in fields(Config))
+        known = {field.variable: field.path for field in field_types()}
+        sections = tuple(f"EDGE_{section.name}_".upper() for section in fields(Config))
         values = {}
         for name, value in environ.items():
             if name in known:
@@ -61,8 +61,8 @@ class Source:
             ConfigError: the text is not TOML, or has an unknown section or field.
         """
         tables = read_toml(text, where, 'use [section] lines and field = "value" lines')
-        known = [one.path for one in field_types()]
-        sections = [one.name for one in fields(Config)]
+        known = [field.path for field in field_types()]
+        sections = [section.name for section in fields(Config)]
         values = {}
         # `edge.config.services` reads these from the same file, also while the node runs.
         for name in SERVICE_TABLES:
@@ -88,7 +88,9 @@ class Source:
 def field_types() -> tuple[FieldType, ...]:
     """All settings, section by section."""
     return tuple(
-        one for section, settings in get_type_hints(Config).items() for one in fields_of(settings, section)
+        field
+        for section, settings in get_type_hints(Config).items()
+        for field in fields_of(settings, section)
     )
 
 
@@ -98,12 +100,14 @@ def load(*sources: Source) -> Config:
     Raises:
         ConfigError: a value is invalid, a required setting is missing, or two settings contradict each other.
     """
-    sections: dict[str, dict[str, Any]] = {one.name: {} for one in fields(Config)}
-    for one in field_types():
-        if source := _source_of(one, sources):
-            sections[one.section][one.name] = convert(one, source.values[one.path], source.name_of(one))
-        elif one.default is MISSING:
-            raise ConfigError(one.path, "is not set", f"use {one.flag} or {one.variable}")
+    sections: dict[str, dict[str, Any]] = {section.name: {} for section in fields(Config)}
+    for field in field_types():
+        if source := _source_of(field, sources):
+            sections[field.section][field.name] = convert(
+                field, source.values[field.path], source.name_of(field)
+            )
+        elif field.default is MISSING:
+            raise ConfigError(field.path, "is not set", f"use {field.flag} or {field.variable}")
     types = get_type_hints(Config)
     config = Config(**{name: types[name](**values) for name, values in sections.items()})
     check(config)
@@ -112,12 +116,12 @@ def load(*sources: Source) -> Config:
 
 def places_of_settings(*sources: Source) -> dict[str, str]:
     """Where each setting that is not the default comes from, by its path, e.g. `EDGE_NODE_ZONE`."""
-    found = ((one, _source_of(one, sources)) for one in field_types())
-    return {one.path: source.name_of(one) for one, source in found if source}
+    found = ((field, _source_of(field, sources)) for field in field_types())
+    return {field.path: source.name_of(field) for field, source in found if source}
 
 
 def _source_of(field: FieldType, sources: tuple[Source, ...]) -> Source | None:
-    return next((one for one in sources if one.values.get(field.path) is not None), None)
+    return next((source for source in sources if source.values.get(field.path) is not None), None)
 
 
 def changed_settings(old: Config, new: Config) -> list[str]:

@@ -61,12 +61,14 @@ class GuardedPaths(ABC):
         self._required_prefixes = required_prefixes
         self._origins = origins
         self._services = (_CACHE, *table.services)
-        self._servers = {one: self._find_servers(one) for one in self._services}
-        self._requirements = {one: list(self._requirements_of(one)) for one in self._services}
+        self._servers = {service: self._find_servers(service) for service in self._services}
+        self._requirements = {service: list(self._requirements_of(service)) for service in self._services}
         # By name of the service; "" for section cache.
-        self.rules = {one.name: self._rules_of(one, self._requirements) for one in self._services}
+        self.rules = {service.name: self._rules_of(service, self._requirements) for service in self._services}
         # The paths inside the cluster at which the requirement may change.
-        self.prefixes = sorted({one.scope + path for one in self._services for path in self.rules[one.name]})
+        self.prefixes = sorted(
+            {service.scope + path for service in self._services for path in self.rules[service.name]}
+        )
 
     @abstractmethod
     def _guards(self, service: Service) -> bool:
@@ -93,7 +95,7 @@ class GuardedPaths(ABC):
         """As `prefixes_below`, for another CDN. It knows no scopes, so the folder counts in all its services."""
         yield from self.prefixes_below(folder)
         own_scope = self._service_of(folder).scope
-        for scope in sorted({one.scope for one in self._services} - {own_scope}):
+        for scope in sorted({service.scope for service in self._services} - {own_scope}):
             for prefix in self.prefixes_below(scope + folder.removeprefix(own_scope)):
                 is_listed = self._objects(prefix) & self._objects(own_scope + prefix.removeprefix(scope))
                 if not is_listed and cdn.serves(self._service_of(prefix).name):
@@ -129,10 +131,17 @@ class GuardedPaths(ABC):
 
     def _opened_urls(self, former: Self) -> Iterator[tuple[str, Requirement]]:
         """Hosts with prefixes that are no longer guarded, unless a service has only moved to other hosts."""
-        hosts = {host for one in self._services for host in one.hosts}
-        hosts |= {host for one in former._services if not self.table.named(one.name) for host in one.hosts}
+        hosts = {host for current in self._services for host in current.hosts}
+        hosts |= {
+            host
+            for removed in former._services
+            if not self.table.named(removed.name)
+            for host in removed.hosts
+        }
         for host in ("", *sorted(hosts)):
-            for prefix in sorted({path for one in (self, former) for path, _ in one.table.of_host(host)}):
+            for prefix in sorted(
+                {path for protection in (self, former) for path, _ in protection.table.of_host(host)}
+            ):
                 service, path = self.table.resolve(host, prefix)
                 is_intended = service and service.name in self._opened and prefix in service.prefixes
                 lost = former.requirement(former.table.resolve(host, prefix).path)
@@ -153,7 +162,9 @@ class GuardedPaths(ABC):
                 yield Requirement(service, own)
             else:
                 yield from (
-                    Requirement(service, one) for one in self._required_prefixes if one.startswith(own)
+                    Requirement(service, prefix)
+                    for prefix in self._required_prefixes
+                    if prefix.startswith(own)
                 )
 
     def _rules_of(self, service: Service, requirements: Mapping[Service, list[Requirement]]) -> Rules:
@@ -163,18 +174,24 @@ class GuardedPaths(ABC):
         if not self._guards(service):
             servers = self._servers[service]
             shared = [
-                one
+                requirement
                 for other, theirs in others.items()
                 if servers & self._find_servers(other)
-                for one in theirs
+                for requirement in theirs
             ]
             rules.update(self._same_objects(service, shared))
-        rules.update((one.prefix, one) for one in self._requirements[service])
+        rules.update((requirement.prefix, requirement) for requirement in self._requirements[service])
         # Its scope, or another spelling, must not lead to paths that all its hosts give to another service.
         for other, theirs in others.items():
             if self._guards(other) and all(answers_host(other, host) for host in service.hosts or ("",)):
-                below = (one for one in theirs if one.prefix.startswith(service.prefixes))
-                rules.update((one.prefix, one) for one in below if one.prefix not in service.prefixes)
+                below = (
+                    requirement for requirement in theirs if requirement.prefix.startswith(service.prefixes)
+                )
+                rules.update(
+                    (requirement.prefix, requirement)
+                    for requirement in below
+                    if requirement.prefix not in service.prefixes
+                )
         return dict(sorted(rules.items(), key=lambda rule: -len(rule[0])))
 
     def _same_objects(
@@ -182,7 +199,10 @@ class GuardedPaths(ABC):
     ) -> Iterator[tuple[str, Requirement]]:
         """The prefixes of a service that lead to objects of the same origin that others guard."""
         base, is_opened = plain_path(service.origin_path), service.name in self._opened
-        at_origin = {plain_path(one.service.origin_path + one.prefix): one for one in others}
+        at_origin = {
+            plain_path(requirement.service.origin_path + requirement.prefix): requirement
+            for requirement in others
+        }
         for protected, other in sorted(at_origin.items()):  # so that the longest one counts
             # With a longer prefix, a service without hosts takes these paths from the other one at every host.
             takes_over = not service.hosts and service.origin_path == other.service.origin_path
@@ -204,7 +224,7 @@ class GuardedPaths(ABC):
 
     def _find_servers(self, service: Service) -> set[tuple[str, str]]:
         """Address and Host field of each origin. The scheme and its default port make no difference."""
-        names = (one.name.partition("://")[2] for one in service_origins(service, self._origins))
+        names = (origin.name.partition("://")[2] for origin in service_origins(service, self._origins))
         return {(_bare_host(name), _bare_host(service.origin_host or name)) for name in names}
 
     def _describe(self, service: Service) -> str:
@@ -255,9 +275,9 @@ class Protection(GuardedPaths):
         Raises:
             ConfigError: a service lists countries, and the node has no file to find them in.
         """
-        for one in () if config.routing.geoip_files or config.routing.places_file else table.services:
-            if any(entry.upper() in COUNTRIES for entry in (*one.allow, *one.deny)):
-                problem = f"is not set, but service {one.name} lists countries"
+        for service in () if config.routing.geoip_files or config.routing.places_file else table.services:
+            if any(entry.upper() in COUNTRIES for entry in (*service.allow, *service.deny)):
+                problem = f"is not set, but service {service.name} lists countries"
                 raise ConfigError("routing.geoip_files", problem, "name a Country or City database")
         return cls(
             table, config.signing.required_prefixes, parse_origins(config.cache.origin, config.cache.origins)

@@ -10,11 +10,15 @@ def service_prefixes(table: ServiceTable, service: Service, within: str = "/") -
     """
     if service.hosts:
         return {service.scope + within: ()}
-    others = [f"{one.scope}/" for one in table.services if one.hosts]
-    others += [path for one in table.services if one is not service and not one.hosts for path in one.paths]
+    others = [f"{other.scope}/" for other in table.services if other.hosts]
+    others += [
+        path for other in table.services if other is not service and not other.hosts for path in other.paths
+    ]
     found: dict[str, tuple[str, ...]] = {}
     for start in sorted({_longer(path, within) for path in service.prefixes}):
-        is_covered = any(start.startswith(one) and not start.startswith(rest) for one, rest in found.items())
+        is_covered = any(
+            start.startswith(prefix) and not start.startswith(rest) for prefix, rest in found.items()
+        )
         if start and not is_covered and table.of_path(start) is service:
             found[start] = tuple(sorted(path for path in others if path.startswith(start)))
     return found

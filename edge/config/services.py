@@ -358,14 +358,16 @@ class ServiceTable:
             has_wildcard = any(host.startswith("*") for host in service.hosts)
             return -len(prefix), not service.hosts, has_wildcard, service.name
 
-        pairs = [(prefix, one) for one in self.services for prefix in one.prefixes]
-        object.__setattr__(self, "_by_name", {one.name: one for one in self.services})
+        pairs = [(prefix, service) for service in self.services for prefix in service.prefixes]
+        object.__setattr__(self, "_by_name", {service.name: service for service in self.services})
         object.__setattr__(self, "_by_prefix", tuple(sorted(pairs, key=order)))
 
     @property
     def certificate_owners(self) -> dict[str, str]:
         """By host, as services give it: the name of one that has a certificate for it."""
-        return {host: one.name for one in self.services if one.tls_cert_file for host in one.hosts}
+        return {
+            host: service.name for service in self.services if service.tls_cert_file for host in service.hosts
+        }
 
     def named(self, name: str) -> Service | None:
         """The service with this name."""
@@ -447,7 +449,7 @@ def service_origins(service: Service, default: tuple[OriginServer, ...]) -> tupl
 
 def _check(service: Service, earlier: list[Service], place: Place) -> None:
     """Check what depends on other fields or other services."""
-    if any(one.name == service.name for one in earlier):
+    if any(other.name == service.name for other in earlier):
         raise ConfigError(place("name"), f"{service.name} is used twice", "give each service its own name")
     for field_name, (pattern, kind, example) in ITEMS.items():
         for value in getattr(service, field_name):

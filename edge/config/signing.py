@@ -25,7 +25,7 @@ class TokenNames(NamedTuple):
 TOKEN_NAMES = {
     "akamai": TokenNames(_AKAMAI_NAMES, _AKAMAI_NAMES),
     "cloudfront": TokenNames(
-        _CLOUDFRONT_FIELDS, tuple(CLOUDFRONT_COOKIE + one for one in _CLOUDFRONT_FIELDS), has_parts=True
+        _CLOUDFRONT_FIELDS, tuple(CLOUDFRONT_COOKIE + field for field in _CLOUDFRONT_FIELDS), has_parts=True
     ),
     "cat": TokenNames(("CAT", "cat"), (_CAT_NAME, _CAT_NAME.lower()), _CAT_NAME),
 }

@@ -11,7 +11,7 @@ from edge.config.values import FieldType, convert
 from edge.model import ConfigError
 
 SERVICE_TABLES = ("services", "cdns")  # lists of tables, which are no sections
-_KNOWN_TABLES = {*SERVICE_TABLES, *(one.name for one in fields(Config))}
+_KNOWN_TABLES = {*SERVICE_TABLES, *(section.name for section in fields(Config))}
 _TABLE = re.compile(r"^\s*\[\[\s*([\w-]+)\s*\]\]", re.ASCII)
 _FIELD_NAME = re.compile(r"[A-Za-z0-9_]+")
 
@@ -30,7 +30,7 @@ def read_tables(text: str, where: str, table: str, most: int) -> Iterator[tuple[
         hint = f"begin each entry with [[{']] or [['.join(SERVICE_TABLES)}]]"
         raise ConfigError(f"{where}:{_line_of_table(text, name)}: {name}", "no such table", hint)
     tables = document.get(table, [])
-    if not (isinstance(tables, list) and all(isinstance(one, dict) for one in tables)):
+    if not (isinstance(tables, list) and all(isinstance(entry, dict) for entry in tables)):
         raise ConfigError(
             f"{where}: {table}", "is not a list of tables", f"begin each entry with [[{table}]]"
         )
@@ -51,13 +51,13 @@ def convert_table(types: list[FieldType], values: Mapping[str, Any], place: Plac
     Raises:
         ConfigError: a setting is unknown, missing or invalid.
     """
-    known = {one.name: one for one in types}
+    known = {field.name: field for field in types}
     for name in values:
         if name not in known:
             raise ConfigError(place(name), "no such field", f"known are: {', '.join(sorted(known))}")
-    for one in types:
-        if one.default is MISSING and one.name not in values:
-            raise ConfigError(place(one.name), "is not set", "each entry needs it")
+    for field in types:
+        if field.default is MISSING and field.name not in values:
+            raise ConfigError(place(field.name), "is not set", "each entry needs it")
     return {name: convert(known[name], value, place(name)) for name, value in values.items()}
 
 

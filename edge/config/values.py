@@ -50,10 +50,12 @@ def fields_of(settings: type[Any], section: str) -> list[FieldType]:
     """The settings of a section or of a table such as `[[services]]`, whose class is a dataclass."""
     hints = get_type_hints(settings, include_extras=True)
     found = []
-    for one in fields(settings):
-        default = one.default_factory() if one.default_factory is not MISSING else one.default
-        meta = next(each for each in get_args(hints[one.name]) if isinstance(each, msgspec.Meta))
-        found.append(FieldType(section, one.name, hints[one.name], default, meta.description or ""))
+    for field in fields(settings):
+        default = field.default_factory() if field.default_factory is not MISSING else field.default
+        meta = next(
+            annotation for annotation in get_args(hints[field.name]) if isinstance(annotation, msgspec.Meta)
+        )
+        found.append(FieldType(section, field.name, hints[field.name], default, meta.description or ""))
     return found
 
 
@@ -86,9 +88,9 @@ def _read(raw: Any, kind: Any, name: str, where: str) -> Any:
             raw = {key.strip(): value.strip() for key, _, value in pairs}
     match raw:
         case list() if get_origin(kind) is tuple:
-            return [_read(one, get_args(kind)[0], name, where) for one in raw]
+            return [_read(item, get_args(kind)[0], name, where) for item in raw]
         case dict() if get_origin(kind) is dict:
-            return {key: _read(one, str, name, where) for key, one in raw.items()}
+            return {key: _read(item, str, name, where) for key, item in raw.items()}
         case str():
             return _read_text(raw if kind is str else raw.strip(), kind, name, where)
         case int() if kind is str and not isinstance(raw, bool):
@@ -196,5 +198,5 @@ def format_value(field: FieldType, value: Any, *, plain: bool = False) -> str:
         case tuple():
             return ",".join(map(str, value))
         case dict():
-            return ",".join(f"{key}={one}" for key, one in value.items())
+            return ",".join(f"{key}={item}" for key, item in value.items())
     return str(value)

@@ -65,8 +65,8 @@ class ClusterHealth:
         """Count viewers at a place."""
         tally = self.places.setdefault(place, Tally())
         tally.viewers += viewers
-        for one in (tally, self.total):
-            one.reasons += Counter(reasons)
+        for counted in (tally, self.total):
+            counted.reasons += Counter(reasons)
 
 
 def level_of(share: float) -> str:
@@ -92,11 +92,13 @@ def by_place(
     ranked = sorted(
         places, key=lambda place: (-_troubled(places[place]), -sum(places[place].values()), place)
     )
-    named = sorted([one for one in ranked if sum(places[one].values()) >= viewers_min][: PLACES_TOLD - 1])
+    named = sorted(
+        [place for place in ranked if sum(places[place].values()) >= viewers_min][: PLACES_TOLD - 1]
+    )
     for place, states in places.items():
         if place not in named:
             _add(rest, states.items())
-    return _health((own[0], ""), rest, vanished), *(_health(one, places[one], 0) for one in named)
+    return _health((own[0], ""), rest, vanished), *(_health(place, places[place], 0) for place in named)
 
 
 def cluster_health(view: ClusterView, unreachable: Mapping[str, int], now: float) -> ClusterHealth:
@@ -128,5 +130,5 @@ def _troubled(states: Mapping[State, float]) -> float:
 
 
 def _health(place: Place, states: Mapping[State, float], vanished: int) -> PlaceHealth:
-    late, stuck, failed = (round(states.get(one, 0)) for one in (State.LATE, State.STUCK, State.FAILED))
+    late, stuck, failed = (round(states.get(state, 0)) for state in (State.LATE, State.STUCK, State.FAILED))
     return PlaceHealth(*place, round(sum(states.values())) + vanished, late, stuck, failed, vanished)

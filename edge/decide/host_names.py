@@ -25,7 +25,7 @@ def host_names(view: ClusterView, apex: str) -> dict[str, Target]:
             by_name.setdefault(name, []).append(node)
     for name, nodes in by_name.items():
         best = min(map(fitness, nodes))
-        serving = [one for one in nodes if one.takes_viewers and fitness(one) == best]
+        serving = [node for node in nodes if node.takes_viewers and fitness(node) == best]
         targets[name] = list(zone_addresses(serving)) or Place(nodes[0].member.zone)
     return targets
 

@@ -199,12 +199,14 @@ class ConditionTracker:
     def _required_level(self) -> RequiredLevel:
         if not (worst := self.conditions):
             return RequiredLevel(0, self._summary())
-        met = sorted(worst.values(), key=lambda one: -one.level)
+        met = sorted(worst.values(), key=lambda condition: -condition.level)
         level = met[0].level
         overloaded = "node_load" in worst
         if overloaded and ("minority" in worst or ("origin" in worst and worst["origin"].level >= 2)):
             level = 4  # rejected viewers have no other node, or missing objects cannot be fetched
-        return RequiredLevel(min(level, self._config.level_max) + 1, "; ".join(one.text for one in met))
+        return RequiredLevel(
+            min(level, self._config.level_max) + 1, "; ".join(condition.text for condition in met)
+        )
 
 
 class Monsoon:

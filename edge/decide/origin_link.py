@@ -198,7 +198,7 @@ class OriginLink:
         """Withdraw or restore renditions; `has_lower` says whether the players of a playlist have a lower one."""
         self._forget_if_idle(now)
         if self._is_still_late:
-            self._withdraw([one for one in self._late.values() if has_lower(one.playlist)], now)
+            self._withdraw([segment for segment in self._late.values() if has_lower(segment.playlist)], now)
         elif self.withdrawn and now - max(self._slow_at, self._withdrew_at) >= self._restores.pause_s:
             lowest = min(self.withdrawn.values())
             self.withdrawn = {name: kbps for name, kbps in self.withdrawn.items() if _SIMILAR * kbps > lowest}
@@ -212,7 +212,9 @@ class OriginLink:
         self._late, self._late_since, self._is_still_late = {}, None, False
         if not late or len(self.withdrawn) >= WITHDRAWN_MAX:
             return
-        highest = max(late, key=lambda one: one.kbps)
-        self.withdrawn |= {one.playlist: one.kbps for one in late if one.kbps >= _SIMILAR * highest.kbps}
+        highest = max(late, key=lambda segment: segment.kbps)
+        self.withdrawn |= {
+            segment.playlist: segment.kbps for segment in late if segment.kbps >= _SIMILAR * highest.kbps
+        }
         self._withdrew_at = now
         self._restores.on_trouble(now)

@@ -156,24 +156,26 @@ class OriginPool:
         """
         if len(self.states) == 1:
             return self.states[0]
-        if usable := [one for one in self.states if one not in tried and self.is_usable(one, now)]:
-            return min(usable, key=lambda one: (one.server.name != wanted, *self._rank(path, one)))
+        if usable := [state for state in self.states if state not in tried and self.is_usable(state, now)]:
+            return min(usable, key=lambda state: (state.server.name != wanted, *self._rank(path, state)))
         if tried and self.is_up(tried[-1]):
             return tried[-1]
-        return min(self.states, key=lambda one: (one.is_drained, one.last_failure, *self._rank(path, one)))
+        return min(
+            self.states, key=lambda state: (state.is_drained, state.last_failure, *self._rank(path, state))
+        )
 
     def ranked(self, path: str) -> list[str]:
         """The names of the origins that are not drained, or else of all, in their order for a path."""
-        states = [one for one in self.states if not one.is_drained] or self.states
-        return [one.server.name for one in sorted(states, key=lambda one: self._rank(path, one))]
+        states = [state for state in self.states if not state.is_drained] or self.states
+        return [state.server.name for state in sorted(states, key=lambda state: self._rank(path, state))]
 
     def named(self, name: str) -> OriginState | None:
         """The origin with a name."""
-        return next((one for one in self.states if one.server.name == name), None)
+        return next((state for state in self.states if state.server.name == name), None)
 
     def has_alternative(self, tried: Sequence[OriginState], now: float) -> bool:
         """Whether an origin that is not in `tried` is usable."""
-        return any(one not in tried and self.is_usable(one, now) for one in self.states)
+        return any(state not in tried and self.is_usable(state, now) for state in self.states)
 
     def on_request(self, state: OriginState, now: float) -> None:
         """A fill sends a request. Report its result to `on_success`, `on_failure` or `on_abort`."""
@@ -218,7 +220,10 @@ class OriginPool:
 
     def probe_paths(self, state: OriginState) -> list[str]:
         """Paths that an origin has served, or else another one has."""
-        return next(([*one.good_paths.values()] for one in (state, *self.states) if one.good_paths), [])
+        return next(
+            ([*candidate.good_paths.values()] for candidate in (state, *self.states) if candidate.good_paths),
+            [],
+        )
 
     def on_failed_probe(self, state: OriginState, now: float) -> None:
         """All requests of a probe have failed. That counts unless a fill has succeeded meanwhile."""
@@ -231,7 +236,7 @@ class OriginPool:
     @property
     def is_down(self) -> bool:
         """Whether no origin works."""
-        return not any(self.is_up(one) for one in self.states if not one.is_drained)
+        return not any(self.is_up(state) for state in self.states if not state.is_drained)
 
     def on_abort(self, state: OriginState) -> None:
         """A fill ended without telling whether the origin is healthy."""

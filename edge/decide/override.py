@@ -90,5 +90,9 @@ def parse_override(event: Durable) -> Override | None:
 def active_override(overrides: Iterable[Override], node: str, zone: str, wall_ms: int) -> Override | None:
     """The override in effect for a node at `wall_ms`, milliseconds since 1970."""
     names = {"node": node, "zone": zone, "cluster": ""}
-    matching = [one for one in overrides if one.is_active(wall_ms) and names[one.scope] == one.name]
-    return min(matching, key=lambda one: SCOPES.index(one.scope), default=None)
+    matching = [
+        override
+        for override in overrides
+        if override.is_active(wall_ms) and names[override.scope] == override.name
+    ]
+    return min(matching, key=lambda override: SCOPES.index(override.scope), default=None)

@@ -181,7 +181,9 @@ class PlaylistWatch:
         """Seconds until the other origins are to be checked, if the current one shows nothing new meanwhile."""
         seen = self._sightings.get(self.current) or self._sighting(self.current, now)
         pause_s = min(CHECK_MAX_S, max(self._timeline.late_s, now - seen.good_at) / 4)
-        if any(one.is_unproven and name != self.served.origin for name, one in self._sightings.items()):
+        if any(
+            sighting.is_unproven and name != self.served.origin for name, sighting in self._sightings.items()
+        ):
             pause_s = min(pause_s, self._timeline.segment_s / 8)  # viewers wait for its next segment
         due_at = now if seen.problem else seen.good_at + self._timeline.late_s
         return max(0.0, due_at - now, self._checked_at + pause_s - now)
@@ -204,20 +206,22 @@ class PlaylistWatch:
         if self._only_follows:
             return []
         if self.check_in_s(now) <= 0:
-            others = sorted((one for one in origins if one != self.current), key=self._seen_at)
+            others = sorted((origin for origin in origins if origin != self.current), key=self._seen_at)
             needed = [self.current, *others[:_OTHERS_MAX]]
         elif now - self._checked_at >= min(CHECK_MAX_S, 2.5 * self._timeline.segment_s):
             preferred = dict.fromkeys((origins[0], _wanted(origins, move)))
-            needed = [one for one in preferred if one != self.current]
+            needed = [origin for origin in preferred if origin != self.current]
         else:
             return []
         self._checked_at = now if needed else self._checked_at
-        return [one for one in needed if not self._is_just_seen(one, now)]
+        return [origin for origin in needed if not self._is_just_seen(origin, now)]
 
     def is_undecided(self, origins: Sequence[str], now: float) -> bool:
         """Whether the current origin is in trouble, and further checks will soon tell if the stream can move."""
         seen = self._sightings.get(self.current)
-        return bool(seen and seen.trouble) and any(one.is_live for _, one in self._others(origins, now))
+        return bool(seen and seen.trouble) and any(
+            sighting.is_live for _, sighting in self._others(origins, now)
+        )
 
     def decide(
         self, origins: Sequence[str], move: Move | None, now: float, wall: float, *, is_own: bool
@@ -364,7 +368,7 @@ class PlaylistWatch:
         self, origins: Sequence[str], now: float, *, to_stand_in: bool = False
     ) -> list[tuple[str, Sighting]]:
         """The origins that might take over. Any may send a playlist that is not live, which affects nobody else."""
-        known = [(one, self._sightings[one]) for one in origins if one in self._sightings]
+        known = [(origin, self._sightings[origin]) for origin in origins if origin in self._sightings]
         if not (self.is_evidence(self.current) or (to_stand_in and self._is_lost_track)):
             known = [(name, seen) for name, seen in known if not (seen.timeline or _UNKNOWN).is_live]
         if self._is_silent:  # that is not worth other numbers
@@ -374,10 +378,10 @@ class PlaylistWatch:
     def _adopt(self, origin: str, origins: Sequence[str]) -> None:
         """Make an origin the current one. Its numbers count from now on."""
         self.current = origin
-        self._sightings = {name: one for name, one in self._sightings.items() if name in origins}
+        self._sightings = {name: sighting for name, sighting in self._sightings.items() if name in origins}
         self._bad_at = {name: at for name, at in self._bad_at.items() if name in origins}
-        self._outputs = {name: one for name, one in self._outputs.items() if name in origins}
-        self._longest = {name: one for name, one in self._longest.items() if name in origins}
+        self._outputs = {name: output for name, output in self._outputs.items() if name in origins}
+        self._longest = {name: longest for name, longest in self._longest.items() if name in origins}
         if origin != self.served.origin:
             self.served.timeline = None
         if seen := self._sightings.get(origin):

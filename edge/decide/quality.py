@@ -169,15 +169,17 @@ def _fresh_reports(view: ClusterView, now: float) -> Iterable[PlaceQuality]:
 
 def _combine(reports: list[PlaceQuality]) -> PlaceStats:
     """Combine the reports of several nodes, weighted by their sessions."""
-    sessions = sum(one.sessions for one in reports)
-    with_bitrate = [one for one in reports if one.kbps]
-    bitrate_sessions = sum(one.sessions for one in with_bitrate)
-    bitrate_sum = sum(one.kbps * one.sessions for one in with_bitrate)
+    sessions = sum(report.sessions for report in reports)
+    with_bitrate = [report for report in reports if report.kbps]
+    bitrate_sessions = sum(report.sessions for report in with_bitrate)
+    bitrate_sum = sum(report.kbps * report.sessions for report in with_bitrate)
     return PlaceStats(
         sessions=sessions,
         kbps=bitrate_sum / bitrate_sessions if bitrate_sessions else 0.0,
-        reach_kbps=_weighted_median([(one.reach_kbps, one.sessions) for one in reports if one.reach_kbps]),
-        stalls=sum(one.stalls * one.sessions for one in reports) / (sessions or 1) / 1000,
+        reach_kbps=_weighted_median(
+            [(report.reach_kbps, report.sessions) for report in reports if report.reach_kbps]
+        ),
+        stalls=sum(report.stalls * report.sessions for report in reports) / (sessions or 1) / 1000,
     )
 
 

@@ -100,8 +100,8 @@ def automatic_policy(shortages: Shortages, config: MonsoonConfig) -> Degradation
 
 def describe(shortages: Shortages, policy: DegradationPolicy) -> Iterator[Shortage]:
     """The shortages in words; `policy` is the one in effect."""
-    for service, streams in groupby(shortages.outages, key=lambda one: one.service):
-        names = [one.name for one in streams if one.name]
+    for service, streams in groupby(shortages.outages, key=lambda outage: outage.service):
+        names = [outage.name for outage in streams if outage.name]
         is_whole = Stream(service) in shortages.outages and len(names) != 1
         remedy = (
             "expired objects are served, other nodes are asked for copies, and nothing is prefetched from it"

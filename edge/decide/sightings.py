@@ -146,7 +146,7 @@ class Sighting:
     def on_answer(self, timeline: Timeline, served: Served, unmodified_s: float, *, is_current: bool) -> None:
         """It had a version at `seen_at`. `unmodified_s` is what its header says; it counts for the first one only."""
         advanced_at, failure = self.advanced_at, self.problem if self.has_nothing else None
-        was_live = any(one and one.is_live for one in (self.timeline, served.timeline))
+        was_live = any(version and version.is_live for version in (self.timeline, served.timeline))
         is_progress, self.latest = self._advance(timeline, unmodified_s), timeline
         if self.is_standing:
             self.proven_at = math.inf

@@ -36,11 +36,13 @@ class Sites(NamedTuple):
     @classmethod
     def of(cls, members: Iterable[Member]) -> "Sites":
         """The sites of the members that may serve viewers."""
-        serving = [one for one in members if one.public and one.status in (Status.ALIVE, Status.SUSPECT)]
+        serving = [
+            member for member in members if member.public and member.status in (Status.ALIVE, Status.SUSPECT)
+        ]
         return cls(
-            _names(one.zone for one in serving),
-            _names(one.region for one in serving),
-            _names(one.isp for one in serving),
+            _names(member.zone for member in serving),
+            _names(member.region for member in serving),
+            _names(member.isp for member in serving),
             tuple(sorted(zone_positions(serving).items())),
         )
 
@@ -54,8 +56,10 @@ class Sites(NamedTuple):
     def provider(self, asn: int, name: str) -> str:
         """The `node.isp` that is this network's number, as in AS55836, or whole words of its name; else nothing."""
         words = f" {_words(name)} "
-        by_name = [one for one in self.providers if _words(one) and f" {_words(one)} " in words]
-        by_number = (one for one in self.providers if asn and one.lower() == f"as{asn}")
+        by_name = [
+            provider for provider in self.providers if _words(provider) and f" {_words(provider)} " in words
+        ]
+        by_number = (provider for provider in self.providers if asn and provider.lower() == f"as{asn}")
         return next(by_number, max(by_name, key=len, default=""))
 
     def respell(self, place: Place) -> Place:
@@ -66,9 +70,9 @@ class Sites(NamedTuple):
 def zone_positions(members: Iterable[Member]) -> dict[str, Position]:
     """The positions of the zones whose nodes have the tags lat and lon. A zone is where most of its nodes are."""
     counts = Counter(
-        (one.zone, position)
-        for one in members
-        if one.zone and (position := parse_position(one.tags.get("lat"), one.tags.get("lon")))
+        (member.zone, position)
+        for member in members
+        if member.zone and (position := parse_position(member.tags.get("lat"), member.tags.get("lon")))
     )
     return dict(sorted(counts, key=lambda pair: (counts[pair], pair)))
 
@@ -84,9 +88,9 @@ def parse_position(latitude: object, longitude: object) -> Position | None:
     return (lat, lon) if abs(lat) <= 90 and abs(lon) <= 180 else None
 
 
-def distance_km(one: Position, other: Position) -> float:
+def distance_km(position: Position, other: Position) -> float:
     """The distance on the globe, by the haversine formula."""
-    lat1, lon1, lat2, lon2 = map(math.radians, (*one, *other))
+    lat1, lon1, lat2, lon2 = map(math.radians, (*position, *other))
     across = math.cos(lat1) * math.cos(lat2) * math.sin((lon2 - lon1) / 2) ** 2
     return _EARTH_DIAMETER_KM * math.asin(min(1.0, math.sqrt(math.sin((lat2 - lat1) / 2) ** 2 + across)))
 
@@ -104,4 +108,4 @@ def _respell(name: str, known: tuple[str, ...]) -> str:
     letters = _words(name).replace(" ", "")
     if not letters or name in known:
         return name
-    return next((one for one in known if _words(one).replace(" ", "") == letters), name)
+    return next((candidate for candidate in known if _words(candidate).replace(" ", "") == letters), name)

@@ -123,7 +123,7 @@ class _Zone:
     @functools.cached_property
     def capacities(self) -> tuple[NodeCapacity, ...]:
         """Names and capacities of `nodes`."""
-        return tuple((name, _capacity_of(one.node)) for name, one in self.nodes.items())
+        return tuple((name, _capacity_of(loaded.node)) for name, loaded in self.nodes.items())
 
     @functools.cached_property
     def load_max(self) -> float:
@@ -226,17 +226,17 @@ class SteeringTable:
             return []
         nodes: list[NodeView] = []
         for name in shard_orders(zone.capacities, shard.zone, self._policy.shards)[shard.number]:
-            one = zone.nodes[name]
-            if one.node.member.zone_url:
+            loaded = zone.nodes[name]
+            if loaded.node.member.zone_url:
                 load_max = self._policy.load_bound * self._policy.full_load
-                is_overloaded = self._hands_over(shard, one, load_max, skipped_before.full)
-                (skipped.full if is_overloaded else nodes).append(one.node)
-            elif self._is_full(one, skipped_before):
-                skipped.full.append(one.node)
-            elif self._hands_over(shard, one, zone.load_max, skipped_before.overloaded):
-                skipped.overloaded.append(one.node)
+                is_overloaded = self._hands_over(shard, loaded, load_max, skipped_before.full)
+                (skipped.full if is_overloaded else nodes).append(loaded.node)
+            elif self._is_full(loaded, skipped_before):
+                skipped.full.append(loaded.node)
+            elif self._hands_over(shard, loaded, zone.load_max, skipped_before.overloaded):
+                skipped.overloaded.append(loaded.node)
             else:
-                nodes.append(one.node)
+                nodes.append(loaded.node)
                 if len(nodes) == self._policy.pathways:
                     break
         return nodes + skipped.overloaded
@@ -264,11 +264,11 @@ class SteeringTable:
         self, zone: _Zone, shard: Shard, skipped_before: SkippedNodes, skipped: _Skipped
     ) -> Iterator[NodeView]:
         for name in rank_for_shard(zone.capacities, shard):
-            one = zone.nodes[name]
-            if self._is_full(one, skipped_before):
-                skipped.full.append(one.node)
+            loaded = zone.nodes[name]
+            if self._is_full(loaded, skipped_before):
+                skipped.full.append(loaded.node)
             else:
-                yield one.node
+                yield loaded.node
 
     def _last_resort_nodes(self, shard: Shard) -> list[NodeView]:
         """Nodes at the highest degradation level, those of the shard's zone first."""
@@ -279,18 +279,18 @@ class SteeringTable:
         """Draining and unhealthy nodes, those of the shard's zone first."""
         return sorted(self._draining, key=lambda node: (node.member.zone != shard.zone, node.name))
 
-    def _is_full(self, one: _LoadedNode, skipped_before: SkippedNodes) -> bool:
-        hysteresis = self._policy.hysteresis if one.node.name in skipped_before.full else 0.0
-        return one.load >= one.full_load - hysteresis
+    def _is_full(self, loaded: _LoadedNode, skipped_before: SkippedNodes) -> bool:
+        hysteresis = self._policy.hysteresis if loaded.node.name in skipped_before.full else 0.0
+        return loaded.load >= loaded.full_load - hysteresis
 
     def _hands_over(
-        self, shard: Shard, one: _LoadedNode, load_max: float, did_before: tuple[str, ...]
+        self, shard: Shard, loaded: _LoadedNode, load_max: float, did_before: tuple[str, ...]
     ) -> bool:
         """Whether a node above a load hands this shard over to the next node; `did_before` names those that did."""
-        name = one.node.name
+        name = loaded.node.name
         if name in did_before:
-            return one.load >= load_max * (1 - self._policy.hysteresis)
-        return one.load > load_max and hash_fraction(f"{shard.number} {name}") < 1 - load_max / one.load
+            return loaded.load >= load_max * (1 - self._policy.hysteresis)
+        return loaded.load > load_max and hash_fraction(f"{shard.number} {name}") < 1 - load_max / loaded.load
 
     def _in_other_region(self, zone: str, other: str) -> bool:
         region = self._regions.get(zone, "")
@@ -322,7 +322,7 @@ class SteeringTable:
 
     def _why_skipped(self, shard: Shard, name: str, previous: SteeringAnswer) -> str:
         """Why a node of the previous order lost its place; empty if it did not."""
-        node = next((one for one in self._nodes if one.name == name), None)
+        node = next((candidate for candidate in self._nodes if candidate.name == name), None)
         if node is None:
             return "is no longer a member"
         if node.member.status is not Status.ALIVE:
@@ -332,11 +332,11 @@ class SteeringTable:
         if is_last_resort(node):
             return f"is a last resort ({last_resort_reason(node)})"
         zone = self._zones[node.member.zone]
-        one = zone.nodes[name]
-        if name not in previous.skipped.full and self._is_full(one, _NONE_SKIPPED):
+        loaded = zone.nodes[name]
+        if name not in previous.skipped.full and self._is_full(loaded, _NONE_SKIPPED):
             return f"is full, load {node.ratio:.0%}"
         in_zone = node.member.zone == shard.zone and name not in previous.skipped.overloaded
-        if in_zone and self._hands_over(shard, one, zone.load_max, ()):
+        if in_zone and self._hands_over(shard, loaded, zone.load_max, ()):
             return f"is above its share of the load, load {node.ratio:.0%}"
         return ""
 

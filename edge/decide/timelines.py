@@ -100,15 +100,18 @@ def _has_same_name(new: Timeline, old: Timeline) -> bool | None:
     """Whether both have one name for their last common segment; None if they have none in common."""
     common_end = int(min(new.end or 0, old.end or 0))
     new_names, old_names = (
-        one.names[: max(0, len(one.names) + common_end - int(one.end or 0))] for one in (new, old)
+        timeline.names[: max(0, len(timeline.names) + common_end - int(timeline.end or 0))]
+        for timeline in (new, old)
     )
     pairs = zip(reversed(new_names), reversed(old_names), strict=False)
-    return next((one == other for one, other in pairs if one and other), None)
+    return next((name == other for name, other in pairs if name and other), None)
 
 
 def _has_similar_names(new: Timeline, old: Timeline) -> bool:
     """Whether the names differ in numbers only."""
-    new_forms, old_forms = ({_NUMBER.sub("0", name) for name in one.names if name} for one in (new, old))
+    new_forms, old_forms = (
+        {_NUMBER.sub("0", name) for name in timeline.names if name} for timeline in (new, old)
+    )
     return len(old_forms) != 1 or not new_forms or old_forms <= new_forms  # random names tell nothing
 
 
@@ -166,15 +169,15 @@ def may_have_restarted(new: Timeline, old: Timeline, stalled_s: float, unseen_s:
     return has_paused and added < new.segments <= 1 + 2 * unseen_s / new.segment_s
 
 
-def is_aligned(one: Timeline, other: Timeline) -> bool:
+def is_aligned(timeline: Timeline, other: Timeline) -> bool:
     """Whether two origins, asked at the same time, mean the same segment by a number. Stricter than `continues`."""
-    if not (continues(one, other, 0.0) or continues(other, one, 0.0)):
+    if not (continues(timeline, other, 0.0) or continues(other, timeline, 0.0)):
         return False
-    if one.epoch or one.end is None or other.end is None:
+    if timeline.epoch or timeline.end is None or other.end is None:
         return True
-    ahead = int(one.end) - int(other.end)
-    if one.ends_at and other.ends_at:
-        return abs(ahead - (one.ends_at - other.ends_at) / other.segment_s) < 1
+    ahead = int(timeline.end) - int(other.end)
+    if timeline.ends_at and other.ends_at:
+        return abs(ahead - (timeline.ends_at - other.ends_at) / other.segment_s) < 1
     return abs(ahead) <= 1
 
 

@@ -81,21 +81,23 @@ class VanishedViewers:
         return vanished
 
     def _count(self, view: ClusterView, now: float) -> _Counts:
-        members = [one for one in view.nodes if one.member.status is not Status.LEFT]
+        members = [node for node in view.nodes if node.member.status is not Status.LEFT]
         since = self._silent_since
-        self._silent_since = since = {one.name: since.get(one.name, now) for one in members if not one.alive}
+        self._silent_since = since = {
+            node.name: since.get(node.name, now) for node in members if not node.alive
+        }
         last = self._history[-1].by_node if self._history else {}
-        by_node = {one.name: one.load.value.streams if one.load else 0 for one in members}
+        by_node = {node.name: node.load.value.streams if node.load else 0 for node in members}
         silent = {name: last.get(name, 0) if now < at + _SILENT_S else 0 for name, at in since.items()}
         return _Counts(now, by_node | silent)
 
     def _fewest(self, since: float, until: float) -> _Counts:
         """The lowest counts of a period, because a viewer who moves counts at both nodes for a while."""
-        period = (one for one in self._history if since <= one.at <= until)
-        return min(period, key=lambda one: one.total, default=self._history[0])
+        period = (sample for sample in self._history if since <= sample.at <= until)
+        return min(period, key=lambda sample: sample.total, default=self._history[0])
 
     def _has_dropped(self, name: str, now: float) -> bool:
-        counts = [(one.at, one.by_node.get(name, 0)) for one in self._history]
+        counts = [(sample.at, sample.by_node.get(name, 0)) for sample in self._history]
         before = max(count for at, count in counts if at >= now - _DROP_S)
         was_steady = before >= max(_DROP_FROM_MIN, _STEADY * max(count for _, count in counts))
         return was_steady and counts[-1][1] <= _DROP_TO * before

@@ -21,7 +21,7 @@ def sharing_address(view: ClusterView) -> list[NodeView]:
     """The other live nodes that have this node's zone address."""
     me = view.node(view.self_name)
     url = me.member.zone_url if me else ""
-    return [one for one in view.alive if one is not me and one.member.zone_url == url] if url else []
+    return [node for node in view.alive if node is not me and node.member.zone_url == url] if url else []
 
 
 def merge_by_address(nodes: Sequence[NodeView]) -> list[NodeView]:
@@ -44,8 +44,8 @@ def own_share(own: ViewerSample, others: Iterable[Collection[int]]) -> float | N
     """
     samples = [own, *others]
     # Above the highest hash of a full sample, nothing is known about its node.
-    known_max = min((max(one) for one in samples if len(one) >= SAMPLE_SIZE), default=HASHES)
-    nodes = Counter(viewer for one in samples for viewer in dict.fromkeys(one))
+    known_max = min((max(sample) for sample in samples if len(sample) >= SAMPLE_SIZE), default=HASHES)
+    nodes = Counter(viewer for sample in samples for viewer in dict.fromkeys(sample))
     weights = {viewer: weight for viewer, weight in own.items() if viewer <= known_max}
     total = sum(weights.values())
     return sum(weight / nodes[viewer] for viewer, weight in weights.items()) / total if total else None
@@ -57,14 +57,14 @@ def proxy_weight(view: ClusterView) -> int:
     It follows the capacity, relative to the largest one. It falls while the node is fuller than the others.
     """
     me = view.node(view.self_name)
-    others = [one.load.value for one in sharing_address(view) if one.load and fitness(one) == 0]
+    others = [node.load.value for node in sharing_address(view) if node.load and fitness(node) == 0]
     if me is None or me.load is None or not others:
         return 100
     if is_last_resort(me):
         return 1
     own = me.load.value
-    mean_load = sum(one.streams for one in (own, *others)) / sum(one.capacity for one in (own, *others))
-    weight = own.capacity / max(one.capacity for one in (own, *others))
+    mean_load = sum(load.streams for load in (own, *others)) / sum(load.capacity for load in (own, *others))
+    weight = own.capacity / max(load.capacity for load in (own, *others))
     if own.ratio > (load_max := max(_BUSY_LOAD, _LOAD_BOUND * mean_load)):
         weight *= load_max / own.ratio
     return max(1, _WEIGHT_STEP * round(100 * weight / _WEIGHT_STEP))
@@ -80,14 +80,16 @@ def fitness(node: NodeView) -> int:
 def _merge(nodes: list[NodeView]) -> NodeView:
     """One node with the sums of the fittest ones, and the shortest link."""
     best = min(map(fitness, nodes))
-    fittest = [one for one in nodes if fitness(one) == best]
-    first = min(fittest, key=lambda one: (one.load is None, one.level))
+    fittest = [node for node in nodes if fitness(node) == best]
+    first = min(fittest, key=lambda node: (node.load is None, node.level))
     name = _NOT_IN_NAMES.sub("-", first.member.zone_url.partition("://")[2]).strip("-.")
-    loads, report = [one.load.value for one in fittest if one.load], first.load
+    loads, report = [node.load.value for node in fittest if node.load], first.load
     if report:
-        streams, capacity = sum(one.streams for one in loads), sum(one.capacity for one in loads)
+        streams, capacity = sum(load.streams for load in loads), sum(load.capacity for load in loads)
         report = structs.replace(
             report, value=structs.replace(report.value, streams=streams, capacity=capacity)
         )
-    link = min((one.link for one in fittest if one.link), key=lambda one: one.rtt_s, default=None)
+    link = min(
+        (node.link for node in fittest if node.link), key=lambda candidate: candidate.rtt_s, default=None
+    )
     return replace(first, member=structs.replace(first.member, name=name), load=report, link=link)

@@ -80,21 +80,23 @@ def sum_zones(view: ClusterView, full_load: float, events: Iterable[ScheduledEve
     """
     nodes = nodes_for_viewers(view)
     best = min(map(fitness, nodes), default=0)
-    regions, positions = zone_regions(view), zone_positions(one.member for one in nodes)
-    audiences = [(one.peak, zone_shares(one, cluster_capacity(view, full_load))) for one in events]
+    regions, positions = zone_regions(view), zone_positions(node.member for node in nodes)
+    audiences = [(event.peak, zone_shares(event, cluster_capacity(view, full_load))) for event in events]
     by_zone: dict[str, list[NodeView]] = {}
     for node in nodes:
         by_zone.setdefault(node.member.zone, []).append(node)
     zones = []
     for name, members in sorted(by_zone.items()):
-        fittest = [one for one in members if fitness(one) == best]
+        fittest = [node for node in members if fitness(node) == best]
         zone = Zone(
             name=name,
             region=regions.get(name, ""),
             position=positions.get(name),
             addresses=zone_addresses(fittest),
-            capacity=sum(_capacity(one, full_load) for one in fittest),
-            viewers=sum(one.load.value.streams for one in members if one.load and (one.alive or not fittest)),
+            capacity=sum(_capacity(node, full_load) for node in fittest),
+            viewers=sum(
+                node.load.value.streams for node in members if node.load and (node.alive or not fittest)
+            ),
             expected=sum(peak * shares.get(name, 0.0) for peak, shares in audiences),
         )
         zones.append(zone)
@@ -107,21 +109,21 @@ def nodes_for_viewers(view: ClusterView) -> list[NodeView]:
     If any has IPv4, those without it are left out: resolvers would give their empty answer to all viewers.
     """
     # Before its first report, nobody knows whether a live node is ready.
-    known = (one for one in view.nodes if (one.load.value.capacity if one.load else not one.alive))
-    nodes = [one for one in known if one.member.zone_ips]
-    return [one for one in nodes if any(":" not in ip for ip in one.member.zone_ips)] or nodes
+    known = (node for node in view.nodes if (node.load.value.capacity if node.load else not node.alive))
+    nodes = [node for node in known if node.member.zone_ips]
+    return [node for node in nodes if any(":" not in ip for ip in node.member.zone_ips)] or nodes
 
 
 def zone_addresses(nodes: Iterable[NodeView]) -> tuple[str, ...]:
     """The addresses at which viewers reach some nodes, sorted."""
-    return tuple(sorted({address for one in nodes for address in one.member.zone_ips}))
+    return tuple(sorted({address for node in nodes for address in node.member.zone_ips}))
 
 
 class ZoneChoice:
     """Decisions for one result of `sum_zones`."""
 
     def __init__(self, zones: Sequence[Zone]) -> None:
-        self.zones: Mapping[str, Zone] = {one.name: one for one in zones}
+        self.zones: Mapping[str, Zone] = {zone.name: zone for zone in zones}
         self._layout: Layout | None = None
 
     def keeps(self, here: str, place: Place) -> bool:
@@ -141,7 +143,7 @@ class ZoneChoice:
         is_lost = home is not None and not home.capacity
         shares = _share_lost(tiers, home.viewers) if home and is_lost else _share_new(tiers)
         zones = tuple((self.zones[name], share) for name, share in shares.items())
-        load = max(one.load for one in (*tiers[0], *(zone for zone, _ in zones)))
+        load = max(candidate.load for candidate in (*tiers[0], *(zone for zone, _ in zones)))
         calm = 0.0 if is_lost else _falling(load, BUSY_SHARE, FILLING_LOAD + _RAMP)
         return Split(zones, _SHORTEST_TTL + calm * (1 - _SHORTEST_TTL))
 
@@ -151,9 +153,9 @@ def _capacity(node: NodeView, full_load: float) -> float:
 
 
 def _with_intakes(zones: Sequence[Zone]) -> tuple[Zone, ...]:
-    capacity = sum(one.capacity for one in zones)
-    filling_load = max(FILLING_LOAD, sum(one.viewers for one in zones if one.capacity) / capacity)
-    peak_load = max(1.0, sum(one.expected for one in zones) / capacity)
+    capacity = sum(zone.capacity for zone in zones)
+    filling_load = max(FILLING_LOAD, sum(zone.viewers for zone in zones if zone.capacity) / capacity)
+    peak_load = max(1.0, sum(zone.expected for zone in zones) / capacity)
 
     def with_intake(zone: Zone) -> Zone:
         now = _falling(zone.load, filling_load, min(1.0, filling_load + _RAMP))
@@ -165,7 +167,7 @@ def _with_intakes(zones: Sequence[Zone]) -> tuple[Zone, ...]:
         reason = "is full" if zone.load >= 1 else f"is above a load of {filling_load:.0%}"
         return replace(zone, intake=now, overflow_intake=overflow, reason="has room" if now == 1 else reason)
 
-    return tuple(with_intake(one) if one.capacity else one for one in zones)
+    return tuple(with_intake(zone) if zone.capacity else zone for zone in zones)
 
 
 def _falling(load: float, begin: float, end: float) -> float:
@@ -177,9 +179,9 @@ def _share_new(tiers: Sequence[Sequence[Zone]]) -> dict[str, float]:
     """The shares of new sessions. What no zone takes stays near: nodes send it to another CDN, or refuse it."""
     shares, left = dict[str, float](), 1.0
     for tier in tiers:
-        intakes = {one: one.intake if tier is tiers[0] else one.overflow_intake for one in tier}
+        intakes = {zone: zone.intake if tier is tiers[0] else zone.overflow_intake for zone in tier}
         left -= _add(shares, left * max(intakes.values()), intakes)
-    left -= _add(shares, left, {one: one.overflow_intake for tier in tiers for one in tier})
+    left -= _add(shares, left, {zone: zone.overflow_intake for tier in tiers for zone in tier})
     _add(shares, left, dict.fromkeys(tiers[0], 1.0))
     return shares
 
@@ -188,10 +190,10 @@ def _share_lost(tiers: Sequence[Sequence[Zone]], viewers: int) -> dict[str, floa
     """The shares of the viewers of a lost zone. They all come at once, before any load shows it."""
     shares, left = dict[str, float](), 1.0
     for tier in tiers:
-        intakes = {one: one.intake for one in tier}
-        room = sum(one.intake * (one.capacity - one.viewers) for one in tier)
+        intakes = {zone: zone.intake for zone in tier}
+        room = sum(zone.intake * (zone.capacity - zone.viewers) for zone in tier)
         left -= _add(shares, min(left * max(intakes.values()), room / max(1, viewers)), intakes)
-    _add(shares, left, {one: 1.0 for tier in tiers for one in tier})
+    _add(shares, left, {zone: 1.0 for tier in tiers for zone in tier})
     return shares
 
 
@@ -206,7 +208,7 @@ def _add(shares: dict[str, float], share: float, intakes: Mapping[Zone, float]) 
 
 def _layout_of(zones: Sequence[Zone]) -> Layout:
     """Each zone counts as one node. Distances are those on the globe, because round trips differ by name server."""
-    positions = {one.name: one.position for one in zones if one.position}
+    positions = {zone.name: zone.position for zone in zones if zone.position}
     distances = {
         name: {
             other: round(2 * math.log2(1 + distance_km(here, there))) for other, there in positions.items()
@@ -214,6 +216,6 @@ def _layout_of(zones: Sequence[Zone]) -> Layout:
         for name, here in positions.items()
     }
     placements = tuple(
-        NodePlacement(one.name, one.name, one.region, "", 1.0) for one in zones if one.capacity
+        NodePlacement(zone.name, zone.name, zone.region, "", 1.0) for zone in zones if zone.capacity
     )
-    return Layout(placements, {one.name: one.region for one in zones}, distances)
+    return Layout(placements, {zone.name: zone.region for zone in zones}, distances)

@@ -177,8 +177,8 @@ class Viewer:
 
     def _set_host(self, host: str) -> None:
         """Remember the current node, and count the viewer if it is in another zone."""
-        for one, change in ((self._host, -1), (host, 1)):
-            if (zone := self._zones.get(one, self._zone)) != self._zone:
+        for counted_host, change in ((self._host, -1), (host, 1)):
+            if (zone := self._zones.get(counted_host, self._zone)) != self._zone:
                 self._totals.elsewhere[f"{self._zone} {zone}"] += change
         self._host = host
 

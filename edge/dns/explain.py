@@ -55,10 +55,19 @@ def explain(config: DnsConfig, choice: ZoneChoice, locator: Locator, address: st
     place = client.place if client else UNKNOWN_PLACE
     split, home = choice.split(place), choice.zones.get(place.zone) if place.zone else None
     shares = dict(split.shares)
-    ordered = dict.fromkeys((*(one for tier in choice.tiers(place) for one in tier), *choice.zones.values()))
+    ordered = dict.fromkeys(
+        (*(candidate for tier in choice.tiers(place) for candidate in tier), *choice.zones.values())
+    )
     zones = tuple(
-        DnsZone(one.name, one.addresses, one.load, one.intake, shares.get(one, 0.0), one.reason)
-        for one in ordered
+        DnsZone(
+            candidate.name,
+            candidate.addresses,
+            candidate.load,
+            candidate.intake,
+            shares.get(candidate, 0.0),
+            candidate.reason,
+        )
+        for candidate in ordered
     )
     if client is None:
         return DnsExplanation(config.apex, config.name_servers, zones)

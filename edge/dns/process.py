@@ -16,7 +16,7 @@ from edge.public.geo import Locator
 async def serve(channel: int, *files: int, is_process: bool = True) -> None:
     """Answer queries until the channel closes; `is_process`: False if this runs in a process that is set up."""
     with ExitStack() as stack, suppress(EOFError, ConnectionError):
-        sockets = [stack.enter_context(socket.socket(fileno=one)) for one in files]
+        sockets = [stack.enter_context(socket.socket(fileno=descriptor)) for descriptor in files]
         reader, writer = await asyncio.open_connection(sock=socket.socket(fileno=channel))
         stack.enter_context(closing(writer))
         config: Config = await receive_message(reader)

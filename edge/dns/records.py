@@ -33,13 +33,13 @@ def static_records(config: DnsConfig, text: str) -> StaticRecords:
     apex = dns.name.from_text(config.apex)
     sets = dns.zonefile.read_rrsets("\n".join(config.delegation), ttl=SERVERS_TTL_S, rdclass=None)
     _add_file(sets, text, apex, config.records_file)
-    serial = zlib.crc32("".join(sorted(line for one in sets for line in str(one).split("\n"))).encode())
+    serial = zlib.crc32("".join(sorted(line for rrset in sets for line in str(rrset).split("\n"))).encode())
     fields = f"ns1.{apex} hostmaster.{apex} {serial} 7200 1800 1209600 {config.ttl_s}"
     soa = dns.rrset.from_text(apex, SERVERS_TTL_S, "IN", "SOA", fields)
     by_name: dict[Name, dict[int, list[bytes]]] = {}
-    for one in (soa, *sets):
-        of_name = by_name.setdefault(one.name.canonicalize().labels[:-1], {})
-        of_name[int(one.rdtype)] = [record(one.rdtype, one.ttl, data.to_wire()) for data in one]
+    for rrset in (soa, *sets):
+        of_name = by_name.setdefault(rrset.name.canonicalize().labels[:-1], {})
+        of_name[int(rrset.rdtype)] = [record(rrset.rdtype, rrset.ttl, data.to_wire()) for data in rrset]
     return StaticRecords(by_name, record(SOA, config.ttl_s, soa[0].to_wire(), apex.to_digestable()))
 
 
@@ -47,7 +47,7 @@ def _add_file(sets: list[dns.rrset.RRset], text: str, apex: dns.name.Name, file:
     if len(text) > FILE_MAX_CHARACTERS:
         raise ConfigError(_FIELD, f"{file} has more than {FILE_MAX_CHARACTERS} characters", "remove records")
     by_name: dict[dns.name.Name, dict[RdataType, dns.rrset.RRset]] = {
-        one.name: {one.rdtype: one} for one in sets
+        rrset.name: {rrset.rdtype: rrset} for rrset in sets
     }
     for where, new in read_zone_file(text, apex, file):
         known = by_name.setdefault(new.name, {})

@@ -153,5 +153,5 @@ class Responder:
 
 @lru_cache(_CACHED_ANSWERS)
 def _address_records(addresses: tuple[str, ...], kind: int, ttl_s: int) -> tuple[bytes, ...]:
-    of_family = (one for one in addresses if (":" in one) == (kind == AAAA))
-    return tuple(wire.record(kind, ttl_s, ipaddress.ip_address(one).packed) for one in of_family)
+    of_family = (address for address in addresses if (":" in address) == (kind == AAAA))
+    return tuple(wire.record(kind, ttl_s, ipaddress.ip_address(address).packed) for address in of_family)

@@ -71,7 +71,7 @@ class NameServer:
             own, other = socket.socketpair()
             stack.enter_context(own)
             with other:
-                files = [one.fileno() for one in (other, *self._sockets)]
+                files = [sock.fileno() for sock in (other, *self._sockets)]
                 await stack.enter_async_context(child_process("edge.dns", files))
             reader, writer = await asyncio.open_connection(sock=own)
             stack.enter_context(closing(writer))  # ends the process

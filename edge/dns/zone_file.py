@@ -102,9 +102,9 @@ def _read_record(
 ) -> dns.rrset.RRset:
     if not words:
         raise ConfigError(where, "has only a name", _EXAMPLE)
-    (one,) = dns.zonefile.read_rrsets(" ".join(words), name, rdclass=None, default_ttl=ttl_s, origin=origin)
-    if one.rdtype not in _TYPES:
-        raise ConfigError(where, f"has the type {RdataType.to_text(one.rdtype)}", "use TXT, CNAME or CAA")
-    if one.rdtype is RdataType.CNAME and "." in words[-1] and not words[-1].endswith("."):
-        raise ConfigError(where, f"leads to {one[0]}", "end a full name with a dot")
-    return one
+    (rrset,) = dns.zonefile.read_rrsets(" ".join(words), name, rdclass=None, default_ttl=ttl_s, origin=origin)
+    if rrset.rdtype not in _TYPES:
+        raise ConfigError(where, f"has the type {RdataType.to_text(rrset.rdtype)}", "use TXT, CNAME or CAA")
+    if rrset.rdtype is RdataType.CNAME and "." in words[-1] and not words[-1].endswith("."):
+        raise ConfigError(where, f"leads to {rrset[0]}", "end a full name with a dot")
+    return rrset

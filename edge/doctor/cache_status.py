@@ -28,5 +28,7 @@ def cache_status(reply: Reply) -> CacheStatus:
     for entry in reversed(joined_field(reply.headers, "Cache-Status").split(",")):
         name, *parameters = (part.strip() for part in entry.split(";"))
         if name.startswith('"'):
-            return CacheStatus(name.strip('"'), dict(one.partition("=")[::2] for one in parameters))
+            return CacheStatus(
+                name.strip('"'), dict(parameter.partition("=")[::2] for parameter in parameters)
+            )
     return CacheStatus("", {})

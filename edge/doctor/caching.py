@@ -62,7 +62,7 @@ async def check_repeats(viewer: Viewer, first: Reply, byte_range: str = "", *, i
         )
         report.add("warning", "cache", text, remedy, cause="no status")
         return False
-    is_hit = any(cache_status(one).is_hit for one in replies)
+    is_hit = any(cache_status(repeat).is_hit for repeat in replies)
     reason = last.headers.get(NOT_STORED, "")
     if reason == "size" and "ttl" in status.parameters:  # the node has only the header; nginx sends no ttl
         is_hit = False
@@ -82,7 +82,7 @@ async def check_repeats(viewer: Viewer, first: Reply, byte_range: str = "", *, i
 
 async def check_other_viewer(other: Viewer, first: Reply, listed: Media, again: Media) -> None:
     """Check that another viewer gets a cached segment. Their playlists have it as `listed` and `again`."""
-    fields = [_key_fields(one.url) for one in (listed, again)]
+    fields = [_key_fields(media.url) for media in (listed, again)]
     segment, given = Media(first.url, listed.byte_range), fields[0] & _key_fields(other.entry)
     if inherited := _names(other.report, given):
         text = f"Segments get {inherited} from the query of the URL. Viewers with other values do not share them."
@@ -115,9 +115,9 @@ async def check_other_viewer(other: Viewer, first: Reply, listed: Media, again: 
 
 async def _is_needed(viewer: Viewer, fields: set[str], *objects: Media) -> bool:
     """Whether the origin refuses an object without these fields. What `query` leaves out does not reach it."""
-    removed = dict.fromkeys(one.partition("=")[0] for one in fields)
-    replies = [await viewer.get(with_fields(one.url, removed), one.byte_range) for one in objects]
-    return any(one and one.status >= 300 and cache_status(one).node for one in replies)
+    removed = dict.fromkeys(field.partition("=")[0] for field in fields)
+    replies = [await viewer.get(with_fields(media.url, removed), media.byte_range) for media in objects]
+    return any(reply and reply.status >= 300 and cache_status(reply).node for reply in replies)
 
 
 def _key_fields(url: str) -> set[str]:
@@ -127,7 +127,7 @@ def _key_fields(url: str) -> set[str]:
 
 def _names(report: Report, fields: set[str]) -> str:
     """The names of some fields. One without a value may itself be a token."""
-    names = {unquote(one.partition("=")[0]) if "=" in one else "…" for one in fields}
+    names = {unquote(field.partition("=")[0]) if "=" in field else "…" for field in fields}
     return report.quote(",".join(sorted(names)[:_NAMES_MAX]))
 
 
@@ -150,19 +150,19 @@ def _fault(report: Report, repeats: Sequence[Reply]) -> tuple[str, str] | None:
             "Content-Length and ETag, so that it is stored in slices."
         )
         return "it is too large to be stored", remedy
-    statuses = [cache_status(one) for one in repeats]
-    if len({one.node for one in statuses}) > 1:  # behind a load balancer, each node has its first miss
+    statuses = [cache_status(repeat) for repeat in repeats]
+    if len({status.node for status in statuses}) > 1:  # behind a load balancer, each node has its first miss
         return None
     remedy = "Let the origin send Cache-Control with a max-age, or set ttl_min_s of the service."
     if "no-cache" in control:
         return "the origin sends Cache-Control: no-cache", remedy
-    if all(one.parameters.get("fwd") == "uri-miss" for one in statuses):
+    if all(status.parameters.get("fwd") == "uri-miss" for status in statuses):
         return (
             "the node finds no copy",
             "Check that no proxy in front adds to the query, and cache.memory_bytes.",
         )
     lifetime = control.get("s-maxage", control.get("max-age"))
-    is_quick = sum(one.duration_s for one in repeats) < _QUICK_S
+    is_quick = sum(repeat.duration_s for repeat in repeats) < _QUICK_S
     if lifetime == "0" and (is_quick or not last.body.lstrip().startswith((b"#EXTM3U", b"<"))):
         return "its lifetime is 0 (max-age=0)", remedy
     if is_quick:

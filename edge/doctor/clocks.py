@@ -19,9 +19,9 @@ def check_nodes(report: Report, nodes: Sequence[NodeAnswer]) -> None:
     """Compare the nodes with each other, and with this machine."""
     if not nodes:
         return
-    first = max(nodes, key=lambda one: one.ahead_s - one.error_s)
-    last = min(nodes, key=lambda one: one.ahead_s + one.error_s)
-    nearest = min(nodes, key=lambda one: abs(one.ahead_s) - one.error_s)
+    first = max(nodes, key=lambda node: node.ahead_s - node.error_s)
+    last = min(nodes, key=lambda node: node.ahead_s + node.error_s)
+    nearest = min(nodes, key=lambda node: abs(node.ahead_s) - node.error_s)
     if (apart_s := first.ahead_s - last.ahead_s) > TOLERANCE_S + first.error_s + last.error_s:
         report.add(
             "problem",
@@ -39,7 +39,7 @@ def check_nodes(report: Report, nodes: Sequence[NodeAnswer]) -> None:
             f"Find out which is wrong. {_NTP}",
         )
     else:
-        count = len({one.echo.node for one in nodes})
+        count = len({node.echo.node for node in nodes})
         text = f"This machine and {count} node{'s' * (count > 1)} agree within {TOLERANCE_S:.0f} s."
         report.add("ok", "clocks", text)
 

@@ -20,7 +20,7 @@ class Mpd:
 
     def __init__(self, url: str, body: bytes, now: float) -> None:
         mpd = self._mpd = read_mpd(body)
-        begun = [one for one in mpd.periods if mpd.began + one.begin_s <= now]
+        begun = [period for period in mpd.periods if mpd.began + period.begin_s <= now]
         self._period = begun[-1] if mpd.is_live and begun else mpd.periods[0]
         self._url, self._began = url, mpd.began + self._period.begin_s
         self._elapsed_s = now - self._began
@@ -28,8 +28,14 @@ class Mpd:
     def tracks(self) -> list[Track]:
         """The first representation of each adaptation set, then others."""
         sets = self._period.sets
-        listed = [*(one[0] for one in sets), *(other for one in sets for other in one[1:])]
-        return [self._track(one, self._mpd.bases[self._mpd.first_pathway]) for one in listed[:TRACKS_MAX]]
+        listed = [
+            *(adaptation_set[0] for adaptation_set in sets),
+            *(other for adaptation_set in sets for other in adaptation_set[1:]),
+        ]
+        return [
+            self._track(representation, self._mpd.bases[self._mpd.first_pathway])
+            for representation in listed[:TRACKS_MAX]
+        ]
 
     def steering(self) -> Steering | None:
         """Its content steering."""
@@ -51,8 +57,10 @@ class Mpd:
             whole = media_of(base, Resource(source.base, _FIRST_BYTES))
             return Track(url=url, init=None, segments=[whole], is_live=False, segment_s=0)
         steps = self._steps(source)
-        listed = [one for run, step in steps if (one := source.segment(run, step))]
-        resources = [one.resource for one in listed] if source.runs else source.resources[:SEGMENTS_MAX]
+        listed = [segment for run, step in steps if (segment := source.segment(run, step))]
+        resources = (
+            [segment.resource for segment in listed] if source.runs else source.resources[:SEGMENTS_MAX]
+        )
         ends_at, position = None, source.first_number + (steps[-1][1] if steps else len(source.resources))
         if source.has_timeline and listed:
             ends_at = self._began + listed[-1].begin_s + listed[-1].seconds
@@ -60,7 +68,7 @@ class Mpd:
         return Track(
             url=url,
             init=source.init and media_of(base, source.init),
-            segments=[media_of(base, one) for one in resources],
+            segments=[media_of(base, resource) for resource in resources],
             is_live=is_live,
             segment_s=listed[-1].seconds if listed else 0,
             position=position,

@@ -99,7 +99,7 @@ async def _ask_nodes(viewer: Viewer, nodes: Nodes, admin: Admin) -> None:
             "note", "encoders", "Not checked. With --admin, a node asks the origin and its backups."
         )
     await asyncio.gather(*checks)
-    alive = [one for one in members or () if one.status == "alive"]
+    alive = [member for member in members or () if member.status == "alive"]
     await check_failover(viewer.report, nodes, viewer.entry, used, alive)
 
 
@@ -131,7 +131,7 @@ async def _list_members(report: Report, used: list[NodeAnswer], admin: Admin) ->
                 "note", "cluster", f"The default admin port {error}. With --admin, all members are checked."
             )
         return None
-    if admin.is_given or {one.name for one in members} & {one.echo.node for one in used}:
+    if admin.is_given or {member.name for member in members} & {node.echo.node for node in used}:
         return members
     text = "The default admin port may be of another cluster. With --admin, all members are checked."
     report.add("note", "cluster", text)
@@ -140,6 +140,6 @@ async def _list_members(report: Report, used: list[NodeAnswer], admin: Admin) ->
 
 def _secrets(options: Options) -> list[str]:
     """The values in the query, in parameters of the path and in the headers."""
-    values = [one.partition("=")[2] for one in re.split("[?&;]", options.url)[1:]]
+    values = [parameter.partition("=")[2] for parameter in re.split("[?&;]", options.url)[1:]]
     values += [part for value in options.headers.values() for part in re.split(r"[ ;=]", value)]
     return [*values, *map(unquote, values)]

@@ -28,25 +28,25 @@ async def check_failover(
         used: the nodes that have answered the player.
         members: all that are alive; empty if they are not known.
     """
-    by_node = {one.echo.node: one.echo.zone_address for one in used} | {
-        one.name: one.zone_url for one in members
+    by_node = {node.echo.node: node.echo.zone_address for node in used} | {
+        member.name: member.zone_url for member in members
     }
     addresses = sorted(set(by_node.values()) - {""})
     if without := sorted(name for name, url in by_node.items() if not url):
         text = f"{_STALLS} {report.quote(without[0])} has no zone address, so its viewers wait for a timeout."
         report.add("warning" if addresses else "note", "failover", text, _SET_ADDRESS)
-    for one in members:
-        if one.zone_url and origin_of(entry) == _origin(one.public) != _origin(one.zone_url):
+    for member in members:
+        if member.zone_url and origin_of(entry) == _origin(member.public) != _origin(member.zone_url):
             effect = (
                 "new viewers could not start" if ROUTE_PATH in entry else "its viewers depend on that machine"
             )
-            text = f"The URL leads only to {report.quote(one.name)}. If that lost power, {effect}."
+            text = f"The URL leads only to {report.quote(member.name)}. If that lost power, {effect}."
             report.add(
-                "warning", "failover", text, f"Give players {report.quote(one.zone_url)}{ROUTE_PATH}/…."
+                "warning", "failover", text, f"Give players {report.quote(member.zone_url)}{ROUTE_PATH}/…."
             )
     for address in addresses[:ADDRESSES_MAX]:
         if await _leads_to_its_nodes(report, nodes, address) and members:
-            _check_reserve(report, address, [one for one in members if one.zone_url == address])
+            _check_reserve(report, address, [member for member in members if member.zone_url == address])
     if addresses and not members:
         text = "Nodes have a zone address. With --admin, it is checked that each could lose a node."
         report.add("note", "failover", text)
@@ -73,9 +73,9 @@ async def _leads_to_its_nodes(report: Report, nodes: Nodes, address: str) -> boo
 
 
 def _check_reserve(report: Report, address: str, members: Sequence[Member]) -> None:
-    loads = [one.load for one in members if one.load and one.load.capacity and one.load.health]
-    viewers = sum(one.streams for one in loads)
-    left = sum(one.capacity for one in loads) - max((one.capacity for one in loads), default=0)
+    loads = [member.load for member in members if member.load and member.load.capacity and member.load.health]
+    viewers = sum(load.streams for load in loads)
+    left = sum(load.capacity for load in loads) - max((load.capacity for load in loads), default=0)
     if len(loads) < 2:
         text = f"{_STALLS} fewer than two nodes take viewers at {shown(address)}."
         report.add("warning", "failover", text, "Add a node with the same public.zone_advertise.")

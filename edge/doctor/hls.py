@@ -18,9 +18,9 @@ class Playlist:
     def renditions(self) -> list[str]:
         """The URLs of the media playlists on the pathway with which players begin; variants come first."""
         offered = parse_multivariant(self._body, self._url, self._variables)
-        variants = [one.url for one in offered.pathways[offered.first].variants]
+        variants = [variant.url for variant in offered.pathways[offered.first].variants]
         urls = list(dict.fromkeys([*variants[: TRACKS_MAX - 2], *offered.others]))
-        return [resolve(self._url, one) for one in urls[:TRACKS_MAX]]
+        return [resolve(self._url, url) for url in urls[:TRACKS_MAX]]
 
     def steering(self) -> Steering | None:
         """The content steering of a multivariant playlist."""
@@ -28,7 +28,7 @@ class Playlist:
         if not offered.steering_url:
             return None
         pathways = list(offered.pathways.items())[:PATHWAYS_MAX]
-        objects = {name: Media(resolve(self._url, one.variants[0].url)) for name, one in pathways}
+        objects = {name: Media(resolve(self._url, pathway.variants[0].url)) for name, pathway in pathways}
         return Steering(resolve(self._url, server_of(offered.steering_url)), objects)
 
     def track(self) -> Track:
@@ -43,7 +43,7 @@ class Playlist:
         return Track(
             url=self._url,
             init=init and self._media(init),
-            segments=[self._media(one.resource) for one in listed if one.resource],
+            segments=[self._media(entry.resource) for entry in listed if entry.resource],
             is_live=is_live,
             segment_s=playlist.target_s,
             position=int(playlist.end),

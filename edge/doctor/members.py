@@ -56,7 +56,7 @@ async def fetch_members(http: aiohttp.ClientSession, admin: str) -> list[Member]
         AdminError: the admin port does not list them.
     """
     view = await fetch_json(http, admin, "/v1/view", _View)
-    return [one for one in view.members if one.status != "left"]
+    return [member for member in view.members if member.status != "left"]
 
 
 async def fetch_json(
@@ -83,20 +83,20 @@ async def fetch_json(
 
 async def check_members(report: Report, nodes: Nodes, members: list[Member]) -> None:
     """Check that all members are alive, and that their public URLs lead to them if viewers need these."""
-    alive = [one for one in members if one.status == "alive"]
-    for one in members:
-        if one.status != "alive":
-            text = f"{report.quote(one.name)} is {report.quote(one.status)}."
+    alive = [member for member in members if member.status == "alive"]
+    for member in members:
+        if member.status != "alive":
+            text = f"{report.quote(member.name)} is {report.quote(member.status)}."
             report.add(
                 "warning", "cluster", text, "`edge events` says since when. Check that it runs, and its log."
             )
-    uses = Counter(one.public for one in members)
+    uses = Counter(member.public for member in members)
     asked = alive[:MEMBERS_MAX]
     await asyncio.gather(
         *(
-            _check_member(report, nodes, one, is_shared=uses[one.public] > 1)
-            for one in asked
-            if not one.zone_url
+            _check_member(report, nodes, member, is_shared=uses[member.public] > 1)
+            for member in asked
+            if not member.zone_url
         )
     )
     report.add("ok", "cluster", f"All members are alive ({len(alive)}).")

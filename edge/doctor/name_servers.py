@@ -56,9 +56,11 @@ async def _check_delegation(report: Report, cluster: DnsExplanation) -> None:
         return
     needed = DnsConfig(domain=cluster.domain, servers=tuple(cluster.servers.values())).delegation
     sets = (*referral.answer, *referral.authority, *referral.additional)
-    own = [one for one in sets if one.name.is_subdomain(dns.name.from_text(cluster.domain))]
+    own = [rrset for rrset in sets if rrset.name.is_subdomain(dns.name.from_text(cluster.domain))]
     found = {
-        f"{one.name.canonicalize()} IN {one.rdtype.name} {data}" for one in own for data in _texts([one])
+        f"{rrset.name.canonicalize()} IN {rrset.rdtype.name} {data}"
+        for rrset in own
+        for data in _texts([rrset])
     }
     if missing := [line for line in needed if line not in found]:
         text = f"The parent zone does not delegate {cluster.domain} to all its name servers."
@@ -82,7 +84,7 @@ async def _ask_parent(domain: str) -> dns.message.Message:
 
 async def _compare_servers(report: Report, cluster: DnsExplanation) -> None:
     """The entry is not compared: it follows the load, which may change between two queries."""
-    labels = [label_of(one.zone) for one in cluster.zones if 0 < len(one.addresses) <= ADDRESSES_MAX]
+    labels = [label_of(zone.zone) for zone in cluster.zones if 0 < len(zone.addresses) <= ADDRESSES_MAX]
     names = [f"{label}.{cluster.domain}" for label in labels[:ZONES_MAX] if label]
     questions = [
         (cluster.domain, RdataType.SOA),
@@ -91,7 +93,9 @@ async def _compare_servers(report: Report, cluster: DnsExplanation) -> None:
     addresses = list(cluster.servers.values())
     results = await asyncio.gather(*(_answers_of(report, address, questions) for address in addresses))
     for name, kind in questions:
-        by_answer = {one[name, kind]: address for address, one in zip(addresses, results, strict=True) if one}
+        by_answer = {
+            result[name, kind]: address for address, result in zip(addresses, results, strict=True) if result
+        }
         if len(by_answer) < 2:
             continue
         servers = " and ".join(by_answer.values())
@@ -110,7 +114,7 @@ async def _answers_of(report: Report, address: str, questions: list[_Question]) 
     protocol = "UDP"
     try:
         first = await _ask(address, questions[0])
-        responses = [first, *await asyncio.gather(*(_ask(address, one) for one in questions[1:]))]
+        responses = [first, *await asyncio.gather(*(_ask(address, question) for question in questions[1:]))]
         protocol = "TCP"
         await dns.asyncquery.tcp(dns.message.make_query(*questions[0], flags=0), address, TIMEOUT_S)
     except _ERRORS as error:
@@ -124,7 +128,9 @@ async def _answers_of(report: Report, address: str, questions: list[_Question]) 
         text = f"The name server {address} does not serve the domain: it answers {dns.rcode.to_text(first.rcode())}."
         report.add("problem", "dns", text, "Check its dns.domain, and that it has joined the cluster.")
         return {}
-    return {question: _texts(one.answer) for question, one in zip(questions, responses, strict=True)}
+    return {
+        question: _texts(response.answer) for question, response in zip(questions, responses, strict=True)
+    }
 
 
 async def _ask(address: str, question: _Question) -> dns.message.Message:
@@ -135,4 +141,4 @@ async def _ask(address: str, question: _Question) -> dns.message.Message:
 
 
 def _texts(sets: Iterable[dns.rrset.RRset]) -> frozenset[str]:
-    return frozenset(str(data).lower() for one in sets for data in one)
+    return frozenset(str(data).lower() for rrset in sets for data in rrset)

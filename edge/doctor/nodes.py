@@ -41,7 +41,7 @@ class Nodes:
     @property
     def answers(self) -> list[NodeAnswer]:
         """All answers so far."""
-        return [one for one in self._by_base.values() if one]
+        return [node for node in self._by_base.values() if node]
 
     async def ask(self, base: str, source: str) -> NodeAnswer | None:
         """Ask the node with a public URL, once. None if it does not answer as a node of this version does."""

@@ -52,15 +52,15 @@ class Playback:
                 await sessions.check_session(other, self._session, None, None)
             return
         track, segments = opened.tracks[0], []
-        for one in opened.tracks:
-            if one.init:
-                await self._get(one.init)
-            segments.append(await self._get_segment(one))
+        for listed_track in opened.tracks:
+            if listed_track.init:
+                await self._get(listed_track.init)
+            segments.append(await self._get_segment(listed_track))
         played = track.first_played
         is_cached = await self._check_cache(opened.playlist, segments[0], played.byte_range)
         if opened.steering:
             objects = await steering.steered_objects(self._viewer, opened.steering)
-            await asyncio.gather(*(self._get(one, steering.SOURCE) for one in objects))
+            await asyncio.gather(*(self._get(media, steering.SOURCE) for media in objects))
         has_played = all(segments) and (not track.is_live or await self._follow(track, opened.parent))
         if segments[0] and is_cached:
             again = await Playback(other, self._nodes).find_again(played, self._ahead_s)
@@ -80,9 +80,9 @@ class Playback:
         opened = entry and await self._open(entry, 1)
         listed = opened.tracks[0].segments if opened else []
         same = [
-            one
-            for one in listed
-            if (file_of(one.url), one.byte_range) == (file_of(segment.url), segment.byte_range)
+            media
+            for media in listed
+            if (file_of(media.url), media.byte_range) == (file_of(segment.url), segment.byte_range)
         ]
         return same[0] if len(same) == 1 else None  # of several, the query is what names the segment
 
@@ -151,7 +151,7 @@ class Playback:
             )
         except (PlaybackError, ValueError):
             return self._unreadable(reply, "is malformed")
-        return [one for one in tracks if one.segments] or self._unreadable(reply, "has no segment yet")
+        return [track for track in tracks if track.segments] or self._unreadable(reply, "has no segment yet")
 
     def _unreadable(self, reply: Reply, fault: str) -> list[Track]:
         remedy = "Give the URL that players get, and check what the origin sends for it."

@@ -43,14 +43,16 @@ class Report:
     """Collects findings. `secrets` are texts that must not appear in them, even if a server repeats them."""
 
     def __init__(self, secrets: Iterable[str] = ()) -> None:
-        self._secrets = sorted({one for one in secrets if len(one) >= _SECRET_MIN}, key=len, reverse=True)
+        self._secrets = sorted(
+            {secret for secret in secrets if len(secret) >= _SECRET_MIN}, key=len, reverse=True
+        )
         self._findings: dict[tuple[Level, Topic, str], Finding] = {}
         self._session_ids: list[str] = []
         self.omitted = 0  # findings beyond `FINDINGS_MAX`
 
     def hide(self, session_ids: Iterable[str]) -> None:
         """Keep the ids of an origin's session out of further findings, also where they are part of a path."""
-        self._session_ids += [one for one in session_ids if len(one) >= _SECRET_MIN]
+        self._session_ids += [session_id for session_id in session_ids if len(session_id) >= _SECRET_MIN]
 
     def add(self, level: Level, topic: Topic, text: str, remedy: str = "", *, cause: str = "") -> None:
         """Add a finding. Of several with the same `cause`, only the first is kept."""
@@ -59,8 +61,8 @@ class Report:
         if sum(known[:2] == key[:2] for known in self._findings) >= FINDINGS_MAX:
             self.omitted += 1
             return
-        for one in self._session_ids:
-            text = text.replace(one, "…")
+        for session_id in self._session_ids:
+            text = text.replace(session_id, "…")
         self._findings[key] = Finding(
             level, topic, printable(_JWT.sub("…", text)), printable(_JWT.sub("…", remedy))
         )
@@ -77,13 +79,13 @@ class Report:
     def findings(self) -> list[Finding]:
         """All findings, the worst last. A topic with a warning or a problem is not also called ok."""
         found = self._findings.values()
-        faulty = {one.topic for one in found if one.level in ("warning", "problem")}
-        kept = [one for one in found if one.level != "ok" or one.topic not in faulty]
-        return sorted(kept, key=lambda one: LEVELS.index(one.level))
+        faulty = {finding.topic for finding in found if finding.level in ("warning", "problem")}
+        kept = [finding for finding in found if finding.level != "ok" or finding.topic not in faulty]
+        return sorted(kept, key=lambda finding: LEVELS.index(finding.level))
 
     def count(self, level: Level) -> int:
         """The number of findings with a level."""
-        return sum(one.level == level for one in self.findings)
+        return sum(finding.level == level for finding in self.findings)
 
 
 def duration(seconds: float) -> str:

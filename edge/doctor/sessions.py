@@ -64,10 +64,10 @@ async def find_session(viewer: Viewer, entry: Reply) -> Session | None:
     # The playlist may be cached with its session, or be of an earlier broadcast. So compare two new ones.
     urls = [with_fields(viewer.entry, {_PROBE_FIELD: secrets.token_hex(4)}) for _ in range(2)]
     replies = [await viewer.get(url) for url in urls]
-    if not all(one and one.status == 200 and not cache_status(one).is_hit for one in replies):
+    if not all(reply and reply.status == 200 and not cache_status(reply).is_hit for reply in replies):
         await asyncio.sleep(_EXPIRY_S)  # the added field is refused, or the service leaves it out
         replies = [await viewer.get(viewer.entry), entry]
-    first, second = (_possible_ids(viewer, one) for one in replies)
+    first, second = (_possible_ids(viewer, reply) for reply in replies)
     names = [name for name in own if name in first and name in second and first[name] != second[name]]
     if not names:
         return None
@@ -90,7 +90,9 @@ async def check_session(
     """Report a session; return whether it keeps viewers from sharing segments. What has not played is None."""
     if playlist and session.other_fields and await _is_harmless(viewer, session, playlist):
         return False
-    in_segments = not segment or not session.ids or any(one in segment.url for one in session.ids)
+    in_segments = (
+        not segment or not session.ids or any(session_id in segment.url for session_id in session.ids)
+    )
     origin = f"The origin ({session.server})" if session.server else "The origin"
     remedy = _SERVERS[session.server][1] if session.server else _OTHER_REMEDY
     viewer.report.add(
@@ -110,6 +112,6 @@ async def _is_harmless(viewer: Viewer, session: Session, playlist: Reply) -> boo
     if again is None or again.status != 200:
         return False
     # A hit alone proves nothing: a node may prefetch the playlist of the other session.
-    has_id = any(one.encode() in playlist.body for one in session.ids)
+    has_id = any(session_id.encode() in playlist.body for session_id in session.ids)
     status = cache_status(again)
     return not has_id and (status.is_hit or status.parameters.get("fwd") == "stale")

@@ -50,12 +50,12 @@ def query_of(url: str) -> str:
 
 def key_fields(url: str) -> dict[str, str]:
     """The raw fields of the query that are part of the cache key by default."""
-    return dict(one.partition("=")[::2] for one in object_query(query_of(url)).split("&") if one)
+    return dict(field.partition("=")[::2] for field in object_query(query_of(url)).split("&") if field)
 
 
 def with_fields(url: str, fields: Mapping[str, str | None]) -> str:
     """A URL with these raw fields in its query, in place of those with their names. None removes a field."""
-    kept = [one for one in query_of(url).split("&") if one and one.partition("=")[0] not in fields]
+    kept = [field for field in query_of(url).split("&") if field and field.partition("=")[0] not in fields]
     query = "&".join([*kept, *(f"{name}={value}" for name, value in fields.items() if value is not None)])
     return url.partition("?")[0] + (f"?{query}" if query else "")
 

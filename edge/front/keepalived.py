@@ -68,10 +68,10 @@ def keepalived_config(
         raise ConfigError("--first-router-id", problem, "use a lower one, or fewer floating addresses")
     step = HOSTS_MAX // len(fixed)  # a wide one lets the first successor act before the second
     instances = []
-    for number, one in enumerate(moving):
+    for number, moving_address in enumerate(moving):
         order = _order(fixed, number)
         priority = _PRIORITY_MAX - step * order.index(own)
-        instances.append(_Instance(one, first_router_id + number, priority, order))
+        instances.append(_Instance(moving_address, first_router_id + number, priority, order))
     loopback = "127.0.0.1" if own.version == 4 else "[::1]"
     return render_template(
         "keepalived.conf",
@@ -101,20 +101,22 @@ def _check_addresses(own: IpAddress, fixed: list[IpAddress], moving: list[IpAddr
         raise ConfigError("--address", f"{own} is not one of the hosts", f"add --host {own}")
     if not moving:
         raise ConfigError("--floating", "is missing", "name one unused IP address for each host")
-    if both := [one for one in moving if one in fixed]:
+    if both := [address for address in moving if address in fixed]:
         raise ConfigError("--floating", f"{both[0]} is the address of a host", "use one that no machine has")
 
 
 def _parse_all(texts: Sequence[str], flag: str, own: IpAddress) -> list[IpAddress]:
     found: list[IpAddress] = []
     for text in texts:
-        one = _parse(text, flag)
-        if one.version != own.version:
+        address = _parse(text, flag)
+        if address.version != own.version:
             hint = "VRRP needs one version for all addresses"
-            raise ConfigError(flag, f"{one} is IPv{one.version}, and --address is IPv{own.version}", hint)
-        if one in found:
-            raise ConfigError(flag, f"{one} is named twice", "name each address once")
-        found.append(one)
+            raise ConfigError(
+                flag, f"{address} is IPv{address.version}, and --address is IPv{own.version}", hint
+            )
+        if address in found:
+            raise ConfigError(flag, f"{address} is named twice", "name each address once")
+        found.append(address)
     return sorted(found, key=int)
 
 

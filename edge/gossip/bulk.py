@@ -172,9 +172,15 @@ class Bulk:
         """Return a random live candidate with an admin port, in this node's zone if there is one."""
         core = self._core
         known = [
-            peer.member for one in self._candidates if (peer := core.members.by_address(one)) is not None
+            peer.member
+            for address in self._candidates
+            if (peer := core.members.by_address(address)) is not None
         ]
-        usable = [one for one in known if one.admin and one.status in _PRESENT and one.name != core.name]
+        usable = [
+            member
+            for member in known
+            if member.admin and member.status in _PRESENT and member.name != core.name
+        ]
         near = [member for member in usable if member.zone == core.me.zone]
         return core.rng.choice(near or usable) if usable else None
 

@@ -57,7 +57,7 @@ class ClusterClock:
             core.cluster_offset_s = middle_s
         self._is_disputed = agreeing < len(offsets)
         if is_wrong and not self._is_wrong:
-            others_s = median_low([one for one in offsets if abs(one - own_s) > TOLERANCE_S])
+            others_s = median_low([other_s for other_s in offsets if abs(other_s - own_s) > TOLERANCE_S])
             text = f"this node's clock is {abs(own_s - others_s):.0f} s {'ahead of' if own_s > others_s else 'behind'}"
             core.emit("clock", core.name, f"{text} those of its peers; check NTP on this machine", now)
         elif self._is_wrong and not is_wrong:
@@ -68,4 +68,4 @@ class ClusterClock:
 
 
 def _count_near(offsets: list[float], offset_s: float) -> int:
-    return sum(abs(one - offset_s) <= TOLERANCE_S for one in offsets)
+    return sum(abs(other_s - offset_s) <= TOLERANCE_S for other_s in offsets)

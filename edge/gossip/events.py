@@ -122,7 +122,7 @@ class Events:
 
     def restore(self, events: Iterable[Durable], now: float) -> None:
         """Add stored events. They are not broadcast, because other nodes mostly have them; syncs find the rest."""
-        for event in sorted(events, key=lambda one: one.rank):
+        for event in sorted(events, key=lambda event: event.rank):
             key = (event.kind, event.key)
             if self._merge(event, now):
                 self._set_aside.pop(key, None)
@@ -131,17 +131,17 @@ class Events:
                 else:
                     self._deliver(event, created_here=False, now=now)
             elif all(
-                one is None or one.rank < event.rank
-                for one in (self._log.get(*key), self._set_aside.get(key))
+                known is None or known.rank < event.rank
+                for known in (self._log.get(*key), self._set_aside.get(key))
             ):
                 self._set_aside.put(key, event)
 
     def on_clock_step(self, step_s: float, now: float) -> None:
         """The cluster's time has jumped. Correct the dates of events that only this node has, and undo expiries."""
         own = [
-            one
-            for one in self._log.events()
-            if digest_of(one) in self._created and len(self.applied_by(one)) <= 1
+            event
+            for event in self._log.events()
+            if digest_of(event) in self._created and len(self.applied_by(event)) <= 1
         ]
         for event in own:
             self._log.remove(event)
@@ -266,7 +266,12 @@ class Events:
             self._set_aside.put((event.kind, event.key), event)
         self._clean_up_removed()
         self.restore(
-            [one for one in self._set_aside.values() if one.at >> TICK_BITS <= wall_ms < one.expires_ms], now
+            [
+                event
+                for event in self._set_aside.values()
+                if event.at >> TICK_BITS <= wall_ms < event.expires_ms
+            ],
+            now,
         )
         members = self._core.members
         if members.removed != self._removed_before or len(self._applied_up_to) > len(members):

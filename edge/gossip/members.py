@@ -176,7 +176,7 @@ class MemberTable:
     def set_partitioned(self, names: Sequence[str]) -> None:
         """Set which members are on the other side of a partition."""
         lost = dict.fromkeys(names)
-        for name in [one for one in self._partitioned if one not in lost]:
+        for name in [name for name in self._partitioned if name not in lost]:
             self._set_partitioned(name, partitioned=False)
         for name in names:
             self._set_partitioned(name, partitioned=True)

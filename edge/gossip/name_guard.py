@@ -44,7 +44,7 @@ class NameGuard:
             False if this name is being checked already, or too many are.
         """
         if len(self._checks) >= _CHECKS_MAX or any(
-            one.holder.name == holder.name for one in self._checks.values()
+            check.holder.name == holder.name for check in self._checks.values()
         ):
             return False
         seq = next(self._seqs)

@@ -93,7 +93,9 @@ class Outbox:
                 )
             direct = messages[start:end]
             # An update that is forwarded at once is in the broadcast queue, too; it must not be sent twice.
-            payload = join(direct + [one for one in broadcasts.messages(updates) if one not in direct])
+            payload = join(
+                direct + [message for message in broadcasts.messages(updates) if message not in direct]
+            )
             frame = self._encryptor.encrypt(payload, address)
             if len(frame) <= self._datagram_max or (end == start + 1 and not updates.batches):
                 break

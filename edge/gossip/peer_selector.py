@@ -113,7 +113,7 @@ class PeerSelector:
         elif self._regions.are_summed:
             peers = [peer for name in self._regions.own if (peer := self._members.get(name))]
         reachable = [peer.member for peer in peers if not peer.partitioned]
-        members = [one for one in reachable if one.status in _PRESENT and one.name != me.name]
+        members = [member for member in reachable if member.status in _PRESENT and member.name != me.name]
         near = [member.name for member in members if member.zone == me.zone]
         uses_zones = self._far_share < 1 and len(near) >= ZONE_PEERS_MIN
         names = near if uses_zones else []

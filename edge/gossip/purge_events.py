@@ -65,7 +65,9 @@ class PurgeEvents:
     def _check_room(self, orders: Sequence[Order]) -> None:
         """Refuse purges that a running member of an earlier version would never get."""
         earlier = [
-            one.name for one in self._needing() if one.status is Status.ALIVE and not _has_streams(one)
+            member.name
+            for member in self._needing()
+            if member.status is Status.ALIVE and not _has_streams(member)
         ]
         if not earlier:
             return
@@ -111,7 +113,7 @@ class PurgeEvents:
                     or (peer.status is not Status.ALIVE and self._has_backup(peer.member))
                 )
             ]
-            if {one.name for one in members} - {one.name for one in self._members[1]}:
+            if {member.name for member in members} - {member.name for member in self._members[1]}:
                 self._copied = 0
             self._members = (core.members.version, members)
         return self._members[1]

@@ -165,11 +165,11 @@ class PurgeSync:
                 weight = 1 if now - entry.ordered_at > LATE_S else _FRESH_WEIGHT
                 number, size = number + 1, size + weight * sum(map(len, parts))
         heads = sorted(
-            (one for one in streams.heads() if one.stream >= query.low), key=lambda one: one.stream
+            (head for head in streams.heads() if head.stream >= query.low), key=lambda head: head.stream
         )
         page = [
-            StreamRange(one.stream, streams.first(one.stream), one.last, one.rank)
-            for one in heads[:HEADS_MAX]
+            StreamRange(head.stream, streams.first(head.stream), head.last, head.rank)
+            for head in heads[:HEADS_MAX]
         ]
         next_low = heads[HEADS_MAX].stream if len(heads) > HEADS_MAX else 0
         trimmed_ms = age_ms(now - streams.trimmed_at)
@@ -190,15 +190,22 @@ class PurgeSync:
                 self._purges.add_gap(HARD, trimmed_at)
         floor = streams.floor
         ranges = [
-            one for one in answer.ranges if one.stream and (one.rank > floor or streams.last(one.stream))
+            offered
+            for offered in answer.ranges
+            if offered.stream and (offered.rank > floor or streams.last(offered.stream))
         ]
-        for one in ranges:
-            if streams.last(one.stream) + 1 < one.first <= one.last + 1:
-                self._purges.add_gap(HARD, trimmed_at, one.stream, one.first - 1, one.rank)
+        for offered in ranges:
+            if streams.last(offered.stream) + 1 < offered.first <= offered.last + 1:
+                self._purges.add_gap(HARD, trimmed_at, offered.stream, offered.first - 1, offered.rank)
         if current.targets is None:
-            current.targets, current.next_low = {one.stream: one.last for one in ranges}, answer.next_low
+            current.targets, current.next_low = (
+                {offered.stream: offered.last for offered in ranges},
+                answer.next_low,
+            )
         # A stream that has left the page has been forgotten, or is found by the next round.
-        targets = {one.stream: min(one.last, current.targets.get(one.stream, 0)) for one in ranges}
+        targets = {
+            offered.stream: min(offered.last, current.targets.get(offered.stream, 0)) for offered in ranges
+        }
         current.wanted = [stream for stream, last in targets.items() if streams.last(stream) < last]
         if not current.wanted:
             self._turn_page(current)

@@ -158,13 +158,13 @@ class Purges:
             self._core.cluster_ms(now),
             self.streams.after(self.streams.serial - count_max, count_max),
         )
-        newest = {one.record.key: one for one in sorted(entries, key=lambda one: one.record.rank)}
+        newest = {entry.record.key: entry for entry in sorted(entries, key=lambda entry: entry.record.rank)}
         return [
-            one
-            for one in entries
-            if newest[one.record.key] is one
-            and one.record.is_purge
-            and (one.record.at >> TICK_BITS) + 1000 * one.record.ttl_s > wall_ms
+            entry
+            for entry in entries
+            if newest[entry.record.key] is entry
+            and entry.record.is_purge
+            and (entry.record.at >> TICK_BITS) + 1000 * entry.record.ttl_s > wall_ms
         ]
 
     def _set_applied_up_to(self, name: str, serial: int, now: float) -> None:
@@ -174,7 +174,7 @@ class Purges:
     def _acknowledge(self, now: float) -> None:
         core = self._core
         self._applied_up_to = {
-            name: one for name, one in self._applied_up_to.items() if core.members.get(name)
+            name: applied for name, applied in self._applied_up_to.items() if core.members.get(name)
         }
         for name in core.loads.nodes():  # nodes that have applied the purges before this one
             if report := core.loads.get(name):
@@ -184,15 +184,17 @@ class Purges:
     def _forward(self, now: float) -> None:
         core, messages, size = self._core, list[bytes](), 0
         entries = [
-            one for one in self.streams.after(self._forwarded, len(self.streams)) if not one.record.is_gap
+            entry
+            for entry in self.streams.after(self._forwarded, len(self.streams))
+            if not entry.record.is_gap
         ]
         self._forwarded = self.streams.serial
         for entry in entries:
             parts = encode_purge(entry.record, now - entry.ordered_at)
             messages, size = messages + parts, size + sum(map(len, parts))
             if size > _FORWARD_MAX_BYTES:
-                lasts = {one.record.stream: one for one in entries}.values()
-                messages = [encode_purge(one.record, now - one.ordered_at)[-1] for one in lasts]
+                lasts = {entry.record.stream: entry for entry in entries}.values()
+                messages = [encode_purge(entry.record, now - entry.ordered_at)[-1] for entry in lasts]
                 break
         if messages:  # one round misses a node in a hundred
             self._forwarding.request(now)

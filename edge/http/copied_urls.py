@@ -39,7 +39,9 @@ def target_inside(services: ServiceIndex, url: str, field: str, proxy_prefixes: 
     path = without_tokens(marked)
     if server or path != marked or f"{ROUTE_PATH}/" in path:  # it is as a viewer has it
         path = min(
-            (path[len(one) :] for one in proxy_prefixes if path.startswith(f"{one}/")), key=len, default=path
+            (path[len(prefix) :] for prefix in proxy_prefixes if path.startswith(f"{prefix}/")),
+            key=len,
+            default=path,
         )
     path, query = path_to_sign(path, query), "" if path == ROUTE_PATH else query
     try:

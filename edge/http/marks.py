@@ -31,7 +31,7 @@ _ROUTED = f"{ROUTE_PATH}/"
 # Shaka Player resolves the BaseURL of an MPD against its Location, and each of them adds the mark of the node.
 NODE_MARKS = "{0,2}"
 _ROUTE = re.compile(f"{ROUTE_PATH}(?:/{NODE_MARK}({NODE_NAME})(?=/)){NODE_MARKS}")
-_TOKEN = re.compile(f"/{TOKEN_MARK}" + r"\.".join(f"({one})" for one in TOKEN_FIELDS.values()) + "/")
+_TOKEN = re.compile(f"/{TOKEN_MARK}" + r"\.".join(f"({pattern})" for pattern in TOKEN_FIELDS.values()) + "/")
 # A token as a parameter of the path (RFC 9246 §2). Such a request is redirected to the same token in the query.
 TOKEN_PARAMETER = f";{TOKEN_FIELD}="
 # For a raw path, and for nginx's with a query. After two slashes or a backslash, the redirect could name another host.

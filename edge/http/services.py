@@ -52,8 +52,10 @@ class ServiceIndex:
         """Use these services from now on; return the prefixes of paths that belong to another service than before."""
         changed = _prefixes(self.table) ^ _prefixes(table)
         self.table = table
-        self.counters = {one.name: self.counters.get(one.name, ServiceCounters()) for one in table.services}
-        self._rules = {one.name: QueryRule.parse(one.query_rule) for one in table.services}
+        self.counters = {
+            service.name: self.counters.get(service.name, ServiceCounters()) for service in table.services
+        }
+        self._rules = {service.name: QueryRule.parse(service.query_rule) for service in table.services}
         self._locate_cached.cache_clear()
         self._inside_cached.cache_clear()
         return sorted({prefix for _, prefix in changed})
@@ -113,4 +115,4 @@ class ServiceIndex:
 
 def _prefixes(table: ServiceTable) -> set[tuple[str, str]]:
     """The name of each service with the prefixes of its paths inside the cluster."""
-    return {(one.name, one.scope + path) for one in table.services for path in one.prefixes}
+    return {(service.name, service.scope + path) for service in table.services for path in service.prefixes}

@@ -70,5 +70,7 @@ def preferred_languages(accepted: str) -> str:
     for entry in accepted[:256].split(","):
         if match := _LANGUAGE.fullmatch(entry):
             weights.setdefault(match[1].lower(), float(match[2] or 1))
-    languages = sorted((one for one in weights if weights[one]), key=lambda one: -weights[one])
+    languages = sorted(
+        (language for language in weights if weights[language]), key=lambda language: -weights[language]
+    )
     return ",".join(languages[:LANGUAGES_MAX])

@@ -54,7 +54,7 @@ def wrapped_from_query(service: Service, query: str) -> str:
     """The token in a raw query, if it has the format of a service."""
     if not (query and (names := service.token_names.fields)):
         return ""
-    fields = [one for one in query.split("&") if one.partition("=")[0] in names]
+    fields = [field for field in query.split("&") if field.partition("=")[0] in names]
     return wrap(service.signing_format, "&".join(fields))
 
 
@@ -73,7 +73,9 @@ def without_token_fields(service: Service, query: str) -> str:
     """A raw query without the fields that `wrapped_from_query` reads."""
     names = service.token_names.fields
     return (
-        "&".join([one for one in query.split("&") if one.partition("=")[0] not in names]) if names else query
+        "&".join([field for field in query.split("&") if field.partition("=")[0] not in names])
+        if names
+        else query
     )
 
 

@@ -120,10 +120,10 @@ def backend_metrics(backend: Backend) -> Iterator[Metric]:
     """Storage tiers, and the names that only some backends report."""
     figures = backend.figures()
     tiers = figures.tiers
-    size = {one.name: one.size_bytes for one in tiers}
-    maximum = {one.name: one.bytes_max for one in tiers}
-    objects = {one.name: one.objects for one in tiers}
-    evictions = {one.name: one.evictions for one in tiers}
+    size = {tier.name: tier.size_bytes for tier in tiers}
+    maximum = {tier.name: tier.bytes_max for tier in tiers}
+    objects = {tier.name: tier.objects for tier in tiers}
+    evictions = {tier.name: tier.evictions for tier in tiers}
     yield gauge("edge_cache_tier_bytes", "Bytes stored in a cache tier.", size, "tier")
     yield gauge("edge_cache_tier_max_bytes", "Maximum size of a cache tier.", maximum, "tier")
     yield gauge("edge_cache_tier_objects", "Objects stored in a cache tier.", objects, "tier")
@@ -172,10 +172,10 @@ def service_metrics(services: ServiceIndex, files: Mapping[str, FileWatcher]) ->
         ("fill_errors", "Failed fills."),
         ("redirects", "Redirects of the origin that were followed."),
     ):
-        values = {name: getattr(one, attribute) for name, one in counters.items()}
+        values = {name: getattr(counts, attribute) for name, counts in counters.items()}
         yield counter(f"edge_service_{attribute}", text, values, "service_name")
-    reloads = {content: one.reloads for content, one in files.items()}
-    failures = {content: one.failures for content, one in files.items()}
+    reloads = {content: file.reloads for content, file in files.items()}
+    failures = {content: file.failures for content, file in files.items()}
     yield counter(
         "edge_services_reloads", "Times a changed file was loaded, by its content.", reloads, "content"
     )

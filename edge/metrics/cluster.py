@@ -28,7 +28,7 @@ def cluster_metrics(node: GossipNode, cluster: str) -> Iterator[Metric]:
         {(cluster, view.self_name, *place): 1} if own else {},
         *("cluster", "name", "region", "zone", "isp"),
     )
-    count = Counter(one.member.status for one in view.nodes)
+    count = Counter(peer.member.status for peer in view.nodes)
     members = {status.name.lower(): count[status] for status in Status}
     yield gauge("edge_members", "Known members, by status.", members, "status")
     yield gauge("edge_streams", "Viewers of this node, as last sent to the cluster.", _viewers(view))
@@ -222,12 +222,12 @@ def trust_metrics(node: GossipNode) -> Iterator[Metric]:
     yield gauge(
         "edge_trust_quarantined",
         "Members that get no viewers because of their reputation.",
-        sum(one.quarantined for one in nodes),
+        sum(peer.quarantined for peer in nodes),
     )
     yield gauge(
         "edge_trust_doubted",
         "Members with a reputation below 50 of 100.",
-        sum(one.reputation < _DOUBTED_BELOW for one in nodes),
+        sum(peer.reputation < _DOUBTED_BELOW for peer in nodes),
     )
     yield gauge("edge_trust_doubters", "Members that distrust this node.", len(trust.doubters))
     yield counter("edge_trust_ignored", "Messages ignored because of the sender's reputation.", trust.ignored)
@@ -239,7 +239,7 @@ def trust_metrics(node: GossipNode) -> Iterator[Metric]:
     yield gauge(
         "edge_signatures_members",
         "Members with a signed record.",
-        sum(bool(one.member.proof) for one in nodes),
+        sum(bool(peer.member.proof) for peer in nodes),
     )
     yield counter("edge_signatures_made", "Times this node signed its own record.", signatures.signed)
     yield counter("edge_signatures_verified", "Records with a valid signature.", signatures.verified)

@@ -164,7 +164,7 @@ def _rejected_files(sources: MetricSources) -> Metric:
     return gauge(
         "edge_file_rejected",
         "1 while a changed file is rejected and its old content stays in use, by its content.",
-        {content: int(bool(one)) for content, one in rejected.items()},
+        {content: int(bool(error)) for content, error in rejected.items()},
         "content",
     )
 

@@ -38,9 +38,9 @@ def gauge(name: str, text: str, value: Value, *labels: str) -> Metric:
 def histogram(name: str, text: str, value: Histogram | Mapping[str, Histogram], *labels: str) -> Metric:
     """A distribution, or one for each value of the label."""
     family = HistogramMetricFamily(name, text, labels=labels)
-    for key, one in value.items() if isinstance(value, Mapping) else [("", value)]:
-        buckets = [(str(floatToGoString(bound)), count) for bound, count in one.cumulative()]  # type: ignore[no-untyped-call]
-        family.add_metric([key] if labels else [], buckets, one.total)
+    for key, series in value.items() if isinstance(value, Mapping) else [("", value)]:
+        buckets = [(str(floatToGoString(bound)), count) for bound, count in series.cumulative()]  # type: ignore[no-untyped-call]
+        family.add_metric([key] if labels else [], buckets, series.total)
     return family
 
 

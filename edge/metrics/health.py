@@ -24,22 +24,26 @@ def health_metrics(health: HealthMonitor, view: ClusterView, services: ServiceIn
     yield gauge(
         "edge_viewers",
         "Viewers of this node by their place, including those who have vanished.",
-        {(one.zone, one.isp): one.viewers for one in places},
+        {(place.zone, place.isp): place.viewers for place in places},
         *("zone", "isp"),
     )
     yield gauge(
         "edge_viewers_troubled",
         "Those of them who are in trouble: late, stuck, failed or vanished.",
-        {(one.zone, one.isp, reason): count for one in places for reason, count in one.troubled.items()},
+        {
+            (place.zone, place.isp, reason): count
+            for place in places
+            for reason, count in place.troubled.items()
+        },
         *("zone", "isp", "reason"),
     )
     yield gauge(
         "edge_viewers_unreachable",
         "Viewers of a member that does not answer, who have not appeared at other nodes.",
         {
-            (one.name, one.member.zone): lost
-            for one in view.nodes
-            if (lost := health.unreachable.get(one.name))
+            (node.name, node.member.zone): lost
+            for node in view.nodes
+            if (lost := health.unreachable.get(node.name))
         },
         *("member", "zone"),
     )

@@ -92,7 +92,7 @@ def monsoon_metrics(monsoon: MonsoonRunner) -> Iterator[Metric]:
     yield gauge(
         "edge_monsoon_shortage",
         "1 for each thing that is short; `edge monsoon status` says what is done about it.",
-        {(one.kind.value, one.service): 1 for one in monsoon.shortages},
+        {(shortage.kind.value, shortage.service): 1 for shortage in monsoon.shortages},
         "kind",
         "service_name",
     )
@@ -134,13 +134,13 @@ def schedule_metrics(schedule: Schedule) -> Iterator[Metric]:
     yield gauge(
         "edge_schedule_zone_needed_streams",
         "Viewers expected in a zone.",
-        {zone: one.needed for zone, one in zones.items()},
+        {zone: zone_capacity.needed for zone, zone_capacity in zones.items()},
         "zone",
     )
     yield gauge(
         "edge_schedule_zone_capacity_streams",
         "Viewers that the live nodes of a zone can serve safely.",
-        {zone: one.safe for zone, one in capacity.zones.items()},
+        {zone: zone_capacity.safe for zone, zone_capacity in capacity.zones.items()},
         "zone",
     )
     yield gauge(

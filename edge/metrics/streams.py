@@ -18,13 +18,13 @@ def stream_metrics(streams: StreamMonitor) -> Iterator[Metric]:
     now_s = time.time()
     stuck_s: dict[tuple[str, str, str], float] = {}
     moved = Counter[tuple[str, str]]()
-    for one in streams.status():
-        service = one["service"] or "-"
-        if one["stuck"]:
-            key = (service, one["origin"] or "-", one["reason"])
-            stuck_s[key] = max(stuck_s.get(key, 0.0), now_s - one["since"])
-        if one["moved_to"]:
-            moved[service, one["moved_to"]] += 1
+    for stream in streams.status():
+        service = stream["service"] or "-"
+        if stream["stuck"]:
+            key = (service, stream["origin"] or "-", stream["reason"])
+            stuck_s[key] = max(stuck_s.get(key, 0.0), now_s - stream["since"])
+        if stream["moved_to"]:
+            moved[service, stream["moved_to"]] += 1
     yield gauge(
         "edge_stream_stuck_seconds",
         "Longest time for which a live stream has advanced at no origin, by the origin at which it is stuck.",

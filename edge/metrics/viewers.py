@@ -118,7 +118,7 @@ def quality_metrics(audience: Audience) -> Iterator[Metric]:
     meter, caps, labels = audience.quality.meter, audience.quality.caps, ("zone", "isp")
     reports = dict(islice(caps.stats.items(), PLACES_MAX))
     limits = {
-        place: one.kbps for place, one in islice(caps.agreed.items(), PLACES_MAX) if one.kbps is not None
+        place: cap.kbps for place, cap in islice(caps.agreed.items(), PLACES_MAX) if cap.kbps is not None
     }
     yield counter("edge_quality_samples", "Player reports processed.", meter.samples)
     yield counter(
@@ -135,25 +135,25 @@ def quality_metrics(audience: Audience) -> Iterator[Metric]:
     yield gauge(
         "edge_quality_sessions",
         "Players that reported, on all nodes.",
-        {place: one.sessions for place, one in reports.items()},
+        {place: report.sessions for place, report in reports.items()},
         *labels,
     )
     yield gauge(
         "edge_quality_kbps",
         "Mean encoded bitrate, kbit/s.",
-        {place: one.kbps for place, one in reports.items()},
+        {place: report.kbps for place, report in reports.items()},
         *labels,
     )
     yield gauge(
         "edge_quality_reach_kbps",
         "Throughput that three quarters of the requests reach, kbit/s.",
-        {place: one.reach_kbps for place, one in reports.items()},
+        {place: report.reach_kbps for place, report in reports.items()},
         *labels,
     )
     yield gauge(
         "edge_quality_stall_ratio",
         "Share of requests from players whose buffer was empty, 0 to 1.",
-        {place: one.stalls for place, one in reports.items()},
+        {place: report.stalls for place, report in reports.items()},
         *labels,
     )
     yield gauge("edge_quality_cap_kbps", "Bitrate cap, kbit/s. Absent without a cap.", limits, *labels)

@@ -101,8 +101,8 @@ class ConnectionLimiter:
                     tasks.create_task(self._accept(proxied, create_http, has_header=True))
                 await self._accept(sock, create_http, has_header=False)
         except asyncio.CancelledError:
-            for one in filter(None, (sock, proxied)):
-                one.close()
+            for opened in filter(None, (sock, proxied)):
+                opened.close()
             for connection in list(self._connections):
                 if connection.opening:
                     connection.opening.cancel()
@@ -227,11 +227,17 @@ class ConnectionLimiter:
         while True:
             await asyncio.sleep(min(_CHECK_EVERY_S, HEAD_S))
             now = loop.time()
-            slow = [one for one in self._connections if one.header_since and now - one.header_since > HEAD_S]
+            slow = [
+                connection
+                for connection in self._connections
+                if connection.header_since and now - connection.header_since > HEAD_S
+            ]
             for connection in slow:
                 connection.close("slow")
             stalled = [
-                one for one in self._connections if one.stalled_since and now - one.stalled_since > STALLED_S
+                connection
+                for connection in self._connections
+                if connection.stalled_since and now - connection.stalled_since > STALLED_S
             ]
             for connection in stalled:
                 connection.close("stalled")

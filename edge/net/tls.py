@@ -67,11 +67,13 @@ class PublicTls:
     @property
     def expires_s(self) -> float | None:
         """When the first of the certificates expires, seconds since 1970; None without any."""
-        return min((one.expires_s for one in self._by_name().values()), default=None)
+        return min((certificate.expires_s for certificate in self._by_name().values()), default=None)
 
     def copies(self) -> dict[str, bytes]:
         """All certificates with their keys, by name of the service; nothing if no service has one."""
-        return {name: one.pem for name, one in self._by_name().items()} if self._in_use else {}
+        return (
+            {name: certificate.pem for name, certificate in self._by_name().items()} if self._in_use else {}
+        )
 
     def prepare(self, table: ServiceTable) -> None:
         """Read the certificates of services that will be used.
@@ -120,7 +122,11 @@ class PublicTls:
 
 
 def _pairs(table: ServiceTable) -> dict[str, Pair]:
-    return {one.name: (one.tls_cert_file, one.tls_key_file) for one in table.services if one.tls_cert_file}
+    return {
+        service.name: (service.tls_cert_file, service.tls_key_file)
+        for service in table.services
+        if service.tls_cert_file
+    }
 
 
 def server_context() -> ssl.SSLContext:

@@ -53,7 +53,7 @@ class Announcements:
         self._events = events
         self._wall = wall
         configured = [_parse_entry(entry, f"prewarm.events[{index}]") for index, entry in enumerate(entries)]
-        self._announcements = {one.key: one for one in configured}
+        self._announcements = {announcement.key: announcement for announcement in configured}
         self._started: dict[str, int | None] = {}  # by key: `at_ms` of the announcement that was last due
         self.dropped = 0  # because there were `ANNOUNCED_MAX`
         events.subscribe(EventKind.SCHEDULE, KEY_PREFIX, self._on_event)
@@ -82,21 +82,27 @@ class Announcements:
         """Paths that this node should fetch now; each is returned once."""
         cluster_ms, view, paths = self._cluster_ms(), self._view(), []
         node = view.node(view.self_name)
-        for key, one in list(self._announcements.items()):
-            if one.is_expired(cluster_ms):
+        for key, announcement in list(self._announcements.items()):
+            if announcement.is_expired(cluster_ms):
                 self._remove(key)
-            elif self._is_pending(one) and (one.at_ms or 0) <= cluster_ms:
-                self._started[key] = one.at_ms
-                if not one.zone or (node and node.member.zone == one.zone):
-                    log.info("prewarming %s, announced by %s", one.path, one.accepted_by or "the settings")
-                    paths.append(one.path)
+            elif self._is_pending(announcement) and (announcement.at_ms or 0) <= cluster_ms:
+                self._started[key] = announcement.at_ms
+                if not announcement.zone or (node and node.member.zone == announcement.zone):
+                    log.info(
+                        "prewarming %s, announced by %s",
+                        announcement.path,
+                        announcement.accepted_by or "the settings",
+                    )
+                    paths.append(announcement.path)
         return paths
 
     def next_s(self) -> float | None:
         """Seconds until the next path is due; None without an announcement."""
         cluster_ms = self._cluster_ms()
         waits = [
-            (one.at_ms or 0) - cluster_ms for one in self._announcements.values() if self._is_pending(one)
+            (announcement.at_ms or 0) - cluster_ms
+            for announcement in self._announcements.values()
+            if self._is_pending(announcement)
         ]
         return max(0, min(waits)) / 1000 if waits else None
 
@@ -104,13 +110,16 @@ class Announcements:
         """All announcements, the earliest first."""
         return [
             {
-                "path": one.path,
-                "zone": one.zone,
-                "at": (one.at_ms or 0) / 1000,
-                "by": one.accepted_by,
-                "begun": not self._is_pending(one),
+                "path": announcement.path,
+                "zone": announcement.zone,
+                "at": (announcement.at_ms or 0) / 1000,
+                "by": announcement.accepted_by,
+                "begun": not self._is_pending(announcement),
             }
-            for one in sorted(self._announcements.values(), key=lambda one: (one.at_ms or 0, one.key))
+            for announcement in sorted(
+                self._announcements.values(),
+                key=lambda announcement: (announcement.at_ms or 0, announcement.key),
+            )
         ]
 
     def _is_pending(self, announcement: PrewarmAnnouncement) -> bool:

@@ -88,7 +88,9 @@ class CdnPurges:
     @property
     def results(self) -> Counter[tuple[str, str]]:
         """Purges that this node has finished, by CDN and outcome."""
-        return Counter({(name, one): 0 for name in self._purging() for one in OUTCOMES} | self._results)
+        return Counter(
+            {(name, outcome): 0 for name in self._purging() for outcome in OUTCOMES} | self._results
+        )
 
     def waiting(self) -> dict[str, tuple[int, float]]:
         """By CDN: how many purges wait, and the seconds for which the oldest one has."""
@@ -182,7 +184,7 @@ class CdnPurges:
         node, me = self._node, self._node.member.name
         if time.monotonic() < self._started_at + SETTLE_S or node.caught_up_at is None:
             return lambda record: record.stream == node.purges.stream
-        alive = {one.name for one in node.view().alive if PROTOCOL_TAG in one.member.tags} | {me}
+        alive = {peer.name for peer in node.view().alive if PROTOCOL_TAG in peer.member.tags} | {me}
         is_first = me == min(alive)
         return lambda record: record.origin == me or (is_first and record.origin not in alive)
 
@@ -227,13 +229,13 @@ class CdnPurges:
     def _publish(self, name: str, queue: _Queue, ended: list[tuple[PurgeRecord, Attempt]]) -> None:
         outcomes: list[Outcome] = []
         for record, attempt in ended:
-            one = Outcome(
+            outcome = Outcome(
                 record.stream, record.number, record.number, attempt.outcome, attempt.problem[:_PROBLEM_MAX]
             )
-            if outcomes and outcomes[-1]._replace(first=one.first, last=outcomes[-1].last + 1) == one:
-                one = one._replace(first=outcomes.pop().first)
-            outcomes.append(one)
-        orders = [Order(CDN_OUTCOME + name, msgspec.json.encode(one).decode()) for one in outcomes]
+            if outcomes and outcomes[-1]._replace(first=outcome.first, last=outcomes[-1].last + 1) == outcome:
+                outcome = outcome._replace(first=outcomes.pop().first)
+            outcomes.append(outcome)
+        orders = [Order(CDN_OUTCOME + name, msgspec.json.encode(outcome).decode()) for outcome in outcomes]
         try:
             self._node.purges.create(orders, time.monotonic())
         except EventRejectedError:  # this node is behind with its own cache; the purges are sent again

@@ -44,7 +44,7 @@ class CdnRegistry:
         [action] = [name for name in ACTIONS if name in fields]
         name = fields[action]
         configured = {cdn.name: cdn for cdn in self._cdns.configured}
-        earlier = {one.name: one for one in self.changes.all() if one.action in ("add", "drain")}
+        earlier = {stored.name: stored for stored in self.changes.all() if stored.action in ("add", "drain")}
         if action != "add" and name not in configured | earlier:
             known = ", ".join(configured | earlier) or "none"
             raise ConfigError(action, f"no CDN is called {name!r}", f"known are: {known}")
@@ -58,9 +58,13 @@ class CdnRegistry:
 
     def status(self) -> dict[str, Any]:
         """All CDNs as this node sees them: those that get viewers first."""
-        changed_at = {one.name: one.accepted_by for one in self.changes.all() if one.action != "reset"}
+        changed_at = {
+            change.name: change.accepted_by for change in self.changes.all() if change.action != "reset"
+        }
         self._cdns.selector.compare(time.monotonic())
-        states = sorted(self._cdns.selector.states, key=lambda one: (is_drained(one.cdn), not one.healthy))
+        states = sorted(
+            self._cdns.selector.states, key=lambda state: (is_drained(state.cdn), not state.healthy)
+        )
         listed = [_state_json(state) | {"changed_at": changed_at.get(state.cdn.name, "")} for state in states]
         return {"self": self._name, "cdns": listed}
 

@@ -59,12 +59,12 @@ def concerns(cdn: Cdn, purge: Purge, services: ServiceTable) -> bool:
         return True
     below = (
         prefix
-        for one in services.services
-        if cdn.serves(one.name)
-        for prefix in service_prefixes(services, one, "/")
+        for service in services.services
+        if cdn.serves(service.name)
+        for prefix in service_prefixes(services, service, "/")
     )
     return purge.what == "prefix" and any(
-        one.startswith(path) and not one.startswith(left_out) for one in below
+        prefix.startswith(path) and not prefix.startswith(left_out) for prefix in below
     )
 
 

@@ -71,7 +71,7 @@ class Cdns:
         Raises:
             ConfigError: a CDN is invalid, or its key file cannot be used.
         """
-        cdns = parse_cdns(text, where, frozenset(one.name for one in services.services))
+        cdns = parse_cdns(text, where, frozenset(service.name for service in services.services))
         key_files = FileWatcher()
         key_files.reloads, key_files.failures = self.key_files.reloads, self.key_files.failures
         signers: dict[str, CdnSigner] = {}

@@ -47,7 +47,7 @@ def _progress(
     node: GossipNode, order: Durable | PurgeRecord, reached: list[str], acted_s: Mapping[str, float]
 ) -> dict[str, Any]:
     audience = node.audience()
-    unreachable = [one.name for one in node.view().nodes if one.member.status is Status.UNREACHABLE]
+    unreachable = [peer.name for peer in node.view().nodes if peer.member.status is Status.UNREACHABLE]
     return {
         "origin": order.origin,
         "time": (order.at >> TICK_BITS) / 1000,

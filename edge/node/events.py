@@ -228,7 +228,7 @@ class DurableEvents:
         ]
         new = [event_json(self._node, event) for event in events if event not in known]
         new += [self._purges_json([entry]) for entry in entries if entry.serial not in known]
-        new.sort(key=lambda one: one["time"])
+        new.sort(key=lambda event: event["time"])
         return new, frozenset((*events, *(entry.serial for entry in entries)))
 
     def wall_s(self) -> float:
@@ -277,7 +277,8 @@ class DurableEvents:
 
     def _find(self, kind: str, key: str) -> Durable | None:
         return next(
-            (one for one in self._node.durables() if (one.kind.name.lower(), one.key) == (kind, key)), None
+            (event for event in self._node.durables() if (event.kind.name.lower(), event.key) == (kind, key)),
+            None,
         )
 
     async def _wait_until_stored(self) -> str:

@@ -83,8 +83,8 @@ class KeyringManager:
     def unreadable(self) -> str:
         """Explains which installed keys cannot be decrypted here; empty if there are none."""
         keys = (
-            f"key {one.key:02x} is encrypted with {one.encrypted_with:02x}"
-            for one in self._encrypted.values()
+            f"key {command.key:02x} is encrypted with {command.encrypted_with:02x}"
+            for command in self._encrypted.values()
         )
         text = ", ".join(keys)
         return f"cannot be decrypted: {text}, which this node does not have" if text else ""

@@ -51,15 +51,15 @@ class MemberQueries:
     def others(self) -> list[NodeView]:
         """The other members that run: healthy ones first, and of these the oldest."""
         view = self._view()
-        others = (one for one in view.alive if one.name != view.self_name)
-        return sorted(others, key=lambda one: (not is_serving(one), one.member.incarnation))
+        others = (node for node in view.alive if node.name != view.self_name)
+        return sorted(others, key=lambda node: (not is_serving(node), node.member.incarnation))
 
     async def ask(
         self, nodes: Sequence[NodeView], question: str, argument: str, kind: type[Answer], timeout_s: float
     ) -> dict[str, Answer]:
         """The answers that arrive in time, by name of the member. Earlier versions are not asked."""
         answers: dict[str, Answer] = {}
-        members = [one.member for one in nodes if one.member.public and PROTOCOL_TAG in one.member.tags]
+        members = [node.member for node in nodes if node.member.public and PROTOCOL_TAG in node.member.tags]
 
         async def ask_one(http: aiohttp.ClientSession, member: Member) -> None:
             try:

@@ -113,7 +113,7 @@ class MonsoonRunner:
     def update(self) -> None:
         """Collect the signals, and apply the remedies that they call for."""
         now, wall_ms = time.monotonic(), int(1000 * self._events.wall_s())
-        for key in [one.key for one in self._overrides.values() if not one.is_active(wall_ms)]:
+        for key in [override.key for override in self._overrides.values() if not override.is_active(wall_ms)]:
             del self._overrides[key]
         member = self._node.member
         self._override = active_override(self._overrides.values(), member.name, member.zone, wall_ms)
@@ -176,9 +176,9 @@ class MonsoonRunner:
             "automatic": {"mode": machine.automatic.mode.value, "level": machine.automatic.level},
             "override": self._override.key if self._override else None,
             "signals": {name: _round(value) for name, value in signals.items()},
-            "shortages": [one._asdict() for one in self.shortages],
+            "shortages": [shortage._asdict() for shortage in self.shortages],
             "measures": asdict(self.load_shedder.audience.policy),
-            "zones": [asdict(one) for one in zone_levels(view)],
+            "zones": [asdict(zone) for zone in zone_levels(view)],
             "overrides": [_override_json(self._overrides[key]) for key in sorted(self._overrides)],
             "transitions": list(self._history),
         }
@@ -209,15 +209,15 @@ class MonsoonRunner:
         audience.withdrawn = frozenset(name for link in shortages.links for name in link.withdrawn)
         self._node.backup.wide = policy.backup_channel
         self._remedies.set_policies(policy, policy_for_level(outage_level, config))
-        before = {one[:2]: one for one in self.shortages if one.kind in _LOGGED}
+        before = {shortage[:2]: shortage for shortage in self.shortages if shortage.kind in _LOGGED}
         self.shortages = [describe_override(policy, override.target)] if override else []
         self.shortages += describe(shortages, policy)
-        after = {one[:2]: one for one in self.shortages if one.kind in _LOGGED}
-        for key, one in (before | after).items():
+        after = {shortage[:2]: shortage for shortage in self.shortages if shortage.kind in _LOGGED}
+        for key, shortage in (before | after).items():
             if key not in after:
-                self._log(f"over for {one.whom}: {one.what}", now)
-            elif key not in before or before[key].remedy != one.remedy:
-                self._log(f"{one.what}; for {one.whom}: {one.remedy}", now)
+                self._log(f"over for {shortage.whom}: {shortage.what}", now)
+            elif key not in before or before[key].remedy != shortage.remedy:
+                self._log(f"{shortage.what}; for {shortage.whom}: {shortage.remedy}", now)
 
     def _log(self, text: str, now: float) -> None:
         self._on_event(GossipEvent("shortage", self._node.member.name, printable(text), now))

@@ -74,7 +74,7 @@ class OperatorChanges(Generic[AnyChange]):
         """
         if len(change.body.encode()) > BODY_MAX_BYTES:
             raise ConfigError("settings", f"have more than {BODY_MAX_BYTES} bytes", "use shorter ones")
-        keys = {one.key for one in self.all()}
+        keys = {stored.key for stored in self.all()}
         if len(keys) >= CHANGES_MAX and change.key not in keys:
             text = f"{len(keys)} changes are stored already; put them into the configuration"
             raise EventRejectedError(f"{text}, and wait until some expire")
@@ -88,7 +88,7 @@ class OperatorChanges(Generic[AnyChange]):
 
     def renew(self, now: float) -> None:
         """Renew the changes that would expire soon, if this is the first live member; `now` is the Unix time."""
-        alive = (one.name for one in self._node.view().alive)
+        alive = (node.name for node in self._node.view().alive)
         if min(alive, default="") != self._events.node_name:
             return
         for event in self._node.durables():

@@ -224,7 +224,9 @@ class OrderStore:
         added: list[Durable] = []
         removed: list[tuple[EventKind, str]] = []
         if replaces_all or self._written[0] != self._version[0]:
-            self._events = {(one.kind, one.key): one for one in self._node.saved_events() if is_stored(one)}
+            self._events = {
+                (event.kind, event.key): event for event in self._node.saved_events() if is_stored(event)
+            }
             added = [event for key, event in self._events.items() if before.get(key) != event]
             removed = [key for key in before if key not in self._events]
         entries = streams.after(0 if replaces_all else self._written[1], len(streams))
@@ -241,7 +243,9 @@ class OrderStore:
         table = self.revocations.entries
         replaces_ids = replaces_all or self._written_ids > 2 * len(table) + _OUTDATED_MIN
         changed = (
-            dict(table) if replaces_ids else {one: table[one] for one in self._changed_ids if one in table}
+            dict(table)
+            if replaces_ids
+            else {ident: table[ident] for ident in self._changed_ids if ident in table}
         )
         self._written_ids = len(changed) + (0 if replaces_ids else self._written_ids)
         self._changed_ids.clear()

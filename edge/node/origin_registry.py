@@ -58,16 +58,20 @@ class OriginRegistry:
         [action] = [name for name in ACTIONS if name in fields]
         url, service = parse_url(fields[action]), fields.get("service", "")
         configured = self._configured(service)
-        changes = [one for one in self.changes.all() if one.service == service]
-        listed = {one.name: one for one in change_origins(configured, changes)}
-        stored = [one for one in changes if one.action in ("add", "drain")]
-        known = {one.name: one for one in configured} | {one.server.url: one.server for one in stored}
+        changes = [change for change in self.changes.all() if change.service == service]
+        listed = {origin.name: origin for origin in change_origins(configured, changes)}
+        stored = [change for change in changes if change.action in ("add", "drain")]
+        known = {origin.name: origin for origin in configured} | {
+            change.server.url: change.server for change in stored
+        }
         if action != "add" and url not in known:
             hint = f"the origins of {_describe(service)} are: {', '.join(known)}"
             raise ConfigError(action, f"{url} is not among them", hint)
         if action == "add" and url not in listed and len(listed) >= ORIGINS_MAX:
             raise ConfigError("add", f"{_describe(service)} has {len(listed)} origins", "remove one first")
-        if action in ("drain", "remove") and [name for name, one in listed.items() if one.weight] == [url]:
+        if action in ("drain", "remove") and [name for name, origin in listed.items() if origin.weight] == [
+            url
+        ]:
             raise ConfigError(
                 action, f"{url} is the only origin of {_describe(service)}", "add another one first"
             )
@@ -77,7 +81,11 @@ class OriginRegistry:
 
     def status(self) -> dict[str, Any]:
         """All origins, the best of each service first: by health, priority, failed requests and latency."""
-        changes = {(one.service, one.server.url): one for one in self.changes.all() if one.action != "reset"}
+        changes = {
+            (stored.service, stored.server.url): stored
+            for stored in self.changes.all()
+            if stored.action != "reset"
+        }
         listed = []
         for state in self._states():
             change = changes.get((state["service"], state["url"]))
@@ -94,16 +102,16 @@ class OriginRegistry:
         if not service:
             return self._default
         if (found := table.named(service)) is None:
-            known = ", ".join(one.name for one in table.services) or "none"
+            known = ", ".join(service.name for service in table.services) or "none"
             raise ConfigError("service", f"no service is called {service!r}", f"known are: {known}")
         if found.origins:
             return parse_origins("", found.origins)
-        return change_origins(self._default, [one for one in self.changes.all() if not one.service])
+        return change_origins(self._default, [change for change in self.changes.all() if not change.service])
 
     def _lasts(self, change: OriginChange) -> bool:
         """Whether a change still has an effect."""
         try:
-            configured = [one.name for one in self._configured(change.service)]
+            configured = [server.name for server in self._configured(change.service)]
         except ConfigError:  # its service does not exist any more
             return False
         return change.action in ("add", "drain") or (

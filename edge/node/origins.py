@@ -83,7 +83,7 @@ class OriginMonitor:
             checks: dict[OriginState, asyncio.Task[None]] = {}
             while True:  # services come and go
                 origins = self._upstreams.states
-                for state in [one for one in checks if one not in origins]:
+                for state in [origin for origin in checks if origin not in origins]:
                     checks.pop(state).cancel()
                 for state, (service, pool) in origins.items():
                     if state not in checks:

@@ -149,14 +149,14 @@ class Prewarmer:
             "self": self._view().self_name,
             "trending": [
                 {
-                    "path": one.path,
-                    "rate": round(one.rate, 1),
-                    "score": round(one.score, 1),
-                    "zones": {zone: round(rate, 1) for zone, rate in one.zones},
-                    "nodes": len(one.nodes),
-                    "held": self._backend.holds(one.path),
+                    "path": trend.path,
+                    "rate": round(trend.rate, 1),
+                    "score": round(trend.score, 1),
+                    "zones": {zone: round(rate, 1) for zone, rate in trend.zones},
+                    "nodes": len(trend.nodes),
+                    "held": self._backend.holds(trend.path),
                 }
-                for one in trends
+                for trend in trends
             ],
             "announced": self.announcements.to_json(),
             "counters": {name: getattr(counters, name) for name in PrewarmCounters.__slots__},
@@ -233,7 +233,9 @@ class Prewarmer:
         self._limit = ""
 
     def _next_announced(self) -> tuple[Prefetch, int] | None:
-        return next((one for one in self._announced if not self._spares_origin(one[0].path)), None)
+        return next(
+            (announced for announced in self._announced if not self._spares_origin(announced[0].path)), None
+        )
 
     def _spares_origin(self, path: str) -> bool:
         try:

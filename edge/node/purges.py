@@ -114,7 +114,7 @@ class PurgeRunner:
     def _apply_slice(self) -> None:
         self._timer, now = None, time.monotonic()
         is_late = any(
-            now - one.ordered_at > LATE_S for one in self._purges.streams.after(self._purges.taken, 1)
+            now - entry.ordered_at > LATE_S for entry in self._purges.streams.after(self._purges.taken, 1)
         )
         count_max = HURRIED_SLICE if is_late or not self.is_current else SLICE
         for entry in self._purges.take(count_max if self._cache.backlog < BACKLOG_MAX else 0):

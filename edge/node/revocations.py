@@ -83,19 +83,19 @@ class Revoker:
         """
         now_s, services = self._events.wall_s(), self._services().services
         # A token does not tell its service.
-        session_s = max((one.signing_session_s for one in services), default=0)
-        options = AkamaiOptions(ignores_data=any(one.signing_ignore_data for one in services))
+        session_s = max((service.signing_session_s for service in services), default=0)
+        options = AkamaiOptions(ignores_data=any(service.signing_ignore_data for service in services))
         subscribers = enumerate(fields.get("subscribers", ()))
         ends = {
-            one: 0.0
+            ident: 0.0
             for at, text in subscribers
-            for one in read_subscriber(text, f"subscribers[{at}]", options)
+            for ident in read_subscriber(text, f"subscribers[{at}]", options)
         }
         ends |= (read_token(text, f"tokens[{at}]") for at, text in enumerate(fields.get("tokens", ())))
         valid_s = max(REVOKED_FOR_S, max(ends.values()) + _LEEWAY_MAX_S - now_s)
         default_s = min(valid_s + session_s, REVOKED_FOR_MAX_S)
         until_s = 0 if fields.get("undo") else math.ceil(now_s + fields.get("ttl_s", default_s))
-        added = sum(one not in self.table.entries for one in ends)
+        added = sum(ident not in self.table.entries for ident in ends)
         if added and len(self.table.entries) + added > REVOCATIONS_MAX:
             raise EventRejectedError(f"at most {REVOCATIONS_MAX:,} ids can be revoked; wait until some end")
         orders = [Order(key, str(until_s)) for key in record_keys(list(ends))]
@@ -104,12 +104,14 @@ class Revoker:
     def status(self, ident: str = "") -> dict[str, Any]:
         """The latest revocations, or that of one id."""
         entries = self.table.entries
-        current = (one for one in ((ident,) if ident else entries) if one in self.table)
-        latest = heapq.nlargest(LISTED_MAX, current, key=lambda one: entries[one].rank)
+        current = (revoked_id for revoked_id in ((ident,) if ident else entries) if revoked_id in self.table)
+        latest = heapq.nlargest(LISTED_MAX, current, key=lambda revoked_id: entries[revoked_id].rank)
         return {
             "self": self._events.node_name,
             "count": self.table.revoked,
-            "revocations": [{"id": one, "until": entries[one].until_s} for one in latest],
+            "revocations": [
+                {"id": revoked_id, "until": entries[revoked_id].until_s} for revoked_id in latest
+            ],
         }
 
     async def catch_up(self) -> None:
@@ -117,7 +119,7 @@ class Revoker:
         end = time.monotonic() + PATIENCE_S
         while time.monotonic() < end:
             others = self._queries.others()
-            if others and (is_serving(others[0]) or all(one.load for one in others)):
+            if others and (is_serving(others[0]) or all(node.load for node in others)):
                 break
             await asyncio.sleep(0.02)
         # Those that start as well would answer only after they have stopped waiting for this node.

@@ -32,11 +32,11 @@ def s3_key_files(cache: CacheConfig, table: ServiceTable) -> dict[str, str]:
         ConfigError: a file is named, but there is no bucket for it.
     """
     default = parse_origins(cache.origin, cache.origins)
-    files = {"": cache.s3_keys_file} if any(one.bucket for one in default) else {}
+    files = {"": cache.s3_keys_file} if any(origin.bucket for origin in default) else {}
     if cache.s3_keys_file and not (files or cache.services_file):
         raise ConfigError(f"cache.{FIELD}", "is set, but no origin is a bucket", _NAME_BUCKET)
     for service in table.services:
-        if any(one.bucket for one in service_origins(service, default)):
+        if any(origin.bucket for origin in service_origins(service, default)):
             files[service.name] = service.s3_keys_file or cache.s3_keys_file
         elif service.s3_keys_file:
             problem = f"service {service.name} has {FIELD}, but none of its origins is a bucket"

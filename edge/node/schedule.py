@@ -97,7 +97,9 @@ class Schedule:
     def near(self, lead_s: float) -> list[ScheduledEvent]:
         """The events that are running, or begin within `lead_s`."""
         wall_ms = self.wall_ms()
-        return [one for one in self.events if one.phase(wall_ms, lead_s) in (Phase.PREPARING, Phase.RUNNING)]
+        return [
+            event for event in self.events if event.phase(wall_ms, lead_s) in (Phase.PREPARING, Phase.RUNNING)
+        ]
 
     def demand(self) -> tuple[int, dict[str, CapacityCheck]]:
         """Viewers for whom current and upcoming events need capacity: in total, and checked by zone."""
@@ -134,7 +136,7 @@ class Schedule:
     def budget_factor(self) -> float:
         """Factor for this node's prewarm budget, by the viewers that upcoming events expect in its zone."""
         wall_ms, lead_s = self.wall_ms(), self.config.prewarm_lead_s
-        upcoming = [one for one in self.events if one.phase(wall_ms, lead_s) is Phase.PREPARING]
+        upcoming = [event for event in self.events if event.phase(wall_ms, lead_s) is Phase.PREPARING]
         return capacities.budget_factor(upcoming, self.capacity(), self._zone()) if upcoming else 1.0
 
     async def run(self) -> None:

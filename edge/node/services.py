@@ -104,7 +104,9 @@ class Services:
         self._check(table)
         files, headers = FileWatcher(), dict[str, OriginHeaders]()
         files.reloads, files.failures = self.header_files.reloads, self.header_files.failures
-        for file in {one.origin_headers_file: None for one in table.services if one.origin_headers_file}:
+        for file in {
+            service.origin_headers_file: None for service in table.services if service.origin_headers_file
+        }:
             headers[file] = self._origin_headers.get(file, OriginHeaders())
             files.add([file], partial(_read_headers, headers[file], file))
         key_files = FileWatcher()
@@ -124,7 +126,9 @@ class Services:
         if (table, protection.table) == (self.table, self.protection.table):
             return
         if table.services != self.table.services:
-            log.info("the services are now: %s", ", ".join(one.name for one in table.services) or "none")
+            log.info(
+                "the services are now: %s", ", ".join(service.name for service in table.services) or "none"
+            )
         self.table, self.protection = table, protection
         for subscriber in self._subscribers:
             subscriber()

@@ -53,15 +53,15 @@ class SharedTokens:
         found, view = self._found, self._view()
         tokens = [
             {
-                "id": one,
+                "id": token_id,
                 "addresses": len(addresses),
-                "nodes": sum(one in part for part in found.values()),
-                "revoked": one in self._revocations,
+                "nodes": sum(token_id in part for part in found.values()),
+                "revoked": token_id in self._revocations,
             }
-            for one, addresses in merge_addresses(found.values()).items()
+            for token_id, addresses in merge_addresses(found.values()).items()
             if len(addresses) >= addresses_min
         ]
-        missing = sorted(one.name for one in view.alive if one.name not in found)
+        missing = sorted(node.name for node in view.alive if node.name not in found)
         return {"self": view.self_name, "window_s": WINDOW_S, "tokens": tokens, "missing": missing}
 
     async def _round(self, token_ids: Collection[str]) -> dict[str, Addresses]:
@@ -75,7 +75,9 @@ class SharedTokens:
     async def _own_use(self, ids: str) -> Addresses:
         """This node's part of a round. It has checksums in place of addresses."""
         found = await self._local(ids.split(".")[1 : CANDIDATES_MAX + 1])
-        return merge_addresses([{one: map(_checksum, addresses) for one, addresses in found.items()}])
+        return merge_addresses(
+            [{token_id: map(_checksum, addresses) for token_id, addresses in found.items()}]
+        )
 
 
 def _checksum(address: str) -> str:

@@ -21,7 +21,9 @@ async def watch_sites(
     """Keep the sites of `locator` current until cancelled. Each version of the places file is checked once."""
     changed_at, checked = time.monotonic(), b""
     while True:
-        sites = Sites.of(one.member for one in view().nodes if one.load is None or one.load.value.capacity)
+        sites = Sites.of(
+            node.member for node in view().nodes if node.load is None or node.load.value.capacity
+        )
         if sites != locator.sites:
             changed_at = time.monotonic()
             locator.set_sites(sites)

@@ -196,7 +196,7 @@ def _read(db: sqlite3.Connection) -> Contents | None:
         raise DamagedStateError("its pages do not fit together")
     if (row := db.execute("SELECT json, crc FROM node").fetchone()) is None:
         return None
-    events = [_decode(one, Durable) for one in db.execute("SELECT json, crc FROM events")]
+    events = [_decode(event_row, Durable) for event_row in db.execute("SELECT json, crc FROM events")]
     purges, last = list[Row](), 0
     for serial, *value in db.execute("SELECT last, json, crc FROM purges ORDER BY last"):
         rows = _decode(tuple(value), list[Row])
@@ -206,7 +206,7 @@ def _read(db: sqlite3.Connection) -> Contents | None:
         last = serial
     has_revocations = db.execute("SELECT 1 FROM sqlite_master WHERE name = 'revocations'").fetchone()
     stored = db.execute("SELECT json, crc FROM revocations") if has_revocations else ()
-    revocations = [_decode(one, dict[Id, Revocation]) for one in stored]
+    revocations = [_decode(revocation_row, dict[Id, Revocation]) for revocation_row in stored]
     return Contents(_decode(row, Summary), events, purges, last, revocations)
 
 

@@ -110,11 +110,11 @@ class StreamMonitor:
     def report(self) -> None:
         """Create an event for each stream whose state has changed."""
         now, before = time.monotonic(), self._reported
-        status = {one["stream"]: one for one in self.status()}
-        self._reported = {stream: (one["stuck"], one["moved_to"]) for stream, one in status.items()}
-        for stream, one in status.items():
+        status = {state["stream"]: state for state in self.status()}
+        self._reported = {stream: (state["stuck"], state["moved_to"]) for stream, state in status.items()}
+        for stream, state in status.items():
             if self._reported[stream] != before.get(stream):
-                self._on_event(UrgentEvent("stream", stream, _describe(one, self._streams.wall()), now))
+                self._on_event(UrgentEvent("stream", stream, _describe(state, self._streams.wall()), now))
         for stream in sorted(before.keys() - status.keys()):
             text = "is back at its usual origin" if before[stream][1] else "is no longer stuck"
             self._on_event(GossipEvent("stream", stream, f"stream {stream} {text}", now))
@@ -135,7 +135,7 @@ class StreamMonitor:
         self._announce(RESTART_PREFIX, RESTART_PREFIX + purge.value[1:], purge.what, _RESTART_TTL_S)
 
     def _announce(self, prefix: str, key: str, body: str, ttl_s: int) -> None:
-        others = sum(one.key.startswith(prefix) and one.key != key for one in self._node.durables())
+        others = sum(event.key.startswith(prefix) and event.key != key for event in self._node.durables())
         try:
             if others >= _LOG_SHARES[prefix] * self._events_max or len(body.encode()) > BODY_MAX_BYTES:
                 raise EventRejectedError("there are too many such events, or the names are too long")

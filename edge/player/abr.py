@@ -60,7 +60,7 @@ class Adaptation:
         """The index of the variant to fetch."""
         rates = self._allowed(pathway, now)
         kbps = rates[self._index_in(rates)]
-        return max(index for index, one in enumerate(pathway.variants) if one.kbps == kbps)
+        return max(index for index, variant in enumerate(pathway.variants) if variant.kbps == kbps)
 
     def update(self, pathway: Pathway, buffered: float, now: float) -> None:
         """Choose again after a segment; `buffered` counts segments."""
@@ -99,7 +99,7 @@ class Adaptation:
 
     def _allowed(self, pathway: Pathway, now: float) -> list[float]:
         highest = highest_for_screen(*self.screen, len(pathway.variants))
-        rates = [one.kbps for one in pathway.variants[: highest + 1]]
+        rates = [variant.kbps for variant in pathway.variants[: highest + 1]]
         rates = [rate for rate in rates if self._avoided_until.get(rate, now) <= now] or rates[:1]
         rates = [rate for rate in rates if rate <= self._cap_kbps] or rates[:1]
         if now < self._refused_until:

@@ -86,13 +86,16 @@ class DashStream:
 
     @property
     def _url(self) -> str:
-        return next((one for one in self._locations if one not in self._failed_locations), self._locations[0])
+        return next(
+            (location for location in self._locations if location not in self._failed_locations),
+            self._locations[0],
+        )
 
     def _segment(self, rendition: Rendition, source: Representation, listed: Listed, end_s: float) -> Segment:
         resource, *needs = (
-            Resource(resolve_url(rendition.url, one.url), one.byte_range)
-            for one in (listed.resource, source.init)
-            if one
+            Resource(resolve_url(rendition.url, relative.url), relative.byte_range)
+            for relative in (listed.resource, source.init)
+            if relative
         )
         may_be_late = self.is_live and not listed.is_listed and self._now_s() - end_s < listed.seconds
         next_position = end_s - listed.seconds / 2  # other representations may have slightly other times
@@ -119,7 +122,7 @@ class DashStream:
                 representation = period.audios[self._language % len(period.audios)]
             else:
                 representation = min(
-                    period.videos, key=lambda one: abs(one.bandwidth / 1000 - rendition.kbps)
+                    period.videos, key=lambda video: abs(video.bandwidth / 1000 - rendition.kbps)
                 )
             if representation.index_range:
                 representation = await self._with_index(representation, rendition)
@@ -174,7 +177,7 @@ class DashStream:
 
     def _keep(self, response: Response) -> None:
         mpd = self._mpd = parse_mpd(response.body)
-        self._locations = [resolve_url(response.url, one) for one in mpd.locations]
+        self._locations = [resolve_url(response.url, location) for location in mpd.locations]
         self._clock_offset_s = clock_offset_s(
             response.headers.get("Date", ""), response.headers.get("Age", "")
         )
@@ -197,11 +200,11 @@ def clock_offset_s(date: str, age: str) -> float:
 
 def _presentation(mpd: Mpd, url: str, now_s: float) -> Presentation:
     """The renditions of the current period, at each base URL."""
-    period = next((one for one in mpd.periods if now_s < one.end_s), mpd.periods[-1])
+    period = next((candidate for candidate in mpd.periods if now_s < candidate.end_s), mpd.periods[-1])
     pathways = {}
     for name, uri in mpd.bases.items():
         base = resolve_url(url, uri)
-        variants = tuple(Rendition(one.bandwidth / 1000, base, _AUDIO) for one in period.videos)
+        variants = tuple(Rendition(video.bandwidth / 1000, base, _AUDIO) for video in period.videos)
         pathways[name] = Pathway(variants, {_AUDIO: (Rendition(0.0, base),)} if period.audios else {})
     steering_url = mpd.steering_uri and resolve_url(url, mpd.steering_uri)
     return Presentation(pathways, mpd.first_pathway, steering_url, priorities=mpd.priorities)

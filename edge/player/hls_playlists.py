@@ -91,12 +91,16 @@ class MediaPlaylist(NamedTuple):
         """The position at which playback begins."""
         if self.has_ended:
             return self.first
-        whole = [one for one in self.segments if not self.parts or one.position < self.parts[0].position]
+        whole = [
+            segment
+            for segment in self.segments
+            if not self.parts or segment.position < self.parts[0].position
+        ]
         behind_s = 0.0
-        for one in reversed([*whole, *self.parts]):
-            behind_s += one.seconds
-            if behind_s > self.hold_back_s - 0.01 and one.is_independent:
-                return one.position
+        for entry in reversed([*whole, *self.parts]):
+            behind_s += entry.seconds
+            if behind_s > self.hold_back_s - 0.01 and entry.is_independent:
+                return entry.position
         return self.first
 
 
@@ -130,12 +134,14 @@ def parse_multivariant(body: bytes, url: str, variables: Mapping[str, str]) -> P
     Redundant variants, which differ only in their URL, become pathways.
     """
     text = _text(body)
-    streams = [one for one in hls.parse_multivariant(text).streams[:_STREAMS_MAX] if one.uri]
+    streams = [stream for stream in hls.parse_multivariant(text).streams[:_STREAMS_MAX] if stream.uri]
     listed = [
-        (one.attributes, resolve_uri(url, one.uri, variables)) for one in streams if one.tag == hls.VARIANT
+        (stream.attributes, resolve_uri(url, stream.uri, variables))
+        for stream in streams
+        if stream.tag == hls.VARIANT
     ]
-    media = [(one.attributes, one.uri) for one in streams if one.tag == hls.RENDITION]
-    variants = _by_pathway([one for one in listed if _has_picture(one[0])] or listed)
+    media = [(stream.attributes, stream.uri) for stream in streams if stream.tag == hls.RENDITION]
+    variants = _by_pathway([variant for variant in listed if _has_picture(variant[0])] or listed)
     if not variants:
         raise InvalidStreamError("the multivariant playlist has no variants")
     audios: dict[str, tuple[Rendition, ...]] = {}
@@ -148,11 +154,14 @@ def parse_multivariant(body: bytes, url: str, variables: Mapping[str, str]) -> P
     server = steering.text("SERVER-URI")
     if server and not server.startswith("data:"):
         server = resolve_uri(url, server, variables)
-    own = [one for one in listed if one[0].text("PATHWAY-ID") in (first, "")]
+    own = [variant for variant in listed if variant[0].text("PATHWAY-ID") in (first, "")]
     groups = {info.text(name) for info, _ in own for name in ("AUDIO", "VIDEO", "SUBTITLES")}
     others = [resolve_uri(url, uri, variables) for info, uri in media if info.text("GROUP-ID") in groups]
     return Presentation(
-        pathways, first, server, (*others, *(one for info, one in own if not _has_picture(info)))
+        pathways,
+        first,
+        server,
+        (*others, *(variant_url for info, variant_url in own if not _has_picture(info))),
     )
 
 
@@ -184,13 +193,13 @@ def parse_media(body: bytes) -> MediaPlaylist:
         raise NoSegmentsError("the playlist has no segments")
     target_s = min(max(playlist.get("targetduration") or 2.0, TARGET_MIN_S), TARGET_MAX_S)
     part_s = playlist["part_inf"].get("part_target", 0.0)
-    parts = tuple(one for one in entries if one.is_part) if part_s > 0 else ()
+    parts = tuple(entry for entry in entries if entry.is_part) if part_s > 0 else ()
     hold_back_s = control.get("part_hold_back", START_BEHIND * part_s) if parts else control.get("hold_back")
     return MediaPlaylist(
-        segments=tuple(one for one in entries if not one.is_part),
+        segments=tuple(entry for entry in entries if not entry.is_part),
         parts=parts,
         first=first,
-        end=max(one.next_position for one in entries),
+        end=max(entry.next_position for entry in entries),
         target_s=target_s,
         part_s=part_s if parts else 0.0,
         hold_back_s=hold_back_s or START_BEHIND * target_s,
@@ -217,18 +226,20 @@ def _entries(segments: list[dict[str, Any]], first: int) -> Iterator[Entry]:
     """All segments and parts. The segment that is being produced has only parts."""
     segment_end = part_end = 0  # a byte range without an offset follows the one before
     needs: tuple[Resource, ...] = ()
-    for number, one in enumerate(segments, first):
-        if "uri" in one:
-            needs = _needs(one)
-        for index, part in enumerate(one.get("parts", ())):
+    for number, segment in enumerate(segments, first):
+        if "uri" in segment:
+            needs = _needs(segment)
+        for index, part in enumerate(segment.get("parts", ())):
             resource, part_end = _resource(part, part_end)
             is_independent = not index or part.get("independent") == "YES"
             media = None if part.get("gap") == "YES" else resource
             yield Entry(number + index * PART, _seconds(part), media, needs, True, is_independent)
-        if "uri" in one:
-            resource, segment_end = _resource(one, segment_end)
-            init = needs[0] if (one.get("init_section") or {}).get("uri") else None
-            yield Entry(number, _seconds(one), None if one.get("gap_tag") else resource, needs, init=init)
+        if "uri" in segment:
+            resource, segment_end = _resource(segment, segment_end)
+            init = needs[0] if (segment.get("init_section") or {}).get("uri") else None
+            yield Entry(
+                number, _seconds(segment), None if segment.get("gap_tag") else resource, needs, init=init
+            )
 
 
 def _seconds(entry: Mapping[str, Any]) -> float:
@@ -241,7 +252,7 @@ def _needs(segment: Mapping[str, Any]) -> tuple[Resource, ...]:
     """The initialization section, and the key unless it comes from a DRM system."""
     init, key = segment.get("init_section") or {}, segment.get("key") or {}
     has_key = key.get("keyformat", "identity") == "identity" and not key.get("uri", "").startswith("data:")
-    return tuple(_resource(one, 0)[0] for one in (init, key if has_key else {}) if one.get("uri"))
+    return tuple(_resource(tag, 0)[0] for tag in (init, key if has_key else {}) if tag.get("uri"))
 
 
 def _resource(entry: Mapping[str, Any], offset: int) -> tuple[Resource, int]:
@@ -254,7 +265,9 @@ def _resource(entry: Mapping[str, Any], offset: int) -> tuple[Resource, int]:
 
 
 def _has_picture(info: hls.Attributes) -> bool:
-    return not all(one.strip().lower().startswith(_AUDIO_CODECS) for one in info.text("CODECS").split(","))
+    return not all(
+        codec.strip().lower().startswith(_AUDIO_CODECS) for codec in info.text("CODECS").split(",")
+    )
 
 
 def _text(body: bytes) -> str:

@@ -120,10 +120,10 @@ def parse_mpd(body: bytes) -> Mpd:
     """An MPD that the player can play, parsed once for all viewers who received the same; raises InvalidStreamError."""
     mpd = read_mpd(body)
     for period in mpd.periods:
-        for one in (*period.videos, *period.audios):
-            if not (one.has_timeline or one.runs or one.index_range):
+        for representation in (*period.videos, *period.audios):
+            if not (representation.has_timeline or representation.runs or representation.index_range):
                 raise InvalidStreamError(
-                    f"representation {one.id!r} has no SegmentTemplate, SegmentList or indexRange"
+                    f"representation {representation.id!r} has no SegmentTemplate, SegmentList or indexRange"
                 )
     return mpd
 
@@ -142,7 +142,7 @@ def read_mpd(body: bytes) -> Mpd:
 
 
 def _read(root: Element) -> Mpd:
-    periods = tuple(one for one in _periods(root) if one.videos)
+    periods = tuple(period for period in _periods(root) if period.videos)
     if not periods:
         raise InvalidStreamError("the MPD has no video or audio")
     is_live, began = root.get("type") == "dynamic", 0.0
@@ -150,8 +150,8 @@ def _read(root: Element) -> Mpd:
         date = datetime.fromisoformat(root.attrib["availabilityStartTime"])
         began = date.replace(tzinfo=date.tzinfo or UTC).timestamp()
     bases: dict[str, str] = {}
-    for one in root.findall("BaseURL"):
-        bases.setdefault(one.get("serviceLocation", DEFAULT_PATHWAY), (one.text or "").strip())
+    for element in root.findall("BaseURL"):
+        bases.setdefault(element.get("serviceLocation", DEFAULT_PATHWAY), (element.text or "").strip())
     steering, video = root.find("ContentSteering"), periods[-1].videos[0]
     named = "" if steering is None else steering.get("defaultServiceLocation", "").partition(" ")[0]
     segment_s = max((run.duration / video.timescale for run in video.runs[-10:]), default=_SEGMENT_S)
@@ -165,7 +165,7 @@ def _read(root: Element) -> Mpd:
         window_s=_seconds(root, "timeShiftBufferDepth", math.inf),
         delay_s=_seconds(root, "suggestedPresentationDelay", 0.0),
         segment_s=segment_s,
-        locations=tuple((one.text or "").strip() for one in root.findall("Location")) or ("",),
+        locations=tuple((element.text or "").strip() for element in root.findall("Location")) or ("",),
         steering_uri=root.findtext("ContentSteering", "").strip(),
         first_pathway=named if named in bases else next(iter(bases), DEFAULT_PATHWAY),
     )
@@ -174,10 +174,12 @@ def _read(root: Element) -> Mpd:
 def _priorities(root: Element) -> dict[str, int]:
     """The priorities of the base URLs as Media3 sees them: inner ones inherit them only with the DVB profile."""
     priorities: dict[str, int] = {}
-    inner = (one.text or "" for one in root.iterfind("Period//BaseURL"))
+    inner = (element.text or "" for element in root.iterfind("Period//BaseURL"))
     if DVB_PROFILES in root.get("profiles", "") or all("://" in url for url in inner):
-        for one in root.findall(f"BaseURL[@{_PRIORITY}]"):
-            priorities.setdefault(one.get("serviceLocation", DEFAULT_PATHWAY), int(one.attrib[_PRIORITY]))
+        for element in root.findall(f"BaseURL[@{_PRIORITY}]"):
+            priorities.setdefault(
+                element.get("serviceLocation", DEFAULT_PATHWAY), int(element.attrib[_PRIORITY])
+            )
     return priorities
 
 
@@ -191,34 +193,45 @@ def _periods(root: Element) -> Iterator[Period]:
             end_s = _seconds(root, "mediaPresentationDuration", math.inf)
         end_s = min(end_s, begin_s + _seconds(period, "duration", math.inf))
         sets = list(_adaptation_sets(period))
-        videos, audios = ([one for kind, one in sets if kind == wanted] for wanted in ("video", "audio"))
-        sounds = tuple(one[0] for one in audios) if videos else ()
+        videos, audios = (
+            [representations for kind, representations in sets if kind == wanted]
+            for wanted in ("video", "audio")
+        )
+        sounds = tuple(representations[0] for representations in audios) if videos else ()
         if videos or audios:
-            yield Period(begin_s, end_s, (videos or audios)[0], sounds, tuple(one for _, one in sets))
+            yield Period(
+                begin_s,
+                end_s,
+                (videos or audios)[0],
+                sounds,
+                tuple(representations for _, representations in sets),
+            )
 
 
 def _adaptation_sets(period: Element) -> Iterator[tuple[str, tuple[Representation, ...]]]:
     """The kind of each set, and its representations, lowest bitrate first. A set without a type counts as video."""
     for group in period.findall("AdaptationSet")[:_SETS_MAX]:
         elements = group.findall("Representation")[:REPRESENTATIONS_MAX]
-        types = [one.get(name, "") for one in (group, *elements) for name in ("contentType", "mimeType")]
-        if elements and not any("trickmode" in one.get("schemeIdUri", "") for one in group):
-            every = (_representation((period, group, one)) for one in elements)
+        types = [
+            element.get(name, "") for element in (group, *elements) for name in ("contentType", "mimeType")
+        ]
+        if elements and not any("trickmode" in child.get("schemeIdUri", "") for child in group):
+            every = (_representation((period, group, element)) for element in elements)
             kind = next(filter(None, types), "video").partition("/")[0]
             yield kind, tuple(sorted(every, key=attrgetter("bandwidth")))
 
 
 def _representation(levels: Sequence[Element]) -> Representation:
     """A representation, with what it inherits from its period and adaptation set."""
-    base = functools.reduce(_join, (one.findtext("BaseURL", "").strip() for one in levels), "")
+    base = functools.reduce(_join, (level.findtext("BaseURL", "").strip() for level in levels), "")
     sources = [
-        one
+        child
         for level in levels
-        for one in level
-        if one.tag in ("SegmentTemplate", "SegmentList", "SegmentBase")
+        for child in level
+        if child.tag in ("SegmentTemplate", "SegmentList", "SegmentBase")
     ]
-    given = {name: value for one in sources for name, value in one.attrib.items()}
-    children = {child.tag: child for one in sources for child in one}
+    given = {name: value for source in sources for name, value in source.attrib.items()}
+    children = {child.tag: child for source in sources for child in source}
     name, bandwidth = levels[-1].get("id", ""), _whole(levels[-1].get("bandwidth", 0))
     init = None
     if template := given.get("initialization"):
@@ -227,9 +240,9 @@ def _representation(levels: Sequence[Element]) -> Representation:
         init = Resource(_join(base, element.get("sourceURL", "")), element.get("range", ""))
     timescale, offset = _whole(given.get("timescale", 1)), _whole(given.get("presentationTimeOffset", 0))
     resources = tuple(
-        Resource(_join(base, one.get("media", "")), one.get("mediaRange", ""))
+        Resource(_join(base, segment_url.get("media", "")), segment_url.get("mediaRange", ""))
         for source in sources
-        for one in source.findall("SegmentURL")
+        for segment_url in source.findall("SegmentURL")
     )
     runs: tuple[Run, ...] = ()
     if "SegmentTimeline" in children:
@@ -259,11 +272,11 @@ def _timeline(element: Element) -> tuple[Run, ...]:
 def _runs(elements: Sequence[Element]) -> Iterator[Run]:
     """A timeline. A negative number of repetitions lasts until the next element."""
     time = index = 0
-    for position, one in enumerate(elements):
+    for position, element in enumerate(elements):
         time, duration, length = (
-            _whole(one.get("t", time)),
-            _whole(one.attrib["d"], least=1),
-            _whole(one.get("r", 0), least=-1) + 1,
+            _whole(element.get("t", time)),
+            _whole(element.attrib["d"], least=1),
+            _whole(element.get("r", 0), least=-1) + 1,
         )
         if length <= 0 and position + 1 == len(elements):
             yield Run(time, duration, math.inf, index)

@@ -18,5 +18,5 @@ class Penalties(Generic[Key]):
 
     def add(self, key: Key) -> None:
         """Avoid a server from now on."""
-        self._until = {one: until for one, until in self._until.items() if one in self}
+        self._until = {name: until for name, until in self._until.items() if name in self}
         self._until[key] = time.monotonic() + _PENALTY_S

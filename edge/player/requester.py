@@ -206,8 +206,10 @@ class Requester:
             url = self.moved[1] + url.removeprefix(self.moved[0])
         headers = {"Range": f"bytes={byte_range}", "Accept-Encoding": "identity"} if byte_range else {}
         if self.query:
-            present = [one.partition("=")[0] for one in url.partition("?")[2].split("&")]
-            missing = (one for one in self.query.split("&") if one.partition("=")[0] not in present)
+            present = [parameter.partition("=")[0] for parameter in url.partition("?")[2].split("&")]
+            missing = (
+                parameter for parameter in self.query.split("&") if parameter.partition("=")[0] not in present
+            )
             url = with_query(url, "&".join(missing))
         if self.cmcd == "query":
             url = with_query(url, cmcd_query(self.state_of(request)))
@@ -257,7 +259,7 @@ def _read_cap_kbps(headers: Mapping[str, str]) -> int | None:
 
 def _moved_prefix(asked: str, final: str) -> tuple[str, str]:
     """The beginnings in which a URL and its redirect differ: the server, and marks in the path."""
-    old, new = (one.partition("?")[0].split("/") for one in (asked, final))
+    old, new = (url.partition("?")[0].split("/") for url in (asked, final))
     while min(len(old), len(new)) > _ORIGIN_PARTS and old[-1] == new[-1]:
         del old[-1], new[-1]
     return "/".join(old), "/".join(new)
@@ -271,7 +273,9 @@ def with_query(url: str, query: str) -> str:
 def without_cmcd(url: str) -> str:
     """A URL without the field CMCD. The others keep their spelling, which a signature may cover."""
     path, _, query = url.partition("?")
-    return with_query(path, "&".join(one for one in query.split("&") if not one.startswith("CMCD=")))
+    return with_query(
+        path, "&".join(parameter for parameter in query.split("&") if not parameter.startswith("CMCD="))
+    )
 
 
 async def sleep_until(at: float) -> None:

@@ -19,7 +19,11 @@ def add_index(representation: Representation, body: bytes) -> Representation:
         offset = int(representation.index_range.partition("-")[0]) + size + gap
     except (struct.error, ValueError):
         raise InvalidStreamError("the segment index is incomplete") from None
-    if name != b"sidx" or not timescale or any(one[0] & _OTHER_INDEX or not one[1] for one in references):
+    if (
+        name != b"sidx"
+        or not timescale
+        or any(reference[0] & _OTHER_INDEX or not reference[1] for reference in references)
+    ):
         raise InvalidStreamError("indexRange is not a simple MP4 segment index")
     runs, resources = [], []
     for index, (length, duration, _) in enumerate(references):

@@ -102,7 +102,7 @@ class Steering:
             manifest: dict[str, Any] = orjson.loads(body)
             ttl_s = float(manifest.get("TTL", _TTL_S))
             names = manifest.get("SERVICE-LOCATION-PRIORITY") or manifest["PATHWAY-PRIORITY"]
-            priority = [str(one) for one in names]
+            priority = [str(name) for name in names]
             reload_uri = str(manifest.get("RELOAD-URI", ""))
             clones = list(manifest.get("PATHWAY-CLONES", ()))
         except _INVALID:
@@ -118,7 +118,7 @@ class Steering:
 
     def _first_usable(self, names: Iterable[str]) -> str:
         """The first pathway that is known and has not failed lately; the current one if there is none."""
-        usable = (one for one in names if one in self._pathways and one not in self._failed)
+        usable = (name for name in names if name in self._pathways and name not in self._failed)
         return next(usable, self.current)
 
 
@@ -139,9 +139,9 @@ def _with_clones(pathways: dict[str, Pathway], clones: Iterable[Any]) -> dict[st
     """Pathways with those of `PATHWAY-CLONES` (RFC 8216bis §7.2); raises PlaybackError if these are invalid."""
     every = dict(pathways)
     try:
-        for one in clones:
-            if base := every.get(one["BASE-ID"]):
-                every[one["ID"]] = _clone(base, one["URI-REPLACEMENT"])
+        for clone in clones:
+            if base := every.get(clone["BASE-ID"]):
+                every[clone["ID"]] = _clone(base, clone["URI-REPLACEMENT"])
     except _INVALID:
         raise PlaybackError("bad steering") from None
     return every
@@ -158,6 +158,6 @@ def _clone(base: Pathway, replacement: Any) -> Pathway:
             url = url.with_host(other.host or host).with_port(other.explicit_port or url.explicit_port)
         return rendition._replace(url=str(url.update_query(params)))
 
-    groups = dict.fromkeys(one.audio for one in base.variants)
+    groups = dict.fromkeys(variant.audio for variant in base.variants)
     audios = {group: tuple(map(move, base.audios.get(group, ()))) for group in groups}
     return Pathway(tuple(map(move, base.variants)), audios)

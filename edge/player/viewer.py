@@ -254,7 +254,7 @@ class Viewer:
     async def _follow(self, source: _Source, track: Track) -> None:
         """Fetch the segments of a track one after another."""
         assert self.playback
-        other = next((one for one in self.tracks if one is not track), None)
+        other = next((candidate for candidate in self.tracks if candidate is not track), None)
         while True:
             await asyncio.sleep(max(0.0, self.playback.ahead_s(track.kind, time.monotonic()) - _BUFFER_MAX_S))
             try:

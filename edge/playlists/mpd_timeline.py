@@ -47,13 +47,13 @@ def with_timeline(mpd: Mpd, body: bytes) -> Mpd:
     try:
         root, periods, has_more = _read_periods(timelines.outline)
         mpd = _with_templates(mpd, periods, has_more=has_more)
-        found = ((one.start_s, list(_tracks(one, timelines))) for one in periods)
+        found = ((period.start_s, list(_tracks(period, timelines))) for period in periods)
         start_s, tracks = next((pair for pair in found if pair[1]), (0.0, []))  # some are announced ahead
         if tracks:
             timed = _with_segments(mpd, start_s, tracks)
-            if not any(_continues_without_timeline(one, start_s, timed, timelines) for one in periods):
+            if not any(_continues_without_timeline(period, start_s, timed, timelines) for period in periods):
                 return timed
-        schedules = tuple(filter(None, (_schedule(one, timelines) for one in periods)))
+        schedules = tuple(filter(None, (_schedule(period, timelines) for period in periods)))
     except (ET.ParseError, ValueError, LookupError):
         return mpd
     return replace(mpd, declared_s=mpd.declared_s or _longest_template_s(root), schedules=schedules)
@@ -66,7 +66,9 @@ def due_uris(mpd: Mpd, now: float) -> tuple[list[str], bool]:
         Their URIs, the newest first; and whether they reach further back than players do, unlike in a new period.
     """
     began = unix_time(mpd.available_from)
-    schedule = next((one for one in mpd.schedules if one.start_s <= now - began < one.end_s), None)
+    schedule = next(
+        (candidate for candidate in mpd.schedules if candidate.start_s <= now - began < candidate.end_s), None
+    )
     if not (schedule and mpd.available_from):
         return [], False
     count = int((now - began - schedule.start_s) / schedule.segment_s)
@@ -112,24 +114,30 @@ def _read_periods(outline: bytes) -> tuple[ET.Element, list[_Period], bool]:
 def _read_period(root: ET.Element, element: ET.Element, start_s: float, end_s: float) -> _Period:
     period = _Period(start_s, end_s, [], [])
     groups = element.findall("{*}AdaptationSet")
-    members = ((group, one) for group in groups for one in group.findall("{*}Representation"))
-    for group, one in islice(members, REPRESENTATIONS_MAX):
-        period.templates.append(template := template_of((root, element, group, one)))
+    members = (
+        (group, representation) for group in groups for representation in group.findall("{*}Representation")
+    )
+    for group, representation in islice(members, REPRESENTATIONS_MAX):
+        period.templates.append(template := template_of((root, element, group, representation)))
         schemes = (found.get("schemeIdUri", "") for found in group.findall("{*}EssentialProperty"))
         if template.kind.startswith(("video", "audio")) and "trickmode" not in " ".join(schemes):
             period.essential.append(template)
-    if not any(one.kind for one in period.templates):  # nothing tells, but subtitles do not come first
+    if not any(
+        template.kind for template in period.templates
+    ):  # nothing tells, but subtitles do not come first
         period.essential.extend(period.templates[:1])
     return period
 
 
 def _with_templates(mpd: Mpd, periods: list[_Period], *, has_more: bool) -> Mpd:
-    templates = [one for period in periods for one in period.templates]
+    templates = [template for period in periods for template in period.templates]
     return replace(
         mpd,
-        period_s=max((one.start_s for one in periods), default=0.0),
-        templates=tuple(dict.fromkeys(uri for one in templates for uri in (one.numbered, one.init) if uri)),
-        inits=tuple(one.init for last in periods[:1] for one in last.templates if one.init),
+        period_s=max((period.start_s for period in periods), default=0.0),
+        templates=tuple(
+            dict.fromkeys(uri for template in templates for uri in (template.numbered, template.init) if uri)
+        ),
+        inits=tuple(template.init for last in periods[:1] for template in last.templates if template.init),
         has_other_media=has_more or not templates or not all(map(_has_distinct_number, templates)),
     )
 
@@ -144,7 +152,7 @@ def _continues_without_timeline(
 ) -> bool:
     """Whether a period, such as an ad, begins where the last timeline ends, and has none of its own."""
     is_next = start_s < period.start_s <= (timed.end_s or 0.0) + timed.longest_s / 2
-    has_none = all(one.timeline is None for one in period.essential)
+    has_none = all(template.timeline is None for template in period.essential)
     return is_next and (has_none or _schedule(period, timelines) is not None)
 
 
@@ -166,14 +174,15 @@ def _with_segments(mpd: Mpd, start_s: float, tracks: list[tuple[Template, Tail]]
         longest_s=max(durations_s),
         listed=tuple(listed),
         upcoming=tuple(upcoming),
-        inits=tuple(dict.fromkeys((*mpd.inits, *(one.init for one, _ in tracks if one.init)))),
+        inits=tuple(dict.fromkeys((*mpd.inits, *(template.init for template, _ in tracks if template.init)))),
     )
 
 
 def _longest_template_s(root: ET.Element) -> float:
     """Of the templates that give both duration and timescale; 0 if none does."""
     found = (
-        (one.get("duration", ""), one.get("timescale", "")) for one in root.iterfind(".//{*}SegmentTemplate")
+        (template.get("duration", ""), template.get("timescale", ""))
+        for template in root.iterfind(".//{*}SegmentTemplate")
     )
     valid = (pair for pair in found if all(map(_POSITIVE.fullmatch, pair)))
     return max((int(duration) / int(scale) for duration, scale in valid), default=0.0)
@@ -188,7 +197,9 @@ def _tracks(period: _Period, timelines: SegmentTimelines) -> Iterator[tuple[Temp
 
 def _schedule(period: _Period, timelines: SegmentTimelines) -> Schedule | None:
     """That of the first video, or else audio; None if the time does not tell its segments."""
-    template = min(period.essential, key=lambda one: not one.kind.startswith("video"), default=None)
+    template = min(
+        period.essential, key=lambda candidate: not candidate.kind.startswith("video"), default=None
+    )
     if template is None or not _IDENTIFIER.search(template.media):
         return None
     scale, offset = template.number("timescale") or 1, template.number("presentationTimeOffset")

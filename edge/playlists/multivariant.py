@@ -46,13 +46,13 @@ def allowed_uris(variants: Collection[Variant], cap_kbps: int) -> frozenset[str]
     The lowest one may be listed several times, e.g. once for each pathway.
     """
     lowest_kbps: dict[Family, int] = {}
-    for one in variants:
-        if one.playable:
-            lowest_kbps[one.family] = min(one.kbps, lowest_kbps.get(one.family, one.kbps))
+    for variant in variants:
+        if variant.playable:
+            lowest_kbps[variant.family] = min(variant.kbps, lowest_kbps.get(variant.family, variant.kbps))
     return frozenset(
-        one.uri
-        for one in variants
-        if one.kbps <= cap_kbps or (one.playable and one.kbps == lowest_kbps[one.family])
+        variant.uri
+        for variant in variants
+        if variant.kbps <= cap_kbps or (variant.playable and variant.kbps == lowest_kbps[variant.family])
     )
 
 

@@ -83,5 +83,5 @@ def needed_part(body: bytes) -> bytes:
 def init_uris(playlist: Playlist | None) -> tuple[str, ...]:
     """The URIs of the initialization segments that a new viewer of a live playlist needs."""
     if isinstance(playlist, MediaPlaylist) and not playlist.ended:
-        return tuple(one.uri for one in playlist.init_sections[-1:] if not one.byte_range)
+        return tuple(section.uri for section in playlist.init_sections[-1:] if not section.byte_range)
     return playlist.inits if isinstance(playlist, Mpd) else ()

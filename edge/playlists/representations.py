@@ -78,9 +78,11 @@ def _representations(root: ET.Element, timelines: SegmentTimelines) -> Iterator[
     for period in root.findall("{*}Period")[-_PERIODS_MAX:]:
         for group in period.findall("{*}AdaptationSet"):
             members = group.findall("{*}Representation")[:REPRESENTATIONS_MAX]
-            choices_kbps = [-(-integer(one.get("bandwidth")) // 1000) for one in members]
-            for one, kbps in zip(members, choices_kbps, strict=True):
-                template = template_of((root, period, group, one))
+            choices_kbps = [
+                -(-integer(representation.get("bandwidth")) // 1000) for representation in members
+            ]
+            for representation, kbps in zip(members, choices_kbps, strict=True):
+                template = template_of((root, period, group, representation))
                 media, segment_s = template.numbered, _segment_s(template, timelines)
                 is_whole_video = (
                     template.kind.startswith("video") and NUMBER in media and not template.is_chunked
@@ -105,13 +107,13 @@ def template_of(levels: tuple[ET.Element, ...]) -> Template:
         if (template := level.find("{*}SegmentTemplate")) is not None:
             attributes |= template.attrib
             timeline = next(iter(template.findall("{*}SegmentTimeline")), timeline)
-    group, one = levels[-2:]
+    group, representation = levels[-2:]
 
     def uri(name: str) -> str:
-        text = attributes.get(name, "").replace("$RepresentationID$", one.get("id", ""))
-        return text and urljoin(base, text.replace("$Bandwidth$", one.get("bandwidth", "")))
+        text = attributes.get(name, "").replace("$RepresentationID$", representation.get("id", ""))
+        return text and urljoin(base, text.replace("$Bandwidth$", representation.get("bandwidth", "")))
 
-    kind = group.get("contentType") or one.get("mimeType") or group.get("mimeType") or ""
+    kind = group.get("contentType") or representation.get("mimeType") or group.get("mimeType") or ""
     return Template(kind, uri("media"), uri("initialization"), attributes, timeline)
 
 

@@ -48,8 +48,8 @@ class SegmentTimelines:
         self._pieces = body.split(_TAG_END)
         self._tails: dict[int, Tail | None] = {}
         self.outline = _TAG_END.join(
-            b"%d%s" % (index, one[one.rfind(b"<") :]) if index % 2 else one
-            for index, one in enumerate(self._pieces)
+            b"%d%s" % (index, piece[piece.rfind(b"<") :]) if index % 2 else piece
+            for index, piece in enumerate(self._pieces)
         )
 
     def tail(self, timeline: ET.Element | None) -> Tail | None:
@@ -72,8 +72,10 @@ def _patterns(text: bytes) -> _Patterns:
     patterns = _Patterns()
     for element in text.split(b"<Pattern")[1:][-_PATTERNS_MAX:]:
         tag, *steps = element.split(b"<P ", _PATTERN_LENGTH_MAX)
-        entries = (_entry(b" " + one, {}) for one in steps)
-        runs = (repeat(one.durations[0], min(max(0, one.segments), _PATTERN_LENGTH_MAX)) for one in entries)
+        entries = (_entry(b" " + step, {}) for step in steps)
+        runs = (
+            repeat(entry.durations[0], min(max(0, entry.segments), _PATTERN_LENGTH_MAX)) for entry in entries
+        )
         if name := _PATTERN_ID.search(tag):
             patterns[name[1]] = tuple(islice(chain(*runs), _PATTERN_LENGTH_MAX))
     return patterns

@@ -144,7 +144,7 @@ def add_mpd_steering(
         body,
         [
             *([_adding_dvb_profile(layout)] if layout.has_inner_base_url and not has_profile else []),
-            (layout.base_url_at, layout.base_url_at, "".join(f"\n  {one}" for one in added)),
+            (layout.base_url_at, layout.base_url_at, "".join(f"\n  {element}" for element in added)),
             *((start, end, "") for start, end, _ in layout.base_urls),
             (layout.steering_at, layout.steering_at, f"\n  {server}"),
         ],

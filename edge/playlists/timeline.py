@@ -20,7 +20,7 @@ def timeline_of(playlist: Playlist | None) -> Timeline:
         return _of_media_playlist(playlist)
     if not isinstance(playlist, Mpd):
         return Timeline()
-    longest_s = max((one.segment_s for one in playlist.schedules), default=playlist.longest_s)
+    longest_s = max((schedule.segment_s for schedule in playlist.schedules), default=playlist.longest_s)
     segment_s = max(_SEGMENT_MIN_S, longest_s or playlist.segment_s or _SEGMENT_DEFAULT_S)
     return Timeline(
         end=playlist.end_s,
@@ -45,16 +45,18 @@ def _lead_s(mpd: Mpd) -> float:
 
 def _of_media_playlist(playlist: MediaPlaylist) -> Timeline:
     last, (number, parts) = playlist.segments[-_LAST:], playlist.end
-    longest_s = max((one.duration_s for one in last), default=0.0) or playlist.target_duration_s
+    longest_s = max((segment.duration_s for segment in last), default=0.0) or playlist.target_duration_s
     segment_s = max(_SEGMENT_MIN_S, longest_s or _SEGMENT_DEFAULT_S)
     last_parts = (*(last[-1].parts if last else ()), *playlist.parts)
     return Timeline(
         end=number + parts / (parts + 1),
         target_s=max(segment_s, playlist.target_duration_s),
         segment_s=segment_s,
-        part_s=max((max(_PART_MIN_S, one.duration_s) for one in last_parts), default=0.0),
+        part_s=max((max(_PART_MIN_S, part.duration_s) for part in last_parts), default=0.0),
         segments=number - playlist.media_sequence,
-        names=tuple("" if one.is_gap else one.uri.partition("?")[0].rpartition("/")[2] for one in last),
+        names=tuple(
+            "" if segment.is_gap else segment.uri.partition("?")[0].rpartition("/")[2] for segment in last
+        ),
         gaps=_last_gaps(playlist),
         ends_at=playlist.ends_at,
         is_live=not playlist.ended,
@@ -63,6 +65,6 @@ def _of_media_playlist(playlist: MediaPlaylist) -> Timeline:
 
 
 def _last_gaps(playlist: MediaPlaylist) -> int:
-    if playlist.ended or not all(one.is_gap for one in playlist.parts):
+    if playlist.ended or not all(part.is_gap for part in playlist.parts):
         return 0
-    return sum(1 for _ in takewhile(lambda one: one.is_gap, reversed(playlist.segments)))
+    return sum(1 for _ in takewhile(lambda segment: segment.is_gap, reversed(playlist.segments)))

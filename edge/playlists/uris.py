@@ -73,7 +73,7 @@ class Hosts:
         url = normal_authority(f"https:{found[0]}" if text.startswith("//") else found[0])
         scheme, _, host = url.partition("://")
         return url in self.urls or (
-            scheme in _DEFAULT_PORTS and any(matches_host(one, host) for one in self.names)
+            scheme in _DEFAULT_PORTS and any(matches_host(name, host) for name in self.names)
         )
 
 
@@ -113,7 +113,7 @@ def map_mpd_bases(
 ) -> bytes:
     """As `map_uris`, only for the Locations of an MPD and the BaseURLs of its root, or one of these `names`."""
     uris = _own_mpd_uris(mpd, hosts, is_patch=False)
-    return _replace(mpd, [one for one in uris if one[1] in names and one[2].parent is None], change)
+    return _replace(mpd, [uri for uri in uris if uri[1] in names and uri[2].parent is None], change)
 
 
 def has_absolute_uris(body: bytes, form: Format) -> bool:
@@ -180,7 +180,7 @@ def _own_mpd_uris(body: bytes, hosts: Hosts, *, is_patch: bool) -> _Found:
         return is_patch or name in _WITH_TEXT or level.is_own
 
     _, uris = _read_mpd(body, hosts, is_patch=is_patch)
-    return [one for one in uris if hosts.has(one[0][1], has_base=has_base(*one[1:]))]
+    return [uri for uri in uris if hosts.has(uri[0][1], has_base=has_base(*uri[1:]))]
 
 
 def _replace(body: bytes, uris: _Found, change: Change) -> bytes:

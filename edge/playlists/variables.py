@@ -47,7 +47,7 @@ def with_values(playlist: bytes, values: Mapping[str, str]) -> bytes:
         return playlist
     by_name = {name.encode(): value.encode() for name, value in values.items()}
     return map_all_hls_uris(
-        playlist, lambda uri: _REFERENCE.sub(lambda one: by_name.get(one[1], one[0]), uri)
+        playlist, lambda uri: _REFERENCE.sub(lambda reference: by_name.get(reference[1], reference[0]), uri)
     )
 
 

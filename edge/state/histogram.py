@@ -25,7 +25,7 @@ class Histogram:
 
     def __add__(self, other: "Histogram") -> "Histogram":
         both = Histogram(self.bounds)
-        both.counts = [one + more for one, more in zip(self.counts, other.counts, strict=True)]
+        both.counts = [count + more for count, more in zip(self.counts, other.counts, strict=True)]
         both.total = self.total + other.total
         return both
 

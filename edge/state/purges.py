@@ -132,7 +132,7 @@ class PurgeStreams:
     def after(self, serial: int, count_max: int) -> list[Entry]:
         """The kept entries that follow a serial, in order."""
         first = max(serial + 1, self.oldest)
-        return [self._by_serial[one] for one in range(first, min(first + count_max, self.serial + 1))]
+        return [self._by_serial[number] for number in range(first, min(first + count_max, self.serial + 1))]
 
     def newest_first(self) -> Iterable[Entry]:
         """All kept entries. Nothing may be added while they are read."""
@@ -164,7 +164,7 @@ class PurgeStreams:
         """If the table is full, a new stream replaces the one that has been unchanged for longest."""
         before = self._heads.get(head.stream)
         if before is None and len(self._heads) >= STREAMS_MAX:
-            before = min(self._heads.values(), key=lambda one: (one.rank, one.stream))
+            before = min(self._heads.values(), key=lambda candidate: (candidate.rank, candidate.stream))
             del self._heads[before.stream]
             self._by_number.pop(before.stream, None)
         self._heads[head.stream] = head

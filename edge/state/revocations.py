@@ -128,14 +128,14 @@ class Revocations:
         before_s, self._now_s = self._now_s, now_s
         changed = [
             ident
-            for ident, one in self.entries.items()
-            if one.keep_s <= now_s or (one.until_s > now_s) != (one.until_s > before_s)
+            for ident, revocation in self.entries.items()
+            if revocation.keep_s <= now_s or (revocation.until_s > now_s) != (revocation.until_s > before_s)
         ]
         for ident in changed:
             if self.entries[ident].keep_s <= now_s:
                 self._remove(ident)
             self._on_change(ident)
-        self.revoked = sum([one.until_s > now_s for one in self.entries.values()])
+        self.revoked = sum([revocation.until_s > now_s for revocation in self.entries.values()])
         self._due_s = min(map(self._next_end_s, self.entries.values()), default=math.inf)
 
     def _next_end_s(self, order: Revocation) -> int:

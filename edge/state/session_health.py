@@ -132,7 +132,7 @@ class SessionHealth:
 
     def _begin(self, name: str, track: _Track) -> None:
         if name not in self._tracks and len(self._tracks) == _TRACKS_MAX:
-            del self._tracks[min(self._tracks, key=lambda one: self._tracks[one].empty_at)]
+            del self._tracks[min(self._tracks, key=lambda track_name: self._tracks[track_name].empty_at)]
         self._tracks[name] = self._latest = track
         self._failed_at = -math.inf  # the player has changed to another bitrate
 

@@ -42,8 +42,12 @@ class TokenUse:
         if now >= self._turn_at:
             self._turn(now)
         halves = (self._previous, self._current)
-        wanted = token_ids or [one for half in halves for one, known in half.items() if len(known) > 1]
-        return merge_addresses({one: half[one] for one in wanted if one in half} for half in halves)
+        wanted = token_ids or [
+            token_id for half in halves for token_id, known in half.items() if len(known) > 1
+        ]
+        return merge_addresses(
+            {token_id: half[token_id] for token_id in wanted if token_id in half} for half in halves
+        )
 
     def _turn(self, now: float) -> None:
         is_adjacent = now < self._turn_at + WINDOW_S / 2
@@ -57,5 +61,5 @@ def merge_addresses(parts: Iterable[Mapping[str, Iterable[str]]]) -> Addresses:
     for part in parts:
         for token_id, addresses in part.items():
             merged.setdefault(token_id, {}).update(dict.fromkeys(addresses))
-    most = heapq.nlargest(CANDIDATES_MAX, merged, key=lambda one: (len(merged[one]), one))
-    return {one: list(merged[one]) for one in most}
+    most = heapq.nlargest(CANDIDATES_MAX, merged, key=lambda token_id: (len(merged[token_id]), token_id))
+    return {token_id: list(merged[token_id]) for token_id in most}

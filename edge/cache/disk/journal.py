@@ -98,7 +98,7 @@ class Journal:
         Raises:
             OSError: the disk is full or fails. The old file is still there.
         """
-        lines = b"".join(_line(one) for one in (_Header(_FORMAT, starts), *records))
+        lines = b"".join(_line(record) for record in (_Header(_FORMAT, starts), *records))
         temporary = self._path.with_suffix(".new")
         fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
         try:
@@ -117,7 +117,7 @@ class Journal:
         Raises:
             OSError: the disk is full or fails. The call may be repeated.
         """
-        lines = b"".join(_line(one) for one in records)
+        lines = b"".join(_line(record) for record in records)
         if self._torn:
             os.ftruncate(self._fd, self._size)
             os.lseek(self._fd, self._size, os.SEEK_SET)

@@ -59,10 +59,10 @@ def object_name(path: str) -> str | None:
     Some servers read `/a//b` and `/a%2Fb` as `/a/b`, which would bypass the rules for `/a/`.
     """
     try:
-        first, *segments = (unquote(one, errors="strict") for one in path.split("/"))
+        first, *segments = (unquote(segment, errors="strict") for segment in path.split("/"))
     except UnicodeDecodeError:
         return None
-    if first or not segments or any(one in ("", ".", "..") or "/" in one for one in segments):
+    if first or not segments or any(segment in ("", ".", "..") or "/" in segment for segment in segments):
         return None
     name = "/".join(segments)
     return name if len(name.encode()) <= _NAME_MAX_BYTES else None
@@ -134,7 +134,7 @@ class Bucket:
         self.check(status, response.body if isinstance(response.body, bytes) else b"")
         if status >= 400:
             kept = {name: headers[name] for name in _OF_ERRORS if name in headers}
-            text = next((one.phrase for one in HTTPStatus if one == status), "Error")
+            text = next((known.phrase for known in HTTPStatus if known == status), "Error")
             return replace(response, headers=CIMultiDict(kept | _TEXT), body=f"{text}\n".encode())
         public = (pair for pair in headers.items() if not pair[0].lower().startswith(_PRIVATE_PREFIXES))
         return replace(response, headers=CIMultiDict(public))

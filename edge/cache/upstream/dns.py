@@ -33,9 +33,9 @@ class _Name:
     paused_until: float = -math.inf
 
     def set_addresses(self, addresses: list[ResolveResult]) -> None:
-        current = {one["host"] for one in addresses}
-        earlier = [one["host"] for one in self.addresses] + self.former
-        self.former = [one for one in earlier if one not in current][:_FORMER_MAX]
+        current = {address["host"] for address in addresses}
+        earlier = [address["host"] for address in self.addresses] + self.former
+        self.former = [address for address in earlier if address not in current][:_FORMER_MAX]
         self.addresses = deque(addresses)
 
 

@@ -99,7 +99,11 @@ class Failure(StrEnum):
         return self.is_unconnected or self.is_repeatable or self in _OTHER_FAULTS
 
 
-_REPEATABLE = {Failure.BROKEN, Failure.CONNECT, *(Failure(f"status_{one}") for one in (500, 502, 503, 504))}
+_REPEATABLE = {
+    Failure.BROKEN,
+    Failure.CONNECT,
+    *(Failure(f"status_{status}") for status in (500, 502, 503, 504)),
+}
 _OTHER_FAULTS = {
     Failure.TIMEOUT,
     Failure.SLOW,
@@ -254,7 +258,7 @@ class Fetch(Struct, frozen=True):
         if not (name and self.stale) or self.stale.origin in ("", name):
             return self
         return replace(
-            self, fields={field: one for field, one in self.fields.items() if field not in _CONDITIONS}
+            self, fields={field: value for field, value in self.fields.items() if field not in _CONDITIONS}
         )
 
     def within(self, seconds: float) -> "Fetch":

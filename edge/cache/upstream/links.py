@@ -106,7 +106,7 @@ class OriginLinks:
             async with asyncio.timeout(fetch.left_s / 2):
                 await link.recordings.acquire()
                 release.callback(link.recordings.release)
-                while arriving := [one.reading for one in link.arriving if not one.reading.done()]:
+                while arriving := [body.reading for body in link.arriving if not body.reading.done()]:
                     await asyncio.wait(arriving)
         except TimeoutError:
             raise UpstreamError(Failure.THIN_LINK) from None

@@ -289,7 +289,9 @@ class Origin:
             response.headers["Location"] = location
         if self._uris is None or response.status != 200 or not isinstance(response.body, bytes):
             return response
-        folder, asked_folder = (one.raw_path.rpartition("/")[0] + "/" for one in (url, asked))
+        folder, asked_folder = (
+            playlist_url.raw_path.rpartition("/")[0] + "/" for playlist_url in (url, asked)
+        )
         has_moved = folder != asked_folder and url.origin() == asked.origin()
         return replace(
             response, body=self._uris.playlist(response.body, folder.encode() if has_moved else b"")
@@ -376,12 +378,14 @@ class Origins:
     @property
     def credentials(self) -> Credentials:
         """Those that are in use."""
-        return {name: (one.headers.fields, one.keys.current) for name, one in self.by_service.items()}
+        return {
+            name: (origin.headers.fields, origin.keys.current) for name, origin in self.by_service.items()
+        }
 
     def use_credentials(self, credentials: Credentials) -> None:
         """Take over those of another process with the same services."""
-        for name, one in self.by_service.items():
-            one.headers.fields, one.keys.current = credentials[name]
+        for name, origin in self.by_service.items():
+            origin.headers.fields, origin.keys.current = credentials[name]
 
     async def close(self) -> None:
         """End all probes, and close the connections."""

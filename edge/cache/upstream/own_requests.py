@@ -83,7 +83,7 @@ class OwnRequests:
     async def mpds(self, origin: Origin, target: str, *names: str) -> list[Mpd]:
         """The MPD of each of some origins; nothing if one of them has none."""
         answers = await asyncio.gather(*(self.playlist(origin, name, target) for name in names))
-        found = [one for one in answers if isinstance(one, Mpd)]
+        found = [answer for answer in answers if isinstance(answer, Mpd)]
         return found if len(found) == len(names) else []
 
     async def close(self) -> None:
@@ -99,8 +99,8 @@ class OwnRequests:
         if isinstance(answer, MultivariantPlaylist):
             self._streams.on_renditions(stream, answer)
             watch.is_auxiliary = self._streams.is_auxiliary(watch.path)
-            listed = (linked_target(stream, one.uri) for one in answer.streams if one.uri)
-            target = next((one for one in listed if path_of(one) == watch.path), watch.path)
+            listed = (linked_target(stream, rendition.uri) for rendition in answer.streams if rendition.uri)
+            target = next((candidate for candidate in listed if path_of(candidate) == watch.path), watch.path)
             answer = await self.playlist(origin, name, target)
         if answer in (None, Reason.GONE) and (other := self._streams.newest_target(watch)):
             answer = await self.playlist(origin, name, other)
@@ -114,10 +114,10 @@ class OwnRequests:
             response.headers.get("Date")
         )  # the encoder's clock is likely that of its server
         uris, are_all = due_uris(response.playlist, date.timestamp() if date else self._streams.wall())
-        targets = [linked_target(path, one) for one in uris]
-        statuses = [await self._status(origin, name, one) for one in targets[:1]]
+        targets = [linked_target(path, uri) for uri in uris]
+        statuses = [await self._status(origin, name, target) for target in targets[:1]]
         if all(statuses) and DELIVERED.isdisjoint(statuses):
-            statuses += await asyncio.gather(*(self._status(origin, name, one) for one in targets[1:]))
+            statuses += await asyncio.gather(*(self._status(origin, name, target) for target in targets[1:]))
         for uri, status in zip(uris, statuses, strict=False):
             if not status:
                 return None

@@ -258,7 +258,10 @@ def _with_lifetime(received: CIMultiDict[str]) -> CIMultiDict[str]:
 def expected_by(headers: Mapping[str, str]) -> Expected | None:
     """What the request of another node says of its segment."""
     name, _, seconds = headers.get(LISTING_HEADER, f"next {headers.get(UPCOMING_HEADER, '')}").partition(" ")
-    listing, segment_s = next((one for one in Listing if one.value == name), None), _parse_seconds(seconds)
+    listing, segment_s = (
+        next((known for known in Listing if known.value == name), None),
+        _parse_seconds(seconds),
+    )
     return Expected(listing, segment_s) if listing and segment_s and segment_s <= _SEGMENT_MAX_S else None
 
 

@@ -100,7 +100,7 @@ class PlaylistFetcher:
         except asyncio.CancelledError:
             response.discard()
             raise
-        if len({one.available_from for one in mpds}) > 1:
+        if len({mpd.available_from for mpd in mpds}) > 1:
             response.discard()
             return replace(missing_object(), origin=wanted)
         has_no_timeline = mpds and mpds[0].end_s is None

@@ -118,7 +118,9 @@ class Sources:
 
     def forget_removed_services(self) -> None:
         """Call this after `Origins.update`."""
-        self._healths = {name: one for name, one in self._healths.items() if name in self.origins.by_service}
+        self._healths = {
+            name: health for name, health in self._healths.items() if name in self.origins.by_service
+        }
 
     async def fetch(self, fetch: Fetch) -> UpstreamResponse:
         """The response of the first source that has one.
@@ -249,7 +251,7 @@ class Sources:
         if node != ORIGIN:
             return OtherWay(True, origin.fetch) if is_remote(node) and ORIGIN not in failing else None
         sources = self._cluster.choose(fetch.key.target, fetch.cdn_loop.caches, failing, (), Order.DETOUR)
-        remote = next((one for one in sources if is_remote(one.node)), None)
+        remote = next((source for source in sources if is_remote(source.node)), None)
         return OtherWay(False, partial(self._peers.fetch, source=remote)) if remote else None
 
     def may_fetch_for_peer(self, fetch: Fetch) -> bool:
@@ -291,14 +293,16 @@ class Sources:
             last: there is no other source, so wait for all requests, but not for nodes that only wait for this fill.
         """
         timeout_s = None if patience_s == math.inf else patience_s
-        while running := [one for one in attempts if one.running]:
+        while running := [attempt for attempt in attempts if attempt.running]:
             latest = attempts[-1]
             if not last and (not latest.running or latest.circular.done()):
                 return None
-            events: list[asyncio.Future[Any]] = [one.circular for one in running if not one.circular.done()]
+            events: list[asyncio.Future[Any]] = [
+                attempt.circular for attempt in running if not attempt.circular.done()
+            ]
             if last and not events:
                 return None
-            events += [one.task for one in running]
+            events += [attempt.task for attempt in running]
             done, _ = await asyncio.wait(events, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
             if not done and latest.health.may_hedge():
                 return None
@@ -323,15 +327,17 @@ class Sources:
     def _on_response(self, attempt: _Attempt, attempts: Sequence[_Attempt], *, has_object: bool) -> None:
         """Compare a source with those that were asked before. Without an object, the URL may have made them fail."""
         now, health = self._clock(), attempt.health
-        worse = [one for one in attempts[: attempts.index(attempt)] if one.is_worse and has_object]
-        for one in worse:
-            if one.running and one.source.node:
+        worse = [other for other in attempts[: attempts.index(attempt)] if other.is_worse and has_object]
+        for other in worse:
+            if other.running and other.source.node:
                 self._counters.peer_failed(Failure.SLOW.value)
         self._judge_shield(attempt, worse)
-        names = {one.source.node for one in worse}
+        names = {other.source.node for other in worse}
         health.on_answer(attempt.source.node, now - attempt.started_at, names, now)
         if failing := names & health.failing(now):  # nobody waits for these any longer
-            for other in [one for fill in self._attempts.values() for one in fill if one not in attempts]:
+            for other in [
+                other for fill in self._attempts.values() for other in fill if other not in attempts
+            ]:
                 if other.running and other.health is health and other.source.node in failing:
                     other.give_up()
 
@@ -343,22 +349,24 @@ class Sources:
         if attempt.source.is_shield:
             self._counters.shield_fills += 1
             shield.on_answer(None if attempt.is_held else now - attempt.started_at)
-        elif any(one.running and one.source.is_shield for one in worse):
+        elif any(other.running and other.source.is_shield for other in worse):
             shield.on_overtaken(now)
 
 
 def _is_not_yet(attempts: Sequence[_Attempt]) -> bool:
     """Whether the origin has ended a blocking reload. Other sources would only wait for it again."""
-    return any(one.failure is Failure.NOT_YET for one in attempts)
+    return any(attempt.failure is Failure.NOT_YET for attempt in attempts)
 
 
 def _failure_of(fetch: Fetch, attempts: Sequence[_Attempt]) -> Failure:
     """Why all attempts have failed. The origin's failure says more than those of nodes."""
-    if any(one.running for one in attempts):
+    if any(attempt.running for attempt in attempts):
         return Failure.CIRCULAR
     if fetch.only_from:
         return Failure.NOT_CACHED
-    failures = (one.failure for one in sorted(attempts, key=lambda one: one.source.node != ORIGIN))
+    failures = (
+        attempt.failure for attempt in sorted(attempts, key=lambda attempt: attempt.source.node != ORIGIN)
+    )
     return next(filter(None, failures), Failure.NOBODY_TO_ASK)
 
 

@@ -40,11 +40,13 @@ class _Visit:
             answer = await self._get(stream)
         self.state, targets = _state_of(answer), [stream]
         if isinstance(answer, MultivariantPlaylist):
-            uris = [one.uri for one in answer.streams if one.uri and not one.is_auxiliary]
-            targets = [linked_target(stream, one) for one in uris]
+            uris = [
+                rendition.uri for rendition in answer.streams if rendition.uri and not rendition.is_auxiliary
+            ]
+            targets = [linked_target(stream, uri) for uri in uris]
             self.state = State.UNPROVEN if targets else State.UNREADABLE
         if self.state is State.UNPROVEN:
-            self.targets = {path_of(one): one for one in targets}
+            self.targets = {path_of(target): target for target in targets}
 
     async def read(self, path: str) -> None:
         """Read one of the playlists that viewers play."""
@@ -90,16 +92,18 @@ class _Visit:
 
 async def check_stream(own: OwnRequests, origin: Origin, stream: str, move: Move | None) -> StreamCheck:
     """Check a stream at the origins that are not drained. It takes about one segment, and at most `CHECK_MAX_S`."""
-    names = sorted(origin.pool.ranked(stream), key=lambda one: not (move and move.to == one))
+    names = sorted(origin.pool.ranked(stream), key=lambda name: not (move and move.to == name))
     used, *backups = visits = [_Visit(own, origin, name) for name in names]
     with suppress(TimeoutError):
         async with asyncio.timeout(CHECK_MAX_S):
-            await asyncio.gather(*(one.open(stream) for one in visits))
-            paths = next((list(one.targets) for one in visits if one.targets), [stream])[:_RENDITIONS_MAX]
+            await asyncio.gather(*(visit.open(stream) for visit in visits))
+            paths = next((list(visit.targets) for visit in visits if visit.targets), [stream])[
+                :_RENDITIONS_MAX
+            ]
             for path in paths:  # at the same moment at all origins, to compare their numbers
-                await asyncio.gather(*(one.read(path) for one in visits))
-            await asyncio.gather(*(one.wait_for_progress(paths[0]) for one in visits))
-    origins = (AtOrigin(used.name, used.state), *(one.compared_with(used) for one in backups))
+                await asyncio.gather(*(visit.read(path) for visit in visits))
+            await asyncio.gather(*(visit.wait_for_progress(paths[0]) for visit in visits))
+    origins = (AtOrigin(used.name, used.state), *(backup.compared_with(used) for backup in backups))
     if not used.shows_progress:
         return StreamCheck(
             stream, "the MPD has no timeline, and the node cannot request its segments", False, origins

@@ -128,30 +128,46 @@ class Streams:
             self.on_name(path, path)
             if playlist.is_auxiliary:
                 self._is_auxiliary.put(target, value=True)
-            uris = [one.text("URI") for one in playlist.keys[-1:] + playlist.preload_hints[-1:]]
-            uris += [one.uri for one in playlist.segments[-1:]]
+            uris = [tag.text("URI") for tag in playlist.keys[-1:] + playlist.preload_hints[-1:]]
+            uris += [segment.uri for segment in playlist.segments[-1:]]
             media = (*listed, *(linked_target(target, uri) for uri in uris if uri))
-            self._lead(self._by_pattern, {split_number(one)[0] for one in media}, target, origin)
+            self._lead(
+                self._by_pattern, {split_number(media_path)[0] for media_path in media}, target, origin
+            )
         elif isinstance(playlist, Mpd) and playlist.live and not playlist.is_patch:
             self.on_name(path, path)
             patches = [path_of(linked_target(target, playlist.patch_uri))] if playlist.patch_uri else []
             self._lead(self._by_template, media_names(target, playlist), target, origin)
             self._lead(
-                self._by_pattern, {*patches, *(split_number(one)[0] for one in listed)}, target, origin
+                self._by_pattern,
+                {*patches, *(split_number(media_path)[0] for media_path in listed)},
+                target,
+                origin,
             )
 
     def on_renditions(self, path: str, playlist: MultivariantPlaylist) -> None:
         """Learn which playlists belong to a stream, and which of them are its video and audio."""
         renditions = playlist.streams[:_RENDITIONS_MAX]
-        linked = [(path_of(linked_target(path, one.uri)), one) for one in renditions if one.uri]
-        variants = (one for one, rendition in linked if rendition.tag == VARIANT)
-        name = min((self.name_of(path), *(self.names[one] for one in variants if self.name_of(one) != one)))
-        essential = {one for one, rendition in linked if not rendition.is_auxiliary}
+        linked = [
+            (path_of(linked_target(path, rendition.uri)), rendition)
+            for rendition in renditions
+            if rendition.uri
+        ]
+        variants = (linked_path for linked_path, rendition in linked if rendition.tag == VARIANT)
+        name = min(
+            (
+                self.name_of(path),
+                *(self.names[variant] for variant in variants if self.name_of(variant) != variant),
+            )
+        )
+        essential = {linked_path for linked_path, rendition in linked if not rendition.is_auxiliary}
         self.on_name(path, name)
-        for one, rendition in linked:
-            self._listed.put(one, _Listed(linked_target(path, rendition.uri), rendition.tag == RENDITION))
-            self.on_name(one, name)
-            self._is_auxiliary.put(one, one not in essential)
+        for linked_path, rendition in linked:
+            self._listed.put(
+                linked_path, _Listed(linked_target(path, rendition.uri), rendition.tag == RENDITION)
+            )
+            self.on_name(linked_path, name)
+            self._is_auxiliary.put(linked_path, linked_path not in essential)
 
     def is_auxiliary(self, target: str) -> bool | None:
         """Whether a playlist is neither video nor audio; None if only its multivariant playlist could tell."""
@@ -167,7 +183,7 @@ class Streams:
     def newest_target(self, watch: PlaylistWatch) -> str:
         """Of the other queries for the path of a watch, the target that has advanced last; empty if there is none."""
         return next(
-            (one for one in self._advanced.get(watch.path, ()) if self._watches.get(one) is not watch), ""
+            (key for key in self._advanced.get(watch.path, ()) if self._watches.get(key) is not watch), ""
         )
 
     def is_evidence(self, fetch: Fetch) -> bool:
@@ -294,7 +310,7 @@ class Streams:
         """The streams whose live playlists were filled lately; at most `_LISTED_MAX`."""
         since = self._clock() - _IDLE_S
         recent = takewhile(lambda watch: watch.used_at >= since, reversed(self._watches.values()))
-        paths = (one.path for one in recent if one.served.timeline and one.served.timeline.is_live)
+        paths = (watch.path for watch in recent if watch.served.timeline and watch.served.timeline.is_live)
         return sorted(set(map(self.name_of, paths)))[:_LISTED_MAX]
 
     def _listing_of(self, path: str) -> _Listed:

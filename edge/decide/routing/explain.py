@@ -18,7 +18,14 @@ def explain(table: RoutingTable, query: RouteQuery) -> Explanation:
     choice = table.choose(query)
     answer = table.answer_for(query, choice) if choice else None
     nodes = [_explain_node(table, query, choice, node) for node in table.view.nodes]
-    nodes.sort(key=lambda one: (not answer or one.node != answer.node, one.rank == 0, one.rank, one.node))
+    nodes.sort(
+        key=lambda candidate: (
+            not answer or candidate.node != answer.node,
+            candidate.rank == 0,
+            candidate.rank,
+            candidate.node,
+        )
+    )
     return Explanation(answer, answer.reason if answer else NO_NODE_AVAILABLE, tuple(nodes))
 
 

@@ -104,11 +104,11 @@ class Layout:
     ) -> None:
         self.inputs = (placements, regions, distances)
         self.basis: object = None  # from which the caller created the inputs
-        self.names = [one.name for one in placements]
-        self.index = {one.name: index for index, one in enumerate(placements)}
-        self.zones = sorted({one.zone for one in placements})
+        self.names = [placement.name for placement in placements]
+        self.index = {placement.name: index for index, placement in enumerate(placements)}
+        self.zones = sorted({placement.zone for placement in placements})
         self.zone_index = {zone: index for index, zone in enumerate(self.zones)}
-        self.zone_of = [self.zone_index[one.zone] for one in placements]
+        self.zone_of = [self.zone_index[placement.zone] for placement in placements]
         self._placements = placements
         self._regions = regions
         self._distances = distances

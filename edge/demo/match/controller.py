@@ -58,7 +58,7 @@ class MatchController:
         if latest := audience.latest:
             story = describe(latest, now - audience.latest_at, self._before, self._figures())
         return {
-            "moments": [{"name": one.name, "title": one.title} for one in MOMENTS],
+            "moments": [{"name": moment.name, "title": moment.title} for moment in MOMENTS],
             "latest": latest.name if latest else "",
             "story": story,
             "viewers": audience.viewers(now),
@@ -102,9 +102,12 @@ class MatchController:
                 for name in ("prewarm", "monsoon")
             )
         )
-        prewarm, monsoon = [one.json() for one in answers[::2]], [one.json() for one in answers[1::2]]
-        self._prefetched = sum(one["counters"]["fetched"] for one in prewarm if one)
-        self._degraded = tuple(one["self"] for one in monsoon if one and one["level"])
+        prewarm, monsoon = (
+            [answer.json() for answer in answers[::2]],
+            [answer.json() for answer in answers[1::2]],
+        )
+        self._prefetched = sum(status["counters"]["fetched"] for status in prewarm if status)
+        self._degraded = tuple(status["self"] for status in monsoon if status and status["level"])
 
     async def _announce(self, session: aiohttp.ClientSession, name: str, at: float) -> None:
         """Tell the cluster when a crowd will come, as an operator does with `edge schedule add`."""

@@ -50,13 +50,13 @@ class Curve:
     def share(self, at_s: float) -> float:
         """Their share at a time."""
         share = self._share_without_breaks(at_s)
-        for one in self._breaks:
-            share *= one.remaining(at_s)
+        for pause in self._breaks:
+            share *= pause.remaining(at_s)
         return share
 
     def knots(self) -> list[float]:
         """Times at which the curve changes its slope, in order."""
-        breaks = [at_s for one in self._breaks for at_s in (one.at_s, one.at_s + one.for_s)]
+        breaks = [at_s for pause in self._breaks for at_s in (pause.at_s, pause.at_s + pause.for_s)]
         return sorted({*self._times, *breaks})
 
     def _share_without_breaks(self, at_s: float) -> float:

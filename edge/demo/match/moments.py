@@ -63,9 +63,11 @@ class MatchAudience:
         Raises:
             ConfigError: no such moment.
         """
-        moment = next((one for one in MOMENTS if one.name == name), None)
+        moment = next((known for known in MOMENTS if known.name == name), None)
         if moment is None:
-            raise ConfigError("moment", f"no {name}", f"known are {', '.join(one.name for one in MOMENTS)}")
+            raise ConfigError(
+                "moment", f"no {name}", f"known are {', '.join(known.name for known in MOMENTS)}"
+            )
         share = self._curve.share(SPEED * (now - self.latest_at))
         self._curve = Curve(share, moment.events(share))
         self.latest, self.latest_at = moment, now

@@ -173,7 +173,7 @@ class Origin:
         except (ValueError, KeyError, TypeError):
             mode, for_s = "", 0.0
         if mode not in _MODES or not 0 <= for_s <= FAULT_MAX_S:
-            modes = " | ".join(f'"{one}"' for one in _MODES)
+            modes = " | ".join(f'"{known}"' for known in _MODES)
             text = f'the body must be {{"mode": {modes}, "for_s": 0 to {FAULT_MAX_S:.0f}}}\n'
             raise web.HTTPBadRequest(text=text)
         self._frozen_at_s = self._encoder_time_s()  # a repeated `frozen` only extends the fault

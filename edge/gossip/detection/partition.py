@@ -157,7 +157,7 @@ class PartitionDetector:
     def _find_cut_off(self) -> list[Member]:
         """The members of other regions that no probe has found missing."""
         region, others = self._core.me.region, self._core.others(*_PRESENT)
-        return [one for one in others if one.region != region and one.name not in self._missing]
+        return [member for member in others if member.region != region and member.name not in self._missing]
 
     def _is_settled(self, now: float) -> bool:
         """Whether no further member was lost for some time."""

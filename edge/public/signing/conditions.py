@@ -56,14 +56,21 @@ class Conditions:
     def allows(self, uri: str, query: str = "") -> bool:
         """Whether it contains a URI with a query, however the origin reads its path."""
         return all(
-            parts and any(all(texts.matches(parts[part]) for part, texts in one) for one in self.alternatives)
-            for parts in (_split(f"{one}?{query}") for one in readings(uri))
+            parts
+            and any(
+                all(texts.matches(parts[part]) for part, texts in alternative)
+                for alternative in self.alternatives
+            )
+            for parts in (_split(f"{reading}?{query}") for reading in readings(uri))
         )
 
     def covers(self, folder: str) -> bool:
         """Whether it contains all URIs that start with `folder`; false if that is not certain."""
         return all(
-            parts and any(all(condition.covers(parts) for condition in one) for one in self.alternatives)
+            parts
+            and any(
+                all(condition.covers(parts) for condition in alternative) for alternative in self.alternatives
+            )
             for parts in map(_split, readings(folder))
         )
 

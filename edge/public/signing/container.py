@@ -50,7 +50,7 @@ class Container:
         if all(map(self.matches, uris)):
             return True
         if query and self.with_query and len(uri) + len(query) < URI_MAX:
-            return all(self.with_query.fullmatch(f"{one}\n{query}") for one in uris)
+            return all(self.with_query.fullmatch(f"{reading}\n{query}") for reading in uris)
         return query != "" and self.matches(f"{uri}?{query}")
 
     def matches(self, uri: str) -> bool:
@@ -87,7 +87,7 @@ def readings(uri: str, pattern: str = "") -> set[str]:
     uris = {uri}
     for spelling, meaning in _LENIENT:
         if spelling is _ESCAPED_SLASH or not spelling.search(pattern):
-            uris |= {spelling.sub(meaning, one) for one in uris}
+            uris |= {spelling.sub(meaning, reading) for reading in uris}
     return uris
 
 
@@ -192,12 +192,12 @@ class _Translator:
 
     def with_query(self) -> re.Pattern[str]:
         """The translated expression, in which no wildcard matches the start of a query: `/7.ts?.jpg` is no picture."""
-        parts = ["[?\n]" if one == r"\?" else one for one in self._parts]
-        for at, one in enumerate(self._parts):
-            if one.startswith("[^"):
-                parts[at] = f"(?:(?!\n){one})"
-            elif one.startswith("[") and "?" in one:
-                parts[at] = f"(?:\n|{one})"
+        parts = ["[?\n]" if part == r"\?" else part for part in self._parts]
+        for at, part in enumerate(self._parts):
+            if part.startswith("[^"):
+                parts[at] = f"(?:(?!\n){part})"
+            elif part.startswith("[") and "?" in part:
+                parts[at] = f"(?:\n|{part})"
         # One such as `.*user=7` has only a wildcard before its field.
         needs_wildcard = "=" in parts and r"\?" not in self._parts
         return re.compile("".join(parts), re.ASCII | (re.DOTALL if needs_wildcard else 0))

@@ -109,9 +109,9 @@ def parse_keys(content: bytes, path: str, field: str) -> tuple[Key, ...]:
     if not isinstance(listed, list) or not 1 <= len(listed) <= KEYS_MAX:
         raise ConfigError(field, f"{path} must contain a list of 1 to {KEYS_MAX} keys", _HINT)
     keys = tuple(
-        _key(one, f"{path}, key {number}", field)
-        for number, one in enumerate(listed, 1)
-        if not _is_for_encryption(one)
+        _key(jwk, f"{path}, key {number}", field)
+        for number, jwk in enumerate(listed, 1)
+        if not _is_for_encryption(jwk)
     )
     if not keys:
         raise ConfigError(field, f"{path} has only keys for encryption", _HINT)

@@ -59,8 +59,13 @@ class Seals:
         """All that are valid now, by id. It is the same object until they change."""
         sources = (self._protection(), self._ring(), self._verifiers.generation)
         if sources != self._sources:
-            self._sources, self._secrets = sources, {one.ident: one for one in self._derive(*sources[:2])}
-            self._for_new = {(one.service, one.key): one for one in reversed(self._secrets.values())}
+            self._sources, self._secrets = (
+                sources,
+                {secret.ident: secret for secret in self._derive(*sources[:2])},
+            )
+            self._for_new = {
+                (secret.service, secret.key): secret for secret in reversed(self._secrets.values())
+            }
         return self._secrets
 
     def seal(self, jwt: str, grant: Grant, service: str, folder: str) -> PathToken:
@@ -81,14 +86,20 @@ class Seals:
     def _derive(self, protection: Protection, ring: KeyRing) -> Iterator[Secret]:
         config = self._verifiers.config
         for name, rules in protection.rules.items():
-            verifiers = {self._verifiers.of(one.service.keys_file) for one in rules.values() if one}
+            verifiers = {
+                self._verifiers.of(requirement.service.keys_file)
+                for requirement in rules.values()
+                if requirement
+            }
             if len(verifiers) != 1:  # a folder could contain paths that need other keys
                 continue
             service = protection.table.named(name)
             purpose = repr(("edge seal", name, service and service.hosts, config.issuers, config.audience))
             verifier = verifiers.pop()
             if verifier.file.format != RFC_9246:
-                if any(one.service != service for one in rules.values() if one):  # see `Rule.is_closed`
+                if any(
+                    requirement.service != service for requirement in rules.values() if requirement
+                ):  # see `Rule.is_closed`
                     continue
                 purpose += verifier.file.format
             if any(options := verifier.file.options):  # expiry and subscriber in a seal follow from them

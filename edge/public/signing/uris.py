@@ -59,27 +59,34 @@ class SignedUris:
         host = request.host if _HOST.fullmatch(request.host) else ""
         schemes = dict.fromkeys((request.scheme, self._scheme))  # they differ behind a proxy that ends TLS
         own = (
-            [self._authority] if self._authority else [normal_authority(f"{one}://{host}") for one in schemes]
+            [self._authority]
+            if self._authority
+            else [normal_authority(f"{scheme}://{host}") for scheme in schemes]
         )
         if service and service.hosts:
             outside = path.removeprefix(service.scope)
             for authority in self._of_service(container, host, service):
                 yield authority + outside
-                prefixes = {prefix for one in self._node_urls().values() for prefix in one if prefix}
+                prefixes = {
+                    prefix
+                    for node_prefixes in self._node_urls().values()
+                    for prefix in node_prefixes
+                    if prefix
+                }
                 yield from (authority + prefix + outside for prefix in sorted(prefixes))
             if service.signing_format != RFC_9246:
                 return  # its signer knows no /@NAME/, so no wildcard may match that
             if any(
-                container.allows(one + outside) and self._is_of_other_service(one, service) for one in own
+                container.allows(base + outside) and self._is_of_other_service(base, service) for base in own
             ):
                 return  # a token for all paths of that host must not open /@NAME/ of another service
-        yield from (one + path for one in own)
+        yield from (base + path for base in own)
         if "%" in path:
             try:
                 path = normal_path(path)
             except BadTargetError:
                 return
-            yield from (one + path for one in own)
+            yield from (base + path for base in own)
         nodes = self._node_urls()
         is_open = isinstance(container, Conditions) and not container.authority
         for authority in nodes if is_open else dict.fromkeys((normal_authority(container.authority), *own)):
@@ -89,7 +96,7 @@ class SignedUris:
         """Whether scheme and host are named by other services only."""
         name = authority.partition("://")[2].partition(":")[0]
         return not answers_host(service, name) and any(
-            one.hosts for _, one in self._services.table.of_host(name)
+            other.hosts for _, other in self._services.table.of_host(name)
         )
 
     def _of_service(self, container: Scope, host: str, service: Service) -> Iterator[str]:

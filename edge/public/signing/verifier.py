@@ -127,7 +127,7 @@ class TokenVerifier:
         """Remember a valid token. If there are too many, forget expired ones, or the oldest eighth if these are few."""
         if len(valid) >= self._valid_max:
             now = self.wall()
-            expired = [known for known, one in valid.items() if one.valid_until <= now]
+            expired = [known for known, verified in valid.items() if verified.valid_until <= now]
             eighth = self._valid_max // 8
             for known in expired if len(expired) >= eighth else list(valid)[:eighth]:
                 del valid[known]
@@ -163,12 +163,16 @@ class Verifiers:
     @property
     def keys(self) -> int:
         """Number of keys."""
-        return sum({(file.path, file.format): len(one.keys) for file, one in self._by_file.items()}.values())
+        return sum(
+            {
+                (file.path, file.format): len(verifier.keys) for file, verifier in self._by_file.items()
+            }.values()
+        )
 
     @property
     def verified(self) -> int:
         """Number of tokens whose signature was verified."""
-        return self.verified_elsewhere + sum(one.verified for one in self._by_file.values())
+        return self.verified_elsewhere + sum(verifier.verified for verifier in self._by_file.values())
 
     @property
     def rejected_files(self) -> set[str]:
@@ -178,12 +182,12 @@ class Verifiers:
     @property
     def generation(self) -> int:
         """Changes whenever keys are read."""
-        return sum([one.generation for one in list(self._by_file.values())])
+        return sum([verifier.generation for verifier in list(self._by_file.values())])
 
     @property
     def contents(self) -> dict[KeysFile, bytes]:
         """Of each keys file, as far as they are in use."""
-        return {file: one.content for file, one in list(self._by_file.items())}
+        return {file: verifier.content for file, verifier in list(self._by_file.items())}
 
     def use_contents(self, contents: Mapping[KeysFile, bytes]) -> None:
         """Take over the `contents` of another process."""
@@ -203,7 +207,7 @@ class Verifiers:
         Raises:
             ConfigError: a service that needs tokens has no keys, or its file cannot be used.
         """
-        for service in (one for one in table.services if one.signing):
+        for service in (service for service in table.services if service.signing):
             field = f"services.{service.name}.signing_keys_file"
             if not (service.signing_keys_file or self.config.keys_file):
                 hint = "name a JWKS file, or set signing.keys_file"
@@ -215,7 +219,7 @@ class Verifiers:
         """These services are the current ones."""
         self._in_use = {
             self.config.keys_file,
-            *(one.signing_keys_file for one in table.services if one.signing),
+            *(service.signing_keys_file for service in table.services if service.signing),
         }
 
     def _add(self, file: KeysFile, field: str) -> None:

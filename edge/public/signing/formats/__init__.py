@@ -58,9 +58,11 @@ def find_token(text: str, options: AkamaiOptions = NO_OPTIONS) -> Summary | None
         return summary
     candidates = [unwrap(found[0]) for found in WRAPPED.finditer(text)]
     query = re.sub(r"^(?:\w+:)?/[^?]*\?|#.*|\"", "", text)
-    fields = [one.removeprefix(CLOUDFRONT_COOKIE) for one in re.split(r"&|[;:] +", query)]
+    fields = [field.removeprefix(CLOUDFRONT_COOKIE) for field in re.split(r"&|[;:] +", query)]
     candidates += [("cloudfront", "&".join(fields))]
-    candidates += [(form, name + one) for one in fields for name in ("=", "") for form in ("akamai", "cat")]
+    candidates += [
+        (form, name + field) for field in fields for name in ("=", "") for form in ("akamai", "cat")
+    ]
     for form, candidate in candidates:
         with suppress(TokenError):
             if form == "akamai":

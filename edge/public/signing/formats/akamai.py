@@ -70,8 +70,10 @@ def _verify_original(
         values = _values(signed)
         if "acl" not in values and not uri:
             raise TokenError("uri")
-        messages = [signed] if "acl" in values else [f"{signed}~url={one}" for one in _signed_urls(uri)]
-        if key := next((key for key in keys for one in messages if _has_signed(key, one, digits)), None):
+        messages = [signed] if "acl" in values else [f"{signed}~url={url}" for url in _signed_urls(uri)]
+        if key := next(
+            (key for key in keys for message in messages if _has_signed(key, message, digits)), None
+        ):
             if not _SUPPORTED.issuperset(values):
                 raise TokenError("claim")
             summary = _summarize(signed, digits, options)
@@ -86,13 +88,13 @@ def _spellings(fields: str) -> list[tuple[str, str]]:
     """The signed text and the HMAC: as they stand, and as they were if someone has percent-encoded them since."""
     value = fields.partition("&")[0].partition("=")[2]
     matches = filter(None, map(_TOKEN.fullmatch, dict.fromkeys((value, unquote(value)))))
-    if spellings := [(one[1], one[2].lower()) for one in matches if len(one[2]) in _ALGORITHMS]:
+    if spellings := [(match[1], match[2].lower()) for match in matches if len(match[2]) in _ALGORITHMS]:
         return spellings
     raise TokenError("malformed")
 
 
 def _values(signed: str) -> dict[str, str]:
-    fields = [one.partition("=")[::2] for one in _FIELD_START.split(signed)]
+    fields = [field.partition("=")[::2] for field in _FIELD_START.split(signed)]
     if len(values := dict(fields)) < len(fields):  # a viewer may have chosen the text of `data`
         raise TokenError("claim")
     return values
@@ -125,4 +127,4 @@ def _access_list(patterns: str) -> Conditions:
     # "Escape early" leaves no slash. In any other list, an escape is a part of the path, and never a wildcard.
     if "/" not in patterns and "%2f" in patterns.lower():
         patterns = unquote_plus(patterns)
-    return Conditions(tuple((Condition(Part.PATH, wildcards(one)),) for one in patterns.split("!")))
+    return Conditions(tuple((Condition(Part.PATH, wildcards(pattern)),) for pattern in patterns.split("!")))

@@ -79,9 +79,9 @@ def verify(fields: str, keys: Sequence[Key], config: SigningConfig, uri: str) ->
     check_parties(claims.iss, claims.aud, config)
     try:
         conditions = [
-            Condition(Part(part), _match(*one))
+            Condition(Part(part), _match(*match))
             for part, matches in claims.catu.items()
-            for one in matches.items()
+            for match in matches.items()
         ]
     except ValueError:
         raise TokenError("container") from None

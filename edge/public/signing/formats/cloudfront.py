@@ -87,7 +87,10 @@ def verify(fields: str, keys: Sequence[Key], config: SigningConfig, uri: str) ->
 
 
 def _values(fields: str) -> dict[str, str]:
-    return {name: unquote(value) for name, _, value in (one.partition("=") for one in fields.split("&"))}
+    return {
+        name: unquote(value)
+        for name, _, value in (parameter.partition("=") for parameter in fields.split("&"))
+    }
 
 
 def _decode(values: dict[str, str], uri: str) -> tuple[bytes, bytes]:
@@ -143,5 +146,7 @@ def _resource(resource: str) -> Conditions:
     path = path or ("*" if host.endswith("*") else "/")
     query = ("*" if path.endswith("*") else "") if query is None else query
     patterns = {Part.SCHEME: scheme, Part.HOST_AND_PORT: host, Part.PATH: path, Part.QUERY: query}
-    conditions = tuple(Condition(part, wildcards(one)) for part, one in patterns.items() if one != "*")
+    conditions = tuple(
+        Condition(part, wildcards(pattern)) for part, pattern in patterns.items() if pattern != "*"
+    )
     return Conditions((conditions,), "" if {"*", "?"} & set(scheme + host) else f"{scheme}://{host}")
