@@ -16,14 +16,17 @@ PATH_MAX_BYTES = 512
 BODY_MAX_BYTES = 512
 PURGE_MAX_BYTES = 8192  # of the key of a purge: more than the longest URL that can be served
 PURGE_BATCH_MAX = 1000  # purges in one request
-SOFT, HARD = "soft", "hard"  # bodies of purges
-CDN_OUTCOME, REVOCATION = "cdn:", "revoke:"  # see `PurgeRecord`
+SOFT = "soft"  # body of a soft purge
+HARD = "hard"  # body of a hard purge
+CDN_OUTCOME = "cdn:"  # see `PurgeRecord`
+REVOCATION = "revoke:"  # see `PurgeRecord`
 TOP_SEGMENTS = 5  # segments that a node reports
 TAGS_MAX = 16
 # The tag with `Member.peer_url`. As a tag, older nodes forward it, and the signature covers it.
 PEER_URL_TAG = "edge/url"
 ZONE_URL_TAG = "edge/zone-url"  # with `Member.zone_url`
-ZONE_IPS_TAG, NODE_IPS_TAG = "edge/zone-ips", "edge/node-ips"  # with `Member.zone_ips` and `Member.node_ips`
+ZONE_IPS_TAG = "edge/zone-ips"  # with `Member.zone_ips`
+NODE_IPS_TAG = "edge/node-ips"  # with `Member.node_ips`
 PROTOCOL_TAG = "edge/protocol"  # of nodes that know purge streams, and the marks in paths (`edge.http.marks`)
 
 _HOST = re.compile(r"[\w.-]+|[0-9A-Fa-f:.]+(?:%[\w.-]+)?")
@@ -45,7 +48,8 @@ Percent = Annotated[int, Meta(ge=0, le=100)]
 KeyId = Annotated[int, Meta(ge=0, le=255)]
 # Ids of the gossip keys that a node has, the encrypting one first. Empty: not reported.
 KeyIds = Annotated[bytes, Meta(max_length=8)]
-KEY_BYTES, SIGNATURE_BYTES = 32, 64  # Ed25519 (RFC 8032)
+KEY_BYTES = 32  # Ed25519 (RFC 8032)
+SIGNATURE_BYTES = 64
 # Public key and signature of a record's owner (`edge.wire.signatures`). Empty: not signed.
 Proof = Annotated[bytes, Meta(max_length=KEY_BYTES + SIGNATURE_BYTES)]
 

@@ -49,7 +49,8 @@ STREAM_EVERY_S = 0.5
 STREAMS_MAX = 64
 _KEEPALIVE_EVERY = 8  # polls without data after which a comment keeps the connection alive
 _BODY_MAX_BYTES = 16 * 1024
-_BATCH_PATHS, _BATCH_MAX_BYTES = ("/v1/purge", "/v1/revocations"), 1024 * 1024
+_BATCH_PATHS = ("/v1/purge", "/v1/revocations")
+_BATCH_MAX_BYTES = 1024 * 1024
 BODY_S = 5.0
 _POLICY = (
     "default-src 'self'; connect-src *; media-src * blob:; img-src 'self' data:; worker-src blob:; "
@@ -210,7 +211,8 @@ class AdminApi:
         return web.Response(body=self._sources.metrics(), headers=headers)
 
     def _audit(self) -> dict[str, Any]:
-        audit_log, events = self._authorizer.audit_log, self._sources.events
+        audit_log = self._authorizer.audit_log
+        events = self._sources.events
         return {
             "self": events.node_name,
             "count": audit_log.count,

@@ -148,7 +148,8 @@ class Authorizer:
         return self._unauthorized(request) if self.has_tokens else _ANONYMOUS
 
     def _unauthorized(self, request: web.BaseRequest) -> web.Response:
-        text, headers = "wants Authorization: Bearer <admin token>\n", {"WWW-Authenticate": "Bearer"}
+        text = "wants Authorization: Bearer <admin token>\n"
+        headers = {"WWW-Authenticate": "Bearer"}
         return self._refuse(request, "token", 401, text, headers)
 
     def _refuse(

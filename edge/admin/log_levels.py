@@ -89,7 +89,8 @@ class LogLevels:
         Raises:
             ConfigError: the logger does not exist.
         """
-        level, name = fields["level"], _existing_logger(fields.get("logger", EDGE))
+        level = fields["level"]
+        name = _existing_logger(fields.get("logger", EDGE))
         if level is not None:
             self._change(name, level, fields.get("for_s", FOR_S))
         elif "logger" in fields:
@@ -104,7 +105,8 @@ class LogLevels:
             self._restore(name)
 
     def _change(self, name: str, level: LevelName, for_s: int) -> None:
-        logger, earlier = logging.getLogger(name), self._changes.pop(name, None)
+        logger = logging.getLogger(name)
+        earlier = self._changes.pop(name, None)
         if earlier:
             earlier.timer.cancel()
         log.warning("log level of %s set to %s for %d s by a request to the admin port", name, level, for_s)

@@ -20,7 +20,8 @@ class RevocationsApi:
     """
 
     def __init__(self, revoker: Revoker, shared: SharedTokens) -> None:
-        self.revoker, self._shared = revoker, shared
+        self.revoker = revoker
+        self._shared = shared
 
     async def revocations(self, request: web.Request) -> web.Response:
         """The latest revocations."""

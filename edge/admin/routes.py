@@ -15,8 +15,12 @@ from edge.dns.explain import DnsExplanation
 from edge.gossip.bulk import PATH as SYNC
 from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
 
-JSON, TEXT, STREAM, BINARY = "application/json", "text/plain", "text/event-stream", "application/octet-stream"
-PAGE, MEDIA = "text/html", "*/*"
+JSON = "application/json"
+TEXT = "text/plain"
+STREAM = "text/event-stream"
+BINARY = "application/octet-stream"
+PAGE = "text/html"
+MEDIA = "*/*"
 
 Name = Annotated[str, Meta(max_length=63)]
 

@@ -60,7 +60,8 @@ class ScheduleApi:
             ConfigError: there is no such event.
             EventRejectedError: the event log is full.
         """
-        name, names = fields["name"], [event.name for event in self.schedule.events]
+        name = fields["name"]
+        names = [event.name for event in self.schedule.events]
         if name not in names:
             near = difflib.get_close_matches(name, names, n=1)
             hint = f"did you mean {near[0]}?" if near else "`edge schedule list` lists them"
@@ -73,7 +74,8 @@ class ScheduleApi:
 
     def status(self) -> dict[str, Any]:
         """All events, and the capacity for them."""
-        view, available = self._view(), self.schedule.capacity()
+        view = self._view()
+        available = self.schedule.capacity()
         reached = {event["key"]: event["reached"] for event in self._events.events_json()}
         return {
             "self": view.self_name,
@@ -105,7 +107,8 @@ class ScheduleApi:
 
     def _capacity_json(self, event: ScheduledEvent) -> dict[str, Any]:
         """Whether there is capacity for an event together with all that overlap it."""
-        available, config = self.schedule.capacity(), self.schedule.config
+        available = self.schedule.capacity()
+        config = self.schedule.config
         overlapping = [
             other
             for other in self.schedule.events

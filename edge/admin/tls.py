@@ -56,7 +56,8 @@ class AdminTls:
                 problem = f"{self._clients.file}: {error_reason(error)}"
                 raise ConfigError(self._clients.field, problem, "use a PEM file with certificates") from None
             context.verify_mode = ssl.CERT_OPTIONAL
-        self.server, self.expires_s = context, expires_s
+        self.server = context
+        self.expires_s = expires_s
 
     def _read_ca(self) -> None:
         self.peers.context = client_context(self._ca)

@@ -24,7 +24,8 @@ from edge.net.text_files import read_text
 TOKEN_MIN = 16
 TOKENS_MAX = 256
 ADMIN = "admin"  # name of the token in admin.token_file
-_TOKEN_FIELD, _TOKENS_FIELD = "admin.token_file", "admin.tokens_file"
+_TOKEN_FIELD = "admin.token_file"  # noqa: S105 - only a name
+_TOKENS_FIELD = "admin.tokens_file"
 _NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._@-]{0,61}[A-Za-z0-9])?")
 _WORDS_PER_LINE = 3
 _EXAMPLE = "each line needs a role, a name and a token, e.g. purge ci 9dQkT2v…"
@@ -75,7 +76,8 @@ class Tokens:
 
     def find(self, token: bytes) -> Caller | None:
         """The caller with this token. The time it takes does not depend on the token."""
-        digest, match = self._digest(token), None
+        digest = self._digest(token)
+        match = None
         for known, caller in self._callers:
             if hmac.compare_digest(known, digest):
                 match = caller

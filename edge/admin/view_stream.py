@@ -32,7 +32,8 @@ class ViewFeed:
         self._view = view
         self._now = now
         self._encoded_at = -REUSE_S
-        self._event = self._compressed = b""
+        self._event = b""
+        self._compressed = b""
 
     def event(self) -> bytes:
         """The current view as an event."""

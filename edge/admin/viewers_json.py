@@ -30,7 +30,8 @@ _REASONS = {
 
 def viewers_json(health: ClusterHealth, watching: int, streams: Mapping[str, bool]) -> dict[str, Any]:
     """`streams` are the live ones at this node, and whether they advance."""
-    stuck, total = health.stuck_streams, health.total
+    stuck = health.stuck_streams
+    total = health.total
     parts: dict[str, dict[str, Any]] = {
         "trouble": _share_json(total.reasons, total.share),
         "refused": _share_json(health.refused, health.refused_share),

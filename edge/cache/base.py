@@ -40,9 +40,12 @@ class NodeCache(ABC):
     lag_s = 0.0  # of the slowest other process that fills
 
     def __init__(self, origins: Origins, monsoon: MonsoonConfig, wall: Callable[[], float]) -> None:
-        self.origins, self.services = origins, origins.services
-        self._name, self._clock = origins.client.name, origins.clock
-        self.counters, self.purges = CacheCounters(), PurgeLog()
+        self.origins = origins
+        self.services = origins.services
+        self._name = origins.client.name
+        self._clock = origins.clock
+        self.counters = CacheCounters()
+        self.purges = PurgeLog()
         self.live = LiveStreams(self._clock, self.services.text_of)
         self.streams = Streams(self._clock, wall, self._revalidate)
         self.remedies = Remedies(monsoon, self.live, self.streams)

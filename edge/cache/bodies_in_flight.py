@@ -91,7 +91,9 @@ class BodiesInFlight:
         self._memory = store.memory
         store.memory.subscribers.append(self._on_removed)
         self._counters = counters
-        self._segments, self._large, self._slices = _Share(), _Share(), _Share()
+        self._segments = _Share()
+        self._large = _Share()
+        self._slices = _Share()
         self.limit(bytes_max)
         self._stored: dict[str, ArrivingBody] = {}  # stored bodies that viewers read, by cache key
 

@@ -60,7 +60,8 @@ class _Broadcast:
         self.uris = old.uris
         is_same = (self.origin, self.timeline.is_live) == (old.origin, old.timeline.is_live)
         if is_same and not has_advanced(self.timeline, old.timeline):
-            self.advanced_at, self.unseen_s = old.advanced_at, old.unseen_until(self.seen_at)
+            self.advanced_at = old.advanced_at
+            self.unseen_s = old.unseen_until(self.seen_at)
 
     def remember(self, uris: Iterable[str]) -> None:
         for uri in (path for path in map(path_of, uris) if len(path) <= _URI_MAX):
@@ -89,9 +90,11 @@ class Broadcasts:
             at: when its origin had it, by the cache's clock.
             is_exclusive: see `Source`.
         """
-        name, playlist = (without_directives(key.target), response.digest), response.playlist
+        name = (without_directives(key.target), response.digest)
+        playlist = response.playlist
         table = self._plain if name[0] == key.path else self._with_query
-        old, timeline = table.get(name), timeline_of(playlist)
+        old = table.get(name)
+        timeline = timeline_of(playlist)
         if not isinstance(playlist, MediaPlaylist | Mpd) or timeline.is_empty:
             if old and name[0] == key.target:
                 old.has_stopped = True
@@ -105,7 +108,8 @@ class Broadcasts:
         self._latest.put(key.path, new)
         if not (response.personal and key.service.forward_headers):  # or each viewer may have other numbers
             table.put(name, new)
-        uris, changed = _listed_uris(playlist), list[str]()
+        uris = _listed_uris(playlist)
+        changed = list[str]()
         if old and version is Version.RESTARTED:
             old.remember(uris)
             changed = [key.path, *old.uris.values()]
@@ -164,9 +168,11 @@ def _purges(playlist: CacheKey, uri: str) -> Iterator[Purge]:
     scope = playlist.service.scope
     with suppress(ConfigError, ValueError):
         url = urlsplit(linked_target(playlist.path, uri.replace(_ANY, "0")))
-        path, is_prefix = scope + url.path if url.netloc else url.path, uri.endswith(_ANY)
+        path = scope + url.path if url.netloc else url.path
+        is_prefix = uri.endswith(_ANY)
         if "{$" in uri:
-            path, is_prefix = f"{folder_of(playlist.path)}/0", True
+            path = f"{folder_of(playlist.path)}/0"
+            is_prefix = True
         if not is_prefix:
             yield Purge("url", path, soft=True)
         elif (prefix := path[:-1]) != f"{scope}/":

@@ -81,7 +81,8 @@ class EdgeCache(NodeCache):
 
     def lookup(self, request: Request) -> Response | None:
         """The whole response, if a fresh one is in memory. Otherwise `fill` has to follow."""
-        key, now = request.key, self._clock()
+        key = request.key
+        now = self._clock()
         stored = self.store.get(key.text)
         if request.client is Client.PEER:
             stored = self._for_peer(request, stored)
@@ -92,13 +93,15 @@ class EdgeCache(NodeCache):
             stored = _if_fitting(request, self.store.get(variant.text) if variant else stored)
         if stored is None or isinstance(stored.body, LargeBody):
             return None
-        policy, size_min = self.remedies.stale_policy(key), size_needed(request, stored, self.live, now)
+        policy = self.remedies.stale_policy(key)
+        size_min = size_needed(request, stored, self.live, now)
         is_hit = look_up(request, stored, policy, now, size_min=size_min) is Lookup.HIT
         return self._hit(request, stored, now) if is_hit else None
 
     def _for_peer(self, request: Request, stored: StoredResponse | None) -> StoredResponse | None:
         """Learn what another node knows of the object. It may have a playlist that this one lacks."""
-        key, source = request.key, peer.source_in(request.headers)
+        key = request.key
+        source = peer.source_in(request.headers)
         if source.stream and not source.origin and key.kind not in MEDIA:
             self.streams.on_name(key.path, source.stream)
         if stored and (expected := peer.expected_by(request.headers)) and expected.is_listed:
@@ -121,7 +124,9 @@ class EdgeCache(NodeCache):
         from_disk = stored is None and (stored := await self.store.load(key.text)) is not None
         if stored and (variant := _variant_key(request, key, stored)):
             return await self._find(request, variant)
-        stored, now, policy = _if_fitting(request, stored), self._clock(), self.remedies.stale_policy(key)
+        stored = _if_fitting(request, stored)
+        now = self._clock()
+        policy = self.remedies.stale_policy(key)
         size_min = size_needed(request, stored, self.live, now)
         found = look_up(
             request, stored, policy, now, is_popular=key.text in self._retained, size_min=size_min
@@ -139,7 +144,8 @@ class EdgeCache(NodeCache):
                 self.fills.start(Fetch(key, fetch.forwarded, fetch.cdn_loop, source=fetch.source), stored)
             self.counters.stale_served += 1
             return self._respond(request, stored, f'"{self._name}"; hit; ttl={int(stored.ttl_s(now))}', now)
-        status, collapsed = f'"{self._name}"; fwd={found.value}', self.fills.joinable(fetch) is not None
+        status = f'"{self._name}"; fwd={found.value}'
+        collapsed = self.fills.joinable(fetch) is not None
         self.counters.collapsed += collapsed
         self.counters.misses += not collapsed
         # The fill continues after this time, and later requests get its response.
@@ -165,7 +171,8 @@ class EdgeCache(NodeCache):
         return response
 
     def _fetch_for(self, request: Request, key: CacheKey, size_min: int = 0) -> Fetch:
-        from_peer, value = request.client is Client.PEER, request.headers.get("CDN-Loop", "")
+        from_peer = request.client is Client.PEER
+        value = request.headers.get("CDN-Loop", "")
         cdn_loop = CdnLoop.of(value if value.isascii() and value.isprintable() else "", from_peer=from_peer)
         reload_s = self.live.reload_s(key.target) if key.is_blocking_reload else math.inf
         fetch = Fetch(key, request.forwarded, cdn_loop, bytes_needed(request), size_min, reload_s=reload_s)

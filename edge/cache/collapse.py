@@ -76,11 +76,14 @@ class Fills:
         counters: CacheCounters,
         versions: Versions,
     ) -> None:
-        self._settings, self._services, self._clock = origins.settings, origins.services, origins.clock
+        self._settings = origins.settings
+        self._services = origins.services
+        self._clock = origins.clock
         self._filler = filler
         self._store = store
         self._counters = counters
-        self._versions, self._live = versions, versions.live
+        self._versions = versions
+        self._live = versions.live
         self._tasks: dict[Fill, asyncio.Task[Outcome]] = {}
         self._shared: dict[str, Fill] = {}  # the latest one for each key
         self._limit = SharedLimit(self._settings.fills_max)
@@ -111,7 +114,9 @@ class Fills:
 
     async def outcome(self, fetch: Fetch, stale: StoredResponse | None) -> Outcome:
         """Join or start fills until one has an outcome that is right for a request. Its body may still be arriving."""
-        purges, step, joins = self._purges, Step.JOIN_AGAIN, 0
+        purges = self._purges
+        step = Step.JOIN_AGAIN
+        joins = 0
         while True:
             is_alone = step is Step.FETCH_ALONE or joins == _JOINS_MAX
             fill = self.start(fetch, stale, is_alone=is_alone)
@@ -131,7 +136,8 @@ class Fills:
 
     def start(self, fetch: Fetch, stale: StoredResponse | None, *, is_alone: bool = False) -> Fill | Failure:
         """Join the fill in flight, or start one; a failure if the last one failed a moment ago, or none is allowed."""
-        key, priority = fetch.key, priority_of(fetch, self._live)
+        key = fetch.key
+        priority = priority_of(fetch, self._live)
         if not is_alone and (fill := self.joinable(fetch)):
             fill.claim.raise_to(priority)
             if fetch.is_listed and fill.state is State.HOLDING and not fill.as_listed(fill.fetch).is_listed:
@@ -199,7 +205,9 @@ class Fills:
 
     def _on_end(self, fill: Fill, started_at: float, task: asyncio.Task[Outcome]) -> None:
         """Give the outcome to the requests that wait, count it, and remember what later requests need to know."""
-        fetch, key, now = fill.fetch, fill.fetch.key, self._clock()
+        fetch = fill.fetch
+        key = fill.fetch.key
+        now = self._clock()
         del self._tasks[fill]
         self._limit.release(fill)
         self._reloads.release(fill)

@@ -120,7 +120,8 @@ class Filler:
         *,
         observer: Observer,
     ) -> None:
-        settings, clock = self._settings, self._clock = sources.origins.settings, sources.origins.clock
+        settings = self._settings = sources.origins.settings
+        clock = self._clock = sources.origins.clock
         self._sources = sources
         self._store = store
         self._counters = counters
@@ -136,7 +137,8 @@ class Filler:
 
     async def run(self, fill: Fill) -> Outcome:
         """Run a fill until it is `DONE` or `FAILED`."""
-        settings, key = self._settings, fill.fetch.key
+        settings = self._settings
+        key = fill.fetch.key
         timeout_s = max(
             settings.fill_timeout_s, settings.blocking_timeout_s if key.is_blocking_reload else 0.0
         )
@@ -168,7 +170,9 @@ class Filler:
 
     async def _request(self, fill: Fill, fetch: Fetch) -> UpstreamResponse:
         """The response for the object or slice. If slices are to be requested instead, it has a `LargeBody`."""
-        fill.state, large, fetch_from = State.REQUESTING, self.large, self._sources.fetch
+        fill.state = State.REQUESTING
+        large = self.large
+        fetch_from = self._sources.fetch
         if fetch.key.slice:
             first = large.take_first_slice(fetch.key)
             response = large.check_slice(fetch.key.slice, first or await fetch_from(large.slice_fetch(fetch)))
@@ -211,7 +215,9 @@ class Filler:
 
         A large one is read in slices instead. If the origin has no ranges, it waits, and is then passed on unstored.
         """
-        fill.state, key, wait_s = State.RESERVING, fetch.key, fetch.left_s
+        fill.state = State.RESERVING
+        key = fetch.key
+        wait_s = fetch.left_s
         is_large = response.status == 200 and not key.slice and len(body) > LARGE_BYTES
         if self.bodies.has_space(key.text, body, fill.claim) or not (
             is_large and has_ranges(response.headers)
@@ -236,7 +242,8 @@ class Filler:
             origin.resumes.add(self._settings.retry_share)
         try:
             new, storable = self._create(replace(fetch, stale=None), response)
-            fill.state, fill.tags = State.RECEIVING, new.tags
+            fill.state = State.RECEIVING
+            fill.tags = new.tags
             fill.streamed.set_result(
                 FillResult(new, response.status, storable and fill.is_current, _via(response))
             )
@@ -266,7 +273,8 @@ class Filler:
         origin = self._sources.origins.by_service.get(fill.claim.service)
         if not may_resume or fill.fetch.key.slice or not (origin and origin.resumes.take(0.0)):
             raise error
-        fill.state, missing = State.RESUMING, body.received_bytes
+        fill.state = State.RESUMING
+        missing = body.received_bytes
         fetch = replace(fill.fetch, fields={"Range": f"bytes={missing}-", "If-Range": etag}, claim=fill.claim)
         try:
             rest = await self._sources.fetch(fetch.within(self._settings.fill_timeout_s))
@@ -298,7 +306,8 @@ class Filler:
         response, storable = self._versions.newest(
             key, received, new, self._store.peek(key.text) or fill.stale
         )
-        fill.state, fill.tags = State.DONE, response.tags
+        fill.state = State.DONE
+        fill.tags = response.tags
         if received.status == 200:
             self._live.on_filled(key)
         if response.playlist and (received.status == 200 or self._live.is_live(key)):

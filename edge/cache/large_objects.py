@@ -82,7 +82,8 @@ class LargeObjects:
 
     def without_large_body(self, fetch: Fetch, response: UpstreamResponse) -> UpstreamResponse:
         """`response`, or one with a `LargeBody` if its body is too large to be received as a whole."""
-        body, headers = response.body, response.headers
+        body = response.body
+        headers = response.headers
         size_max = (
             min(LARGE_BYTES, self._size_max) if fetch.needed and has_ranges(headers) else self._size_max
         )
@@ -112,7 +113,8 @@ class LargeObjects:
 
     def _body(self, fetch: Fetch, size: int, headers: Mapping[str, str]) -> LargeBody:
         """The body of a large object. Another version is removed."""
-        key, validator = fetch.key, _validator_of(headers)
+        key = fetch.key
+        validator = _validator_of(headers)
         stored = self._store.peek(key.text)
         if stored and isinstance(stored.body, LargeBody) and stored.body.validator != validator:
             self.forget(stored.body)

@@ -13,12 +13,14 @@ from edge.playlists.hls import MediaPlaylist, MultivariantPlaylist
 from edge.playlists.parse import Playlist
 
 PLAYLIST_TYPES = ("mpegurl", "dash+xml")  # in content types
-PLAYLIST_MIN_S, PLAYLIST_MAX_S = 0.5, 5.0
+PLAYLIST_MIN_S = 0.5
+PLAYLIST_MAX_S = 5.0
 PLAYLIST_DEFAULT_S = 1.0  # for playlists without a target duration, or that cannot be parsed
 ENDED_MAX_S = 3600.0  # for playlists that do not change
 # Without an explicit lifetime, a response stays fresh for a tenth of its age (RFC 9111 §4.2.2) within these limits. An
 # encoder that restarts uses the names of its first segments again, so new ones are revalidated soon.
-HEURISTIC_MIN_S, HEURISTIC_MAX_S = 4.0, 3600.0
+HEURISTIC_MIN_S = 4.0
+HEURISTIC_MAX_S = 3600.0
 UNVALIDATED_S = 10.0  # without Last-Modified and ETag, each revalidation transfers the whole object
 NEGATIVE_S = 1.0  # for errors: a missing segment may appear within a second
 LIVE_NEGATIVE_S = 0.5  # for missing live objects; the shortest segments take one second
@@ -73,7 +75,8 @@ def lifetime(
     if fresh_s is None:
         fresh_s = _default_lifetime_s(target, kind, status, headers, playlist)
     if control.keys() & _NEEDS_VALIDATION:
-        while_revalidate_s, if_error_s = 0.0, 0.0
+        while_revalidate_s = 0.0
+        if_error_s = 0.0
     else:
         while_revalidate_s = _parse_seconds(control.get("stale-while-revalidate")) or 0.0
         if_error_s = _or(_parse_seconds(control.get("stale-if-error")), settings.stale_if_error_object_s)
@@ -171,7 +174,8 @@ def _explicit_lifetime_s(control: Mapping[str, str], headers: Mapping[str, str])
     for name in ("s-maxage", "max-age"):
         if name in control:
             return _parse_seconds(control[name]) or 0.0  # an invalid one counts as stale (RFC 9111 §4.2.1)
-    expires, date = parse_http_date(headers.get("Expires")), parse_http_date(headers.get("Date"))
+    expires = parse_http_date(headers.get("Expires"))
+    date = parse_http_date(headers.get("Date"))
     if expires and date:
         return max(0.0, (expires - date).total_seconds())
     return 0.0 if "Expires" in headers else None

@@ -132,11 +132,13 @@ class LiveStreams:
         def key_of(uri: str) -> str:
             return self._text_of(linked_target(path, uri))
 
-        last, segment_s = playlist.segments[-1], playlist.target_duration_s
+        last = playlist.segments[-1]
+        segment_s = playlist.target_duration_s
         parts = [part for part in (*last.parts, *playlist.parts)[-_LISTED_MAX:] if not part.is_gap]
         recent = playlist.segments[-_LISTED_MAX:]
         segments = [key_of(segment.uri) for segment in recent if not segment.is_gap]
-        listed, newest = [key_of(part.uri) for part in parts] + segments, key_of(last.uri)
+        listed = [key_of(part.uri) for part in parts] + segments
+        newest = key_of(last.uri)
         hinted = [key_of(uri) for hint in playlist.preload_hints[-1:] if (uri := hint.text("URI"))]
         listings = dict.fromkeys(following(newest), Listing.NEXT) | dict.fromkeys(listed, Listing.LISTED)
         listings |= dict.fromkeys(hinted, Listing.HINTED)

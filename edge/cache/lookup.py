@@ -13,7 +13,8 @@ from edge.http.response import Completeness, StoredResponse
 
 _WHOLE_BYTES = 10**15  # more than any copy has: only the origin knows whether a file is complete
 # A file that no playlist shows to grow is checked at most so often, if it lacks all of a range or only its end.
-_START_CHECK_S, _END_CHECK_S = 0.05, 1.0
+_START_CHECK_S = 0.05
+_END_CHECK_S = 1.0
 
 
 class Lookup(Enum):
@@ -43,7 +44,8 @@ def look_up(
         return Lookup.PARTIAL
     if (ttl_s := stored.ttl_s(now)) > 0:
         return Lookup.HIT
-    life, factor = stored.lifetime, policy.ttl_factor * (policy.popular_factor if is_popular else 1.0)
+    life = stored.lifetime
+    factor = policy.ttl_factor * (policy.popular_factor if is_popular else 1.0)
     is_playlist = stored.format is not None or request.key.kind is Kind.PLAYLIST
     may_extend = life.stale_if_error_s > 0 and now < stored.stale_from and not is_playlist
     if may_extend and stored.age_s(now) < factor * life.fresh_s:
@@ -56,7 +58,8 @@ def size_needed(request: Request, stored: StoredResponse | None, live: LiveStrea
 
     A viewer may have a newer playlist than this node, so the origin is asked before a 416.
     """
-    key, is_peer = request.key, request.client is Client.PEER
+    key = request.key
+    is_peer = request.client is Client.PEER
     if is_peer and (size := size_min_in(request.headers)):
         return size
     if "Range" not in request.headers:

@@ -32,7 +32,8 @@ class PurgeLog:
             issued_s: seconds since it was issued. A node that was unreachable or has restarted applies purges late.
                 They must not match responses that are much newer than the purge.
         """
-        name, issued_at = (purge.what, purge.value), min(now, now - issued_s + _AGE_ERROR_S)
+        name = (purge.what, purge.value)
+        issued_at = min(now, now - issued_s + _AGE_ERROR_S)
         self._issued_at[name] = max(issued_at, self._issued_at.pop(name, -math.inf))
         self._names.add(name)
         if len(self._issued_at) > LOG_MAX:

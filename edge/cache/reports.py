@@ -54,7 +54,8 @@ class Verdicts:
 
 def take_report(cache: NodeCache) -> CacheReport:
     """The report of a part. Its counters begin again at 0."""
-    services, links = cache.services, cache.remedies.links
+    services = cache.services
+    links = cache.remedies.links
     counters = services.counters | {"": services.others}
     detours, links.detours = links.detours, 0
     decided, cache.streams.decided = cache.streams.decided, Counter()
@@ -73,7 +74,9 @@ def take_report(cache: NodeCache) -> CacheReport:
 
 def add_report(cache: NodeCache, part: int, report: CacheReport) -> dict[str, str]:
     """Add the report of a part to the sums. Return the names of streams that some part may not know."""
-    services, links, streams = cache.services, cache.remedies.links, cache.streams
+    services = cache.services
+    links = cache.remedies.links
+    streams = cache.streams
     add_counts(cache.counters, report.counters)
     for name, counts in report.services.items():
         add_counts(services.counters.get(name, services.others), counts)
@@ -95,7 +98,8 @@ def add_report(cache: NodeCache, part: int, report: CacheReport) -> dict[str, st
 
 def verdicts_of(cache: NodeCache) -> Verdicts:
     """What has been concluded from the sums."""
-    remedies, links = cache.remedies, cache.remedies.links
+    remedies = cache.remedies
+    links = cache.remedies.links
     return Verdicts(
         remedies.policies,
         remedies.outages.streams,
@@ -119,7 +123,8 @@ def follow(cache: NodeCache, verdicts: Verdicts) -> None:
         checks, failures = verdicts.checks.get(name, (0, 0))
         if checks != state.checks:
             pool.on_check(state, not failures, cache.origins.clock())
-            state.checks, state.check_failures_in_row = checks, failures
+            state.checks = checks
+            state.check_failures_in_row = failures
 
 
 def take_counts(counters: CacheCounters | ServiceCounters) -> dict[str, Any]:

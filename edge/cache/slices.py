@@ -21,7 +21,8 @@ class SliceReader:
     def __init__(self, store: TieredStore, fills: Fills, filler: Filler, sources: Sources) -> None:
         self._store = store
         self._fills = fills
-        self._bodies, self._large = filler.bodies, filler.large
+        self._bodies = filler.bodies
+        self._large = filler.large
         self._sources = sources
         self._settings = sources.origins.settings
 
@@ -32,7 +33,8 @@ class SliceReader:
             ChangedBodyError: the origin has another version now.
             BrokenBodyError: the body cannot be read to its end.
         """
-        fetch, failures = Fetch(fetch.key, fetch.forwarded, fetch.cdn_loop, source=fetch.source), 0
+        fetch = Fetch(fetch.key, fetch.forwarded, fetch.cdn_loop, source=fetch.source)
+        failures = 0
         while first < end and body.has_ranges:
             number, offset = divmod(first, SLICE_BYTES)
             slice_end = min((number + 1) * SLICE_BYTES, end)
@@ -110,7 +112,9 @@ class SlicedBody(Body):
 
     def __init__(self, reader: SliceReader, body: LargeBody, fetch: Fetch) -> None:
         self.size = body.size
-        self._reader, self._body, self._fetch = reader, body, fetch
+        self._reader = reader
+        self._body = body
+        self._fetch = fetch
         self._begun: tuple[bytes | memoryview, Pieces] | None = None
 
     async def begin(self, first: int, end: int) -> None:

@@ -72,7 +72,9 @@ class ResponseBuilder:
 
     def create(self, fetch: Fetch, response: UpstreamResponse, completeness: Completeness) -> NewResponse:
         """Create the response to store in place of the stale one. A 304 renews that one (RFC 9111 §4.3.4)."""
-        key, received, before = fetch.key, response.headers, fetch.stale
+        key = fetch.key
+        received = response.headers
+        before = fetch.stale
         renewed = before if response.status == 304 else None
         status, body = (renewed.status, renewed.body) if renewed else (response.status, response.body)
         form = format_of(body) if isinstance(body, bytes) and not key.slice else None
@@ -84,7 +86,8 @@ class ResponseBuilder:
         fields: Mapping[str, str] = received
         if renewed and not has_lifetime(received):
             if personal:  # the 304 confirms the body for all viewers, but its fields may be about one
-                fields, personal = {"Date": received.get("Date", "")}, False
+                fields = {"Date": received.get("Date", "")}
+                personal = False
             kept = life if life and renewed.completeness is Completeness.EARLY else renewed.lifetime
             life = replace(kept, fresh_s=max(kept.fresh_s, life.fresh_s if life else 0))
         elif life:
@@ -94,7 +97,8 @@ class ResponseBuilder:
         if life:
             max_s = playlist_lifetimes_s(key.target, playlist)[1] if listed else math.inf
             if max_s == ENDED_MAX_S and self._live.has_been_live(key.target):  # its encoder may start again
-                max_s, life = PLAYLIST_MAX_S, _shortened(life, PLAYLIST_MAX_S)
+                max_s = PLAYLIST_MAX_S
+                life = _shortened(life, PLAYLIST_MAX_S)
             min_s = min(key.service.ttl_min_s, max_s) if status == 200 else 0.0
             life = replace(life, fresh_s=min(max(life.fresh_s, min_s), key.service.ttl_max_s))
         completeness = completeness if status == 200 else Completeness.UNKNOWN

@@ -99,7 +99,8 @@ class TieredStore:
     @property
     def tiers(self) -> list[Tier]:
         """The sizes of memory and disk."""
-        memory, disk = self.memory, self.disk
+        memory = self.memory
+        disk = self.disk
         tiers = [Tier("memory", memory.size_bytes, memory.bytes_max, len(memory), memory.evictions)]
         if disk:
             tiers.append(Tier("disk", disk.size_bytes, disk.bytes_max, disk.objects, disk.evictions))

@@ -45,14 +45,17 @@ class Versions:
         clock: Callable[[], float],
         purge_front: Callable[[Purge], None],
     ) -> None:
-        self.live, self.streams = live, streams
-        self._store, self._clock = store, clock
+        self.live = live
+        self.streams = streams
+        self._store = store
+        self._clock = clock
         self._purge_front = purge_front
         self._broadcasts = Broadcasts()
 
     def describe(self, fetch: Fetch) -> Fetch:
         """A request with what playlists say of its object. What another node has said counts if that knows more."""
-        own, (stream, origin, _) = self.live.expected(fetch.key), fetch.source
+        own = self.live.expected(fetch.key)
+        stream, origin, _ = fetch.source
         is_own_better = own is not None and (
             fetch.expected is None or (own.is_listed and not fetch.is_listed)
         )
@@ -66,7 +69,8 @@ class Versions:
         self, key: CacheKey, received: UpstreamResponse, new: NewResponse, before: StoredResponse | None
     ) -> NewResponse:
         """`new`, or the stored playlist if that is newer. After a restart, old objects of the stream become stale."""
-        response, now = new.response, self._clock()
+        response = new.response
+        now = self._clock()
         if response.playlist or self.streams.is_playlist(key):
             self.streams.on_filled(key, received)
             self._revalidate_if_restarted(key, response, is_from_origin=received.age_s is None)
@@ -91,7 +95,8 @@ class Versions:
         self, key: CacheKey, playlist: StoredResponse, *, is_from_origin: bool
     ) -> None:
         """Other nodes may have old objects without knowing the playlist, so the one that asks the origin tells them."""
-        streams, now = self.streams, self._clock()
+        streams = self.streams
+        now = self._clock()
         stream, _, is_exclusive = streams.media_source(streams.name_of(key.path), playlist.origin)
         purges = self._broadcasts.outdated_by(
             key, playlist, now - playlist.age_s(now), is_exclusive=is_exclusive
@@ -139,7 +144,8 @@ class Versions:
         """Whether a playlist has listed a segment since it was requested, so that its copy must not be stored."""
         if fetch.is_listed or new.completeness is Completeness.LISTED or fetch.key.slice:
             return False
-        stored, expected = self._store.peek(new.key), self.live.expected(fetch.key)
+        stored = self._store.peek(new.key)
+        expected = self.live.expected(fetch.key)
         has_better = stored not in (None, stale) and stored and stored.completeness is Completeness.LISTED
         return bool(has_better) or (expected is not None and expected.is_listed)
 

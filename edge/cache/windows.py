@@ -66,7 +66,8 @@ class Windows(TrackedDict[str, Window]):
         pattern, number = (target, 0) if kind_of(target) is Kind.PLAYLIST else split_number(target)
         window = self.get(pattern)
         if window is None and kind_of(target) is not Kind.PLAYLIST:  # only its query may have a number
-            window, number = self.get(path_of(target)), 0
+            window = self.get(path_of(target))
+            number = 0
         return Content.LIVE if window is None or number >= window.live_from else window.earlier
 
 
@@ -90,7 +91,8 @@ def _live_part(path: str, playlist: MediaPlaylist) -> dict[str, float]:
 def _after_end(path: str, playlist: MediaPlaylist) -> dict[str, float]:
     """The number after the last one of each pattern. Most of thousands of segments have the pattern of the next."""
     patterns: dict[str, float] = {}
-    before = after = "\n"  # the last pattern, without its number; no URI has a line feed
+    before = "\n"  # the last pattern, up to its number; no URI has a line feed
+    after = "\n"  # the rest of that pattern
     for segment in reversed(playlist.segments):
         uri = segment.uri if "?" in before else segment.uri.partition("?")[0]
         if (

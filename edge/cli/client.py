@@ -159,12 +159,14 @@ def request(
 
 def in_batches(values: Iterable[str]) -> Iterator[list[str]]:
     """Split values into lists that each fit into one request."""
-    batch, size = list[str](), 0
+    batch = list[str]()
+    size = 0
     for value in values:
         value_bytes = len(json.dumps(value))
         if batch and (len(batch) == PURGE_BATCH_MAX or size + value_bytes > _BATCH_MAX_BYTES):
             yield batch
-            batch, size = [], 0
+            batch = []
+            size = 0
         batch.append(value)
         size += value_bytes
     yield batch
@@ -181,7 +183,8 @@ def post_list(
     places: dict[str, str] = {}
     for where, value in named:
         places.setdefault(value, where)
-    parts, done = {}, 0
+    parts = {}
+    done = 0
     for batch in in_batches(places):
         parts[f"{done:,} of {len(places):,} values were accepted: all before {places[batch[0]]}"] = body_of(
             batch

@@ -84,7 +84,8 @@ def _members_table(data: list[dict[str, Any]]) -> Table:
     table = plain_table(("NAME", "STATUS", "ZONE"), figures)
     table.add_column("GOSSIP", no_wrap=True)
     for item in data:
-        load, link = item["load"], item["link"]
+        load = item["load"]
+        link = item["link"]
         cells = ["-"] * 4
         if load:
             cells = [

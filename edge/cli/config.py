@@ -30,7 +30,8 @@ def show(file: str | None, changed: bool, output: str, **flags: str | None) -> N
     Give it the same flags, variables and file as `edge run`. Passwords, and what event handlers run, are left out.
     """
     sources = setting_sources(file, flags)
-    settings, places = load(*sources), places_of_settings(*sources)
+    settings = load(*sources)
+    places = places_of_settings(*sources)
     rows = []
     for field in field_types():
         if field.path in places or not changed:
@@ -57,7 +58,8 @@ def check(file: str) -> None:
     from edge.cli.file_check import check_files  # noqa: PLC0415  (it takes a while)
 
     settings = load_node_settings(file, {})
-    warnings, log = logging.StreamHandler(), logging.getLogger("edge")
+    warnings = logging.StreamHandler()
+    log = logging.getLogger("edge")
     warnings.setLevel(logging.WARNING)
     warnings.setFormatter(logging.Formatter("warning: %(message)s"))
     log.addHandler(warnings)

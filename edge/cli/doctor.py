@@ -21,7 +21,8 @@ from edge.model import ConfigError
 _HAS_PROBLEMS = 1  # exit status
 _COLORS = {"ok": "green", "note": None, "warning": "yellow", "problem": "red"}
 _INDENT = " " * 22
-_WIDTH_MIN, _WIDTH_MAX = 60, 120
+_WIDTH_MIN = 60
+_WIDTH_MAX = 120
 _HEADER = re.compile(r"([A-Za-z0-9-]+): *([ -~]*)")
 
 

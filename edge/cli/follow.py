@@ -90,7 +90,8 @@ class EventFollower:
             async for event in _parse_events(response.content):
                 if event.name == "known":
                     self._show_history(history or [])
-                    self._id, history = event.id, None
+                    self._id = event.id
+                    history = None
                 elif history is not None:
                     history.append(event)
                 else:
@@ -100,7 +101,8 @@ class EventFollower:
         """Show past events that were not shown yet, by time; after the first connection only the newest."""
         if self._failures:
             self._on_notice("connected again")
-        first, self._failures = not self._id, 0
+        first = not self._id
+        self._failures = 0
         new_events = [event for event in history if self._is_new(event)]
         new_events.sort(key=lambda event: float(event.data["time"]))
         for event in new_events[-self._last :] if first else new_events:
@@ -126,7 +128,8 @@ class EventFollower:
 
     def _count_gap(self, number: str) -> None:
         """Count missed events: sequence numbers rise by 1 and begin at 1 after a restart."""
-        (process, _, now), (before, _, last) = number.rpartition("-"), self._id.rpartition("-")
+        process, _, now = number.rpartition("-")
+        before, _, last = self._id.rpartition("-")
         gap = int(now) - (int(last) if process == before else 0) - 1
         if self._id and gap > 0:
             self.missed += gap

@@ -18,11 +18,15 @@ from edge.config.dns import label_of
 from edge.model import Address, ConfigError
 from edge.net.key_files import create_key_file
 
-SETTINGS, UNIT, KEY = "edge.toml", "edge.service", "cluster.key"
+SETTINGS = "edge.toml"
+UNIT = "edge.service"
+KEY = "cluster.key"
 NGINX_UNIT = "edge-nginx.service"
 SAMPLES = Path(__file__).with_name("samples")
 _SERVICE_STATE = Path("/var/lib/edge")  # StateDirectory in the unit
-_GOSSIP_PORT, _PUBLIC_PORT, _DNS_PORT = 7700, 7780, 53
+_GOSSIP_PORT = 7700
+_PUBLIC_PORT = 7780
+_DNS_PORT = 53
 _LOOPBACK = "127.0.0.1"
 _NGINX_SETTINGS = Template("""\
 # nginx has the port for viewers, and serves cache hits. `edge nginx` runs it.

@@ -20,7 +20,8 @@ def read_keys(on_key: Callable[[str], None]) -> Iterator[None]:
     if not sys.stdin.isatty():
         yield
         return
-    loop, fd = asyncio.get_running_loop(), sys.stdin.fileno()
+    loop = asyncio.get_running_loop()
+    fd = sys.stdin.fileno()
 
     def read() -> None:
         data = os.read(fd, _READ_BYTES)

@@ -68,7 +68,9 @@ def admin_urls(view: dict[str, Any]) -> dict[str, str]:
     for member in view["members"]:
         if member["status"] == "left":
             continue
-        name, url, host = member["name"], URL(member["admin"]), URL(f"//{member['gossip']}").host or ""
+        name = member["name"]
+        url = URL(member["admin"])
+        host = URL(f"//{member['gossip']}").host or ""
         if url.host in ("0.0.0.0", "::"):  # noqa: S104
             url = url.with_host(host)
         if not url.host or (_LOOPBACK.fullmatch(url.host) and not _LOOPBACK.fullmatch(host)):

@@ -117,7 +117,8 @@ def _scope(node: str | None, zone: str | None, cluster: bool) -> dict[str, Any]:
 
 
 def _override(body: dict[str, Any], options: dict[str, str | None]) -> None:
-    admin, token_file = options["admin"] or "", options["token_file"]
+    admin = options["admin"] or ""
+    token_file = options["token_file"]
     result = request(admin, "/v1/monsoon", token_file, body)
     result |= wait_until_applied(result, WAIT_S, admin, token_file)
     if options["output"] == "json":

@@ -45,7 +45,8 @@ class _Table(Table):
             del self.columns[figures[-1]], widths[figures.pop()]
         if sum(widths) > options.max_width:
             for column in self.columns:
-                column.no_wrap, column.overflow = False, "fold"
+                column.no_wrap = False
+                column.overflow = "fold"
         return super().__rich_console__(console, options)
 
     def _needed_width(self, console: Console, column: Column) -> int:

@@ -60,7 +60,8 @@ def prewarm(
 
     For a playlist they fetch what a player requests first.
     """
-    admin, token_file = options["admin"] or "", options["token_file"]
+    admin = options["admin"] or ""
+    token_file = options["token_file"]
     results = []
     for url in urls:
         body: dict[str, Any] = {"path": _path_of_url(url), "majority": majority}

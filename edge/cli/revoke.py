@@ -97,7 +97,8 @@ def revocations(kind: str | None, value: str | None, admin: str, token_file: str
     if kind and not value:
         raise ConfigError("revocations", f"names no {kind}", "add one to the command")
     ids = _ids_of(kind, value, "VALUE") if kind and value else [""]
-    answers, ident = [request(admin, f"{_PATH}?id={wanted_id}", token_file) for wanted_id in ids], ids[-1]
+    answers = [request(admin, f"{_PATH}?id={wanted_id}", token_file) for wanted_id in ids]
+    ident = ids[-1]
     data = answers[0] | {
         "revocations": [revocation for answer in answers for revocation in answer["revocations"]]
     }

@@ -39,7 +39,8 @@ def route(path: str, dns: bool, explain: bool, output: str, **query: str | None)
     PATH is what the viewer requests, e.g. /live/main.m3u8. No viewer is moved. The answer comes from the
     current view of one node. Exit status 1 if no node accepts the viewer.
     """
-    admin, token_file = query.pop("admin") or "", query.pop("token_file")
+    admin = query.pop("admin") or ""
+    token_file = query.pop("token_file")
     if dns:
         if any(query.values()):
             raise click.UsageError(
@@ -61,7 +62,8 @@ def route(path: str, dns: bool, explain: bool, output: str, **query: str | None)
 
 
 def _show_dns(data: dict[str, Any], explain: bool, output: str) -> None:
-    out, answer = make_console(markup=False), data["answer"]
+    out = make_console(markup=False)
+    answer = data["answer"]
     if output == "json":
         print_json(data if explain else {key: data[key] for key in ("domain", "answer")})
     elif answer is None:

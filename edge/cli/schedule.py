@@ -171,8 +171,11 @@ def _print_capacity(event: dict[str, Any]) -> None:
 
 def _format_duration(seconds: float) -> str:
     """1h30m, 4m10s, 12s; a minus before what is past."""
-    sign, whole = ("-" if seconds < 0 else ""), round(abs(seconds))
-    hours, minutes, rest = whole // 3600, whole % 3600 // 60, whole % 60
+    sign = "-" if seconds < 0 else ""
+    whole = round(abs(seconds))
+    hours = whole // 3600
+    minutes = whole % 3600 // 60
+    rest = whole % 60
     if hours:
         return f"{sign}{hours}h{minutes:02}m"
     return f"{sign}{minutes}m{rest:02}s" if minutes else f"{sign}{rest}s"

@@ -64,7 +64,8 @@ class NodeMonitor:
         ratio = self._hit_ratio.update(served["requests"], served["hits"]) if served else None
         services = self._services.update(view["uptime_s"], view.get("services", []))
         self.snapshot = replace(build_snapshot(view, monsoon, ratio), services=services)
-        self._last_answer, self.outage = time.time(), None
+        self._last_answer = time.time()
+        self.outage = None
 
     async def run(self, every_s: float, on_update: Callable[[], None]) -> None:
         """Poll until cancelled; `on_update` is called after each attempt."""

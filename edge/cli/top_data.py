@@ -80,7 +80,8 @@ class Snapshot:
 
 def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: float | None) -> Snapshot:
     """Build a snapshot from a node's responses to /v1/view and /v1/monsoon."""
-    cut, totals = view["partition"], view["totals"]
+    cut = view["partition"]
+    totals = view["totals"]
     lost = frozenset(cut["lost"]) if cut else frozenset()
     rows = tuple(
         _row(member, asked=member["name"] == view["self"], cut=member["name"] in lost)
@@ -114,7 +115,8 @@ def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: flo
 
 
 def _row(member: dict[str, Any], *, asked: bool, cut: bool) -> NodeRow:
-    load, link = member["load"] or _NO_LOAD, member["link"]
+    load = member["load"] or _NO_LOAD
+    link = member["link"]
     return NodeRow(
         name=member["name"],
         zone=member["zone"],

@@ -32,16 +32,21 @@ _KINDS = STYLES | {
 }
 _MODES = {"clear": "green", "watch": "yellow", "monsoon": "bold red", "recovering": "cyan"}
 _BLOCKS = " ▏▎▍▌▋▊▉"
-_HIGH, _FULL = 0.7, 0.9  # load from which the bar is yellow or red
+_HIGH = 0.7  # load from which the bar is yellow
+_FULL = 0.9  # load from which it is red
 _LOSSY = 0.05  # packet loss from which it is shown
 _LOW_TRUST = 50  # reputation below which it is shown
 _LATE_S = 3.0  # age from which a load report is highlighted
 _ZONES_SHOWN = 4
 _TITLE_MAX = 140  # columns, like the limits below
-_NAME_MAX, _NAME_LEAST, _ZONE_MAX = 22, 8, 14
-_HOT_MAX, _HOT_LEAST = 40, 16
+_NAME_MAX = 22
+_NAME_LEAST = 8
+_ZONE_MAX = 14
+_HOT_MAX = 40
+_HOT_LEAST = 16
 _BAR = 8
-_NARROW, _WIDE = 54, 67  # width of all other columns, without and with the segment column
+_NARROW = 54  # width of all other columns, without the segment column
+_WIDE = 67  # with the segment column
 _EVENTS_LEAST = 3
 _ROWS_LEAST = 3
 _BODY_LEAST = _ROWS_LEAST + _EVENTS_LEAST + 3  # lines, with two empty ones and the column names
@@ -169,7 +174,8 @@ def _describe_partition(head: ClusterSummary) -> str:
 
 
 def _describe_outage(outage: Outage) -> str:
-    clock, past = time.localtime(outage.since), format_duration(max(0.0, time.time() - outage.since))
+    clock = time.localtime(outage.since)
+    past = format_duration(max(0.0, time.time() - outage.since))
     since = f"since {time.strftime('%H:%M:%S', clock)}, {past}"
     return f" No answer from {outage.url} {since} ({printable(outage.reason)}); still trying "
 
@@ -276,7 +282,8 @@ def _load_colour(ratio: float) -> str:
 
 
 def _line(text: Text) -> Text:
-    text.no_wrap, text.overflow = True, "ellipsis"
+    text.no_wrap = True
+    text.overflow = "ellipsis"
     return text
 
 

@@ -32,7 +32,9 @@ def summary_lines(viewers: dict[str, Any] | None, width: int, text_lines: int) -
         "Live streams": _streams(viewers["streams"]),
         "Where": _places(viewers["places"], viewers["trouble"]["reasons"]),
     }
-    lines, steps, indent = [], set(), " " * NAME_WIDTH
+    lines = []
+    steps = set()
+    indent = " " * NAME_WIDTH
     for name, (level, text, cause) in answers.items():
         first, *rest = textwrap.wrap(
             printable(f"{level}: {text}"),
@@ -55,7 +57,8 @@ def summary_lines(viewers: dict[str, Any] | None, width: int, text_lines: int) -
 
 def _affected(part: dict[str, Any]) -> _Answer:
     """Viewers in trouble, or refused ones."""
-    count, reasons = part["viewers"], part["reasons"]
+    count = part["viewers"]
+    reasons = part["reasons"]
     if not count:
         return _Answer(part["level"], "none")
     text = f"{_percent(part['share'])}, {format_count(count)} {'viewer' if count == 1 else 'viewers'}"
@@ -67,7 +70,8 @@ def _affected(part: dict[str, Any]) -> _Answer:
 
 
 def _streams(streams: dict[str, Any]) -> _Answer:
-    advancing, stuck = streams["advancing"], streams["stuck"]
+    advancing = streams["advancing"]
+    stuck = streams["stuck"]
     if not stuck:
         text = f"{len(advancing)} advancing; {', '.join(advancing)}" if advancing else "none is watched"
         return _Answer(streams["level"], text, streams)

@@ -202,7 +202,8 @@ def check_cdn(cdn: Cdn, place: Place) -> None:
     """
     for name, url in (("url", cdn.url), ("purge_url", cdn.purge_url)):
         if (url or name == "url") and not _is_plain_url(url):
-            kind, hint = "a URL without password and query", "use e.g. https://cdn.example.com"
+            kind = "a URL without password and query"
+            hint = "use e.g. https://cdn.example.com"
             raise ConfigError(place(name), *explain_url(url, kind, hint, path_allowed=True))
     if (cdn.role == "share") != (cdn.percent > 0):
         raise ConfigError(

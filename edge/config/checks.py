@@ -46,7 +46,9 @@ def check(config: Config) -> None:
 
 
 def _check_addresses(config: Config) -> None:
-    gossip, public, admin = config.gossip, config.public, config.admin
+    gossip = config.gossip
+    public = config.public
+    admin = config.admin
     for field, bind, advertise, example in (
         ("gossip.bind", gossip.bind, gossip.advertise, "10.0.0.7:7700"),
         ("gossip.backup_bind", gossip.backup_bind, gossip.backup_advertise, "10.9.0.7:7709"),
@@ -95,7 +97,8 @@ def _check_urls(config: Config) -> None:
 
 def _check_tags(config: Config) -> None:
     """Some settings travel as tags. Those since 0.4.0 also need the tag with the version of the protocol."""
-    public, count = config.public, len(config.node.tags)
+    public = config.public
+    count = len(config.node.tags)
     if public.peer_advertise and count >= TAGS_MAX:
         raise ConfigError("node.tags", f"has {TAGS_MAX} labels", "leave one for public.peer_advertise")
     needed = bool(public.zone_advertise) + len(address_tags(config.dns, public))
@@ -105,7 +108,8 @@ def _check_tags(config: Config) -> None:
 
 
 def _check_zone_address(config: Config) -> None:
-    public, field = config.public, "public.zone_advertise"
+    public = config.public
+    field = "public.zone_advertise"
     urls = (public.advertise, public.zone_advertise)
     own, of_zone = (url.partition("://")[2].partition("/")[2].rstrip("/") for url in urls)
     if own != of_zone:
@@ -157,7 +161,8 @@ def _check_nginx(config: Config) -> None:
 
 
 def _check_secrets(config: Config) -> None:
-    gossip, admin = config.gossip, config.admin
+    gossip = config.gossip
+    admin = config.admin
     for field, bind in (("gossip.bind", gossip.bind), ("gossip.backup_bind", gossip.backup_bind)):
         if bind and not gossip.keys_file and not is_loopback(Address.parse(bind, field).host):
             hint = "create a file with `edge keygen --to keys`, and use it on all nodes"

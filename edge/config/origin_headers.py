@@ -31,7 +31,8 @@ def parse_origin_headers(text: str, where: str) -> dict[str, str]:
     for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
         if not line.strip() or line.lstrip().startswith("#"):
             continue
-        place, match = f"{where}:{number}", _FIELD.fullmatch(line)
+        place = f"{where}:{number}"
+        match = _FIELD.fullmatch(line)
         if not match:
             raise ConfigError(place, "is not a header field", "use e.g. Authorization: Bearer abc")
         name, value = match.groups()

@@ -82,7 +82,8 @@ class GuardedPaths(ABC):
     def requirement(self, path: str) -> Requirement | None:
         """Why a raw path inside the cluster is guarded; None if it is not."""
         service = self._service_of(path)
-        rules, path = self.rules[service.name], path.removeprefix(service.scope)
+        rules = self.rules[service.name]
+        path = path.removeprefix(service.scope)
         return _find(rules, plain_path(path)) or _find(rules, path)
 
     def prefixes_below(self, folder: str) -> list[str]:
@@ -198,7 +199,8 @@ class GuardedPaths(ABC):
         self, service: Service, others: Iterable[Requirement]
     ) -> Iterator[tuple[str, Requirement]]:
         """The prefixes of a service that lead to objects of the same origin that others guard."""
-        base, is_opened = plain_path(service.origin_path), service.name in self._opened
+        base = plain_path(service.origin_path)
+        is_opened = service.name in self._opened
         at_origin = {
             plain_path(requirement.service.origin_path + requirement.prefix): requirement
             for requirement in others

@@ -47,7 +47,8 @@ def parse_response_headers(lines: tuple[str, ...], where: str = "") -> dict[str,
             raise ConfigError(
                 where, f"{line[:80]!r} is not a header field", "use e.g. Timing-Allow-Origin: *"
             )
-        name, lowered = found[1], found[1].lower()
+        name = found[1]
+        lowered = found[1].lower()
         if lowered in _RESERVED or lowered in _CORS or lowered.startswith(("edge-", "x-accel-")):
             hint = "use cors_sites" if lowered in _CORS else "remove it"
             raise ConfigError(where, f"{name} is set by the cache itself", hint)

@@ -13,7 +13,9 @@ import msgspec
 from edge.model import ConfigError
 
 FIELD = "s3_keys_file"
-_KEY_ID, _SECRET, _TOKEN = "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"
+_KEY_ID = "AWS_ACCESS_KEY_ID"
+_SECRET = "AWS_SECRET_ACCESS_KEY"  # noqa: S105 - only a name
+_TOKEN = "AWS_SESSION_TOKEN"  # noqa: S105 - only a name
 _REGIONS = ("AWS_REGION", "AWS_DEFAULT_REGION", "REGION")  # the first one counts; the last is only for files
 _VALUES = {
     _KEY_ID: re.compile(r"[A-Za-z0-9._:@+=-]{1,256}"),
@@ -50,7 +52,8 @@ def parse_s3_keys(text: str, where: str) -> S3Keys:
     for number, line in enumerate(map(str.strip, text.removeprefix("\ufeff").split("\n")), 1):
         if not line or line.startswith(("#", ";")):
             continue
-        place, match = f"{where}:{number}", _LINE.fullmatch(line)
+        place = f"{where}:{number}"
+        match = _LINE.fullmatch(line)
         if line.startswith("[") and line.endswith("]"):
             if not may_name_profile:
                 raise ConfigError(place, "begins a second profile", "keep only the keys for the bucket")

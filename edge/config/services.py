@@ -285,7 +285,8 @@ class Service:
     @property
     def token_names(self) -> TokenNames:
         """Where its viewers send their tokens; none for RFC 9246, whose name counts in all services."""
-        usual, own = TOKEN_NAMES.get(self.signing_format, _NO_NAMES), (self.signing_token_name,)
+        usual = TOKEN_NAMES.get(self.signing_format, _NO_NAMES)
+        own = (self.signing_token_name,)
         return TokenNames(own, own, usual.header) if self.signing_token_name else usual
 
     @property
@@ -428,7 +429,8 @@ def parse_services(text: str, where: str) -> ServiceTable:
         ConfigError: the text is not TOML, or a service is invalid. The message has the line.
     """
     services: list[Service] = []
-    unsigned, unrestricted = set(), set()
+    unsigned = set()
+    unrestricted = set()
     for values, place in read_tables(text, where, "services", SERVICES_MAX):
         service = Service(**convert_table(service_fields(), values, place))
         _check(service, services, place)
@@ -485,7 +487,9 @@ def _check(service: Service, earlier: list[Service], place: Place) -> None:
 
 
 def _check_signing(service: Service, place: Place) -> None:
-    form, name, rule = service.signing_format, service.signing_token_name, QueryRule.parse(service.query)
+    form = service.signing_format
+    name = service.signing_token_name
+    rule = QueryRule.parse(service.query)
     if service.signing and form != RFC_9246 and not service.signing_keys_file:
         raise ConfigError(place("signing_format"), f"{form} needs keys of its own", "set signing_keys_file")
     if name and (name == TOKEN_FIELD or form not in TOKEN_NAMES or TOKEN_NAMES[form].has_parts):

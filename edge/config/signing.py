@@ -9,7 +9,8 @@ TOKEN_FIELD = "URISigningPackage"  # noqa: S105  # name of the token as query pa
 RFC_9246: Final = "rfc9246"
 CLOUDFRONT_COOKIE = "CloudFront-"  # before the name of each field
 _CLOUDFRONT_FIELDS = ("Signature", "Policy", "Expires", "Key-Pair-Id", "Hash-Algorithm")
-_AKAMAI_NAMES, _CAT_NAME = ("hdnts", "__token__"), "CTA-Common-Access-Token"
+_AKAMAI_NAMES = ("hdnts", "__token__")
+_CAT_NAME = "CTA-Common-Access-Token"
 
 
 class TokenNames(NamedTuple):

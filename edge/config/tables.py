@@ -69,7 +69,8 @@ def _line_of_table(text: str, name: str) -> int:
 
 def _line_of(text: str, table: str, index: int, name: str) -> int:
     """The line of a field in the table with this index, or else of the table itself; 0 if it is written otherwise."""
-    found, line_of_table = -1, 0
+    found = -1
+    line_of_table = 0
     for number, line in enumerate(text.splitlines(), 1):
         if match := _TABLE.match(line):
             if found == index:

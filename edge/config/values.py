@@ -166,7 +166,8 @@ def accepted(field: FieldType) -> str:
 
 
 def _bounds(field: FieldType, number: inspect.IntType | inspect.FloatType) -> str:
-    lower, most = number.ge if number.gt is None else number.gt, format_value(field, number.le)
+    lower = number.ge if number.gt is None else number.gt
+    most = format_value(field, number.le)
     if number.gt is not None:
         return f"above {format_value(field, lower)} and up to {most}"
     return f"from {format_value(field, lower)} to {most}"

@@ -15,8 +15,10 @@ from edge.decide.scheduled import ScheduledEvent
 from edge.state.view import ClusterView, NodeView
 
 # Bounds of `budget_factor`: even a zone without viewers of the event still prewarms what is popular.
-BUDGET_FACTOR_MIN, BUDGET_FACTOR_MAX = 0.25, 4.0
-_MILLION, _THOUSAND = 1_000_000, 1_000
+BUDGET_FACTOR_MIN = 0.25
+BUDGET_FACTOR_MAX = 4.0
+_MILLION = 1_000_000
+_THOUSAND = 1_000
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,7 +15,8 @@ _MEAN_S = 10.0  # players that start fill their buffers, so the bitrate of a mom
 _ENDS_AT = 0.9  # of the load that begins it
 _ROOM_BELOW = 0.8  # of the bandwidth
 _STEP = 1.5
-_FACTOR_MIN, _FACTOR_MAX = 0.8, 4.0  # the cap over the equal share; above that it limits hardly anybody
+_FACTOR_MIN = 0.8  # the cap over the equal share
+_FACTOR_MAX = 4.0  # above this, the cap limits hardly anybody
 _HOLD_MAX = 16  # dwells
 _CHANGE_MIN = 0.1
 _FOLLOW_DWELLS = 2.0  # until players have followed a cap
@@ -39,13 +40,18 @@ class CapacityCap:
     """
 
     def __init__(self, config: MonsoonConfig, bandwidth_kbps: int) -> None:
-        self._config, self._bandwidth_kbps = config, bandwidth_kbps
+        self._config = config
+        self._bandwidth_kbps = bandwidth_kbps
         self.kbps: int | None = None
         self.relieves = False  # whether the cap does enough, or may yet
         self.load = 0.0  # what viewers would use without a cap, over what there is
         self._viewer_kbps = 0.0  # mean without a cap
-        self._factor, self._hold = 1.0, 1
-        self._updated_at = self._began_at = self._changed_at = self._needed_at = -math.inf
+        self._factor = 1.0
+        self._hold = 1
+        self._updated_at = -math.inf
+        self._began_at = -math.inf
+        self._changed_at = -math.inf
+        self._needed_at = -math.inf
         self._fitted_at = math.inf
 
     @property
@@ -57,7 +63,8 @@ class CapacityCap:
 
     def update(self, usage: Usage, now: float) -> None:
         """Begin, change or end the cap."""
-        config, viewers = self._config, usage.viewers
+        config = self._config
+        viewers = usage.viewers
         if self.kbps is None and viewers:
             weight = 1 - math.exp((self._updated_at - now) / _MEAN_S) if self._viewer_kbps else 1.0
             self._viewer_kbps += (usage.kbps / viewers - self._viewer_kbps) * weight
@@ -73,10 +80,15 @@ class CapacityCap:
         if self.kbps is not None:
             self._adjust(usage.kbps / budget_kbps if budget_kbps else 0.0, now, needs_room=may_make_room)
             if now - self._needed_at >= config.dwell_s or self._factor > _FACTOR_MAX:
-                self.kbps, self._fitted_at, self._viewer_kbps = None, now, 0.0
+                self.kbps = None
+                self._fitted_at = now
+                self._viewer_kbps = 0.0
         elif may_make_room or now - self._fitted_at >= config.smoothing_s:
-            self.kbps, self._began_at, self._changed_at = 0, now, now
-            self._factor, self._hold = _FACTOR_MIN if may_make_room else 1.0, 1
+            self.kbps = 0
+            self._began_at = now
+            self._changed_at = now
+            self._factor = _FACTOR_MIN if may_make_room else 1.0
+            self._hold = 1
         if self.kbps is None:
             self.relieves = is_over
             return
@@ -90,7 +102,9 @@ class CapacityCap:
         """Change the factor by one step; `used` is the share of the bandwidth."""
         dwells = (now - self._changed_at) / self._config.dwell_s
         if (needs_room or used > 1) and dwells >= 1 and self._factor > _FACTOR_MIN:
-            self._factor, self._changed_at = max(_FACTOR_MIN, self._factor / _STEP), now
+            self._factor = max(_FACTOR_MIN, self._factor / _STEP)
+            self._changed_at = now
             self._hold = min(_HOLD_MAX, 2 * self._hold)
         elif used < _ROOM_BELOW and not needs_room and dwells >= _FOLLOW_DWELLS * self._hold:
-            self._factor, self._changed_at = self._factor * _STEP, now
+            self._factor = self._factor * _STEP
+            self._changed_at = now

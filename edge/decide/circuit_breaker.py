@@ -33,7 +33,8 @@ class CircuitBreaker:
 
     def on_success(self) -> None:
         """The source answered."""
-        self.failures_in_row = self.pauses_in_row = 0
+        self.failures_in_row = 0
+        self.pauses_in_row = 0
         self.resume()
 
     def on_abort(self) -> None:

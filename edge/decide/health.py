@@ -12,7 +12,8 @@ from edge.model import NO_HEALTH, PLACES_TOLD, PlaceHealth
 from edge.state.session_health import State
 from edge.state.view import ClusterView
 
-WARNING_SHARE, CRITICAL_SHARE = 0.01, 0.05
+WARNING_SHARE = 0.01
+CRITICAL_SHARE = 0.05
 OK, WARNING, CRITICAL = LEVELS = ("ok", "warning", "critical")
 PLACE_TROUBLED_MIN = 5  # viewers; fewer may have trouble of their own
 UNREACHABLE = "unreachable"  # a reason of trouble, besides those of `PlaceHealth.troubled`
@@ -103,7 +104,8 @@ def by_place(
 
 def cluster_health(view: ClusterView, unreachable: Mapping[str, int], now: float) -> ClusterHealth:
     """Add up the reports of all live nodes, and the vanished viewers of the others, which are given by node."""
-    me, sums = view.node(view.self_name), ClusterHealth()
+    me = view.node(view.self_name)
+    sums = ClusterHealth()
     for node in view.nodes:
         if lost := unreachable.get(node.name):
             sums.add((node.member.zone, ""), lost, {UNREACHABLE: lost})

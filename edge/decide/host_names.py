@@ -32,5 +32,6 @@ def host_names(view: ClusterView, apex: str) -> dict[str, Target]:
 
 def _names(own_name: str, url: str, apex: str) -> list[str]:
     """The name of a zone or node in the domain, and the host of its URL if that is there too."""
-    label, host = label_of(own_name), host_of(url)
+    label = label_of(own_name)
+    host = host_of(url)
     return [name for name in (label and f"{label}.{apex}", host) if name.endswith(f".{apex}")]

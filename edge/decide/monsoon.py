@@ -27,7 +27,8 @@ _STEP_MAX_S = 1.0  # after a pause of the process, the next reading has no more 
 _WATCH_DWELLS = 2.0  # stay in watch longer: it costs viewers nothing
 _MONSOON_DWELLS = 0.5  # leave monsoon sooner: from level 3 on it turns new viewers away
 # Hysteresis: a condition ends at this ratio of the value that began it.
-_LEAVE_RATIO, _LEAVE_RATIO_LOAD = 0.5, 0.9
+_LEAVE_RATIO = 0.5
+_LEAVE_RATIO_LOAD = 0.9
 # Loss is measured from some thirty probes. At low rates, chance alone halves and doubles it.
 _LEAVE_RATIO_LOW_LOSS = 0.25
 
@@ -84,7 +85,8 @@ class Transition:
     @property
     def text(self) -> str:
         """One line for logs and events."""
-        old, new = self.before, self.after
+        old = self.before
+        new = self.after
         modes = (
             f"{old.mode.value} to {new.mode.value}"
             if old.mode is not new.mode
@@ -106,7 +108,9 @@ class Rule:
 
 def build_rules(config: MonsoonConfig) -> tuple[Rule, ...]:
     """All conditions but one: `ConditionTracker` also raises an overloaded node without alternatives to level 4."""
-    loss, failures, lag_s = 1 - config.quality_low, config.origin_failures, config.lag_high_s
+    loss = 1 - config.quality_low
+    failures = config.origin_failures
+    lag_s = config.lag_high_s
     loss_text = "{value:.0%} of probes are not answered"
     fill_text = "{value:.0%} of fills fail at the origin"
     lag_text = "the event loop is {value:.2f} s late"
@@ -177,7 +181,8 @@ class ConditionTracker:
     @property
     def conditions(self) -> dict[str, Condition]:
         """Those that are met, by signal; none if monsoon mode is off."""
-        values, lost = self._values, self._lost_share
+        values = self._values
+        lost = self._lost_share
         return {
             rule.signal: Condition(rule.level, rule.text.format(value=values[rule.signal], lost=lost))
             for rule in self._met  # the rules of a signal are in order of level
@@ -231,13 +236,16 @@ class Monsoon:
         reason = self._advance(required, now)
         override = signals.override
         if override is None or override.level is None:
-            state, reason = self.automatic, reason or f"the override ended; {required.reason}"
+            state = self.automatic
+            reason = reason or f"the override ended; {required.reason}"
         else:
-            state, reason = state_for_level(override.level), f"an operator's override of {override.target}"
+            state = state_for_level(override.level)
+            reason = f"an operator's override of {override.target}"
         if state == self.state:
             return None
         transition = Transition(now, self.state, state, reason)
-        self.state, self.reason = state, reason
+        self.state = state
+        self.reason = reason
         return transition
 
     def _advance(self, required: RequiredLevel, now: float) -> str:
@@ -251,7 +259,9 @@ class Monsoon:
         if after is None:
             return ""
         better_s = now - (self._changed_at if self._lower_since is None else self._lower_since)
-        self.automatic, self._changed_at, self._lower_since = after, now, None
+        self.automatic = after
+        self._changed_at = now
+        self._lower_since = None
         return (
             required.reason
             if after.severity > severity

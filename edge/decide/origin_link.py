@@ -46,7 +46,8 @@ class _Backoff:
     def on_trouble(self, now: float) -> None:
         """Double the pause if an attempt has just been made."""
         if now - self.tried_at < _RELAPSE_S:
-            self.factor, self.tried_at = min(_BACKOFF_MAX, 2 * self.factor), -math.inf
+            self.factor = min(_BACKOFF_MAX, 2 * self.factor)
+            self.tried_at = -math.inf
 
 
 class Segment(NamedTuple):
@@ -90,15 +91,21 @@ class OriginLink:
     def __init__(self, dwell_s: float) -> None:
         self.prefers_detour = False
         self.withdrawn: dict[str, float] = {}  # measured kbit/s by playlist
-        self._races, self._race_at, self._racing = _Backoff(dwell_s), -math.inf, 0
-        self._probes, self._probe_at = _Backoff(dwell_s), math.inf
+        self._races = _Backoff(dwell_s)
+        self._race_at = -math.inf
+        self._racing = 0
+        self._probes = _Backoff(dwell_s)
+        self._probe_at = math.inf
         self._restores = _Backoff(2 * dwell_s)
         self._direct_until = -math.inf
         self._largest_bytes = 0  # since the last probe
         self._late: dict[str, Segment] = {}  # since the last withdrawal, by playlist
         self._late_since: Segment | None = None  # the first of them
         self._is_still_late = False  # whether a later segment was late, too
-        self._withdrew_at = self._late_at = self._slow_at = self._used_at = -math.inf
+        self._withdrew_at = -math.inf
+        self._late_at = -math.inf
+        self._slow_at = -math.inf
+        self._used_at = -math.inf
         self._unreported = deque[Segment](maxlen=WITHDRAWN_MAX)  # late ones
         self._detours: dict[int, bool] = {}  # by process
 
@@ -109,7 +116,8 @@ class OriginLink:
 
     def follow(self, verdict: LinkVerdict) -> None:
         """In place of `update`, if another process decides."""
-        self.withdrawn, self._late_at = verdict.withdrawn, verdict.late_at
+        self.withdrawn = verdict.withdrawn
+        self._late_at = verdict.late_at
         self._slow_at = max(self._slow_at, verdict.slow_at)
 
     def take_report(self, now: float) -> LinkReport:
@@ -123,7 +131,8 @@ class OriginLink:
         """Take over what another process has seen."""
         for segment in report.late:
             self.on_late(segment, now)
-        self._slow_at, self._used_at = max(self._slow_at, report.slow_at), max(self._used_at, report.used_at)
+        self._slow_at = max(self._slow_at, report.slow_at)
+        self._used_at = max(self._used_at, report.used_at)
         self._detours[process] = report.prefers_detour
         self.prefers_detour = any(self._detours.values())
 
@@ -141,7 +150,8 @@ class OriginLink:
 
     def on_segment(self, size_bytes: int, now: float) -> None:
         """A live segment begins to arrive."""
-        self._used_at, self._largest_bytes = now, max(self._largest_bytes, size_bytes)
+        self._used_at = now
+        self._largest_bytes = max(self._largest_bytes, size_bytes)
 
     def on_slow(self, now: float) -> None:
         """A segment takes longer than `SLOW`."""
@@ -154,9 +164,11 @@ class OriginLink:
         self._unreported.append(segment)
         first = self._late_since
         if first is None or segment.started_at - first.started_at > _LATE_FOR_S:
-            self._late_since, self._late = segment, {}
+            self._late_since = segment
+            self._late = {}
         elif segment.started_at - first.started_at >= first.duration_s / 2:  # not the same hiccup
-            self._is_still_late, self._late_at = True, now
+            self._is_still_late = True
+            self._late_at = now
         self._is_still_late |= bool(self.withdrawn)  # then the link is known to be thin
         if segment.playlist and len(self._late) < WITHDRAWN_MAX:
             self._late[segment.playlist] = segment
@@ -173,7 +185,8 @@ class OriginLink:
         """A race has ended. A lost one may have used the same thin link twice, so the next one has to wait."""
         self._racing -= 1
         if not won:
-            self._race_at, self._races.tried_at = now + self._races.pause_s, now
+            self._race_at = now + self._races.pause_s
+            self._races.tried_at = now
             self._races.on_trouble(now)
             return
         self._races.factor = 1
@@ -187,12 +200,14 @@ class OriginLink:
         """Whether to test the link with a segment that has taken the detour. A small one would prove nothing."""
         if not self.prefers_detour or now < self._probe_at or 2 * size_bytes < self._largest_bytes:
             return False
-        self._probe_at, self._largest_bytes = now + self._probes.pause_s, size_bytes
+        self._probe_at = now + self._probes.pause_s
+        self._largest_bytes = size_bytes
         return True
 
     def on_fast_probe(self, now: float) -> None:
         """The origin has sent a segment within `FAST`."""
-        self.prefers_detour, self._probes.tried_at = False, now
+        self.prefers_detour = False
+        self._probes.tried_at = now
 
     def update(self, has_lower: Callable[[str], bool], now: float) -> None:
         """Withdraw or restore renditions; `has_lower` says whether the players of a playlist have a lower one."""
@@ -202,14 +217,19 @@ class OriginLink:
         elif self.withdrawn and now - max(self._slow_at, self._withdrew_at) >= self._restores.pause_s:
             lowest = min(self.withdrawn.values())
             self.withdrawn = {name: kbps for name, kbps in self.withdrawn.items() if _SIMILAR * kbps > lowest}
-            self._slow_at = self._restores.tried_at = now
+            self._slow_at = now
+            self._restores.tried_at = now
 
     def _forget_if_idle(self, now: float) -> None:
         if now - self._used_at > _IDLE_S:
-            self.prefers_detour, self._probes.factor, self._restores.factor = False, 1, 1
+            self.prefers_detour = False
+            self._probes.factor = 1
+            self._restores.factor = 1
 
     def _withdraw(self, late: list[Segment], now: float) -> None:
-        self._late, self._late_since, self._is_still_late = {}, None, False
+        self._late = {}
+        self._late_since = None
+        self._is_still_late = False
         if not late or len(self.withdrawn) >= WITHDRAWN_MAX:
             return
         highest = max(late, key=lambda segment: segment.kbps)

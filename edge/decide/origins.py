@@ -78,7 +78,9 @@ class OriginState(CircuitBreaker):
         if not (self.has_news or self.requests):
             return None
         report = replace(self)
-        self.has_news, self.requests, self.failures_by_reason = False, 0, {}
+        self.has_news = False
+        self.requests = 0
+        self.failures_by_reason = {}
         return report
 
     def add_report(self, report: "OriginState") -> None:
@@ -89,9 +91,11 @@ class OriginState(CircuitBreaker):
         if not report.has_news:
             return
         if max(report.last_success, report.last_failure) > -math.inf:
-            self.error_ratio, self.latency_s = report.error_ratio, report.latency_s
+            self.error_ratio = report.error_ratio
+            self.latency_s = report.latency_s
         if report.last_failure > self.last_failure:
-            self.last_failure, self.last_reason = report.last_failure, report.last_reason
+            self.last_failure = report.last_failure
+            self.last_reason = report.last_reason
         self.merge(report.health)
 
     @property
@@ -185,13 +189,15 @@ class OriginPool:
     def on_success(self, state: OriginState, now: float) -> None:
         """The origin answered a fill."""
         state.error_ratio -= _MEAN_SHARE * state.error_ratio
-        state.has_news, state.last_success = True, now
+        state.has_news = True
+        state.last_success = now
         state.on_success()
 
     def on_failure(self, state: OriginState, reason: str, now: float, *, is_confirmed: bool = True) -> None:
         """A request has failed. Unless that is confirmed, its URL may be the cause, and `begin_probe` has to follow."""
         state.failures_by_reason[reason] = state.failures_by_reason.get(reason, 0) + 1
-        state.last_failure, state.last_reason = now, reason
+        state.last_failure = now
+        state.last_reason = reason
         state.error_ratio += _MEAN_SHARE * (1 - state.error_ratio)
         state.has_news = True
         state.failing_since = state.failing_since if state.failures_in_row else now

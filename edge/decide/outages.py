@@ -15,7 +15,8 @@ WINDOW_S = 6.0
 FILLS_MIN = 2  # a single slow fill does not mean that the origin fails
 STREAMS_MAX = 2048  # further ones are counted together
 _FAILURES_MIN = 3  # fewer are no reason to send viewers elsewhere
-_FAILING_SHARE, _WORKING_SHARE = 0.2, 0.1  # of the fills
+_FAILING_SHARE = 0.2  # of the fills
+_WORKING_SHARE = 0.1
 # Without viewers there are no fills. After so long without one, viewers have to find out whether fills work again.
 _FAILING_MAX_S = 30.0
 _HOLD_DWELLS = 2.0  # an origin that has just returned may fail again
@@ -50,8 +51,10 @@ class Outages:
     """
 
     def __init__(self, config: MonsoonConfig) -> None:
-        self._share_min, self._hold_s = config.origin_failures, _HOLD_DWELLS * config.dwell_s
-        self._latest, self._total = FillCounts(Counter(), Counter()), FillCounts(Counter(), Counter())
+        self._share_min = config.origin_failures
+        self._hold_s = _HOLD_DWELLS * config.dwell_s
+        self._latest = FillCounts(Counter(), Counter())
+        self._total = FillCounts(Counter(), Counter())
         self._window: deque[tuple[float, FillCounts]] = deque()
         self._failing_until = -math.inf
         self._until: dict[Stream, float] = {}
@@ -122,25 +125,31 @@ class Outages:
         """Move the window, and keep its totals."""
         latest = self.take_fills()
         self._window.append((now, latest))
-        ended, failed = self._total.ended + latest.ended, self._total.failed + latest.failed
+        ended = self._total.ended + latest.ended
+        failed = self._total.failed + latest.failed
         while self._window[0][0] <= now - WINDOW_S:
             _, oldest = self._window.popleft()
-            ended, failed = ended - oldest.ended, failed - oldest.failed
+            ended = ended - oldest.ended
+            failed = failed - oldest.failed
         self._total = FillCounts(ended, failed)
 
     def _shares(self) -> tuple[dict[Stream, _Share], dict[Stream, _Share]]:
         """Those of the streams with enough fills; and for each service the smallest share, with all its failures."""
-        ended, failed, failures = Counter[Stream](), Counter[Stream](), Counter[str]()
+        ended = Counter[Stream]()
+        failed = Counter[Stream]()
+        failures = Counter[str]()
         for stream, count in self._total.ended.items():
             counted = stream if count >= FILLS_MIN else Stream(stream.service)  # rare ones count together
             ended[counted] += count
             failed[counted] += self._total.failed[stream]
             failures[stream.service] += self._total.failed[stream]
-        streams, services = dict[Stream, _Share](), dict[Stream, _Share]()
+        streams = dict[Stream, _Share]()
+        services = dict[Stream, _Share]()
         for stream, count in ended.items():
             if count < FILLS_MIN:
                 continue
-            share, service = failed[stream] / count, Stream(stream.service)
+            share = failed[stream] / count
+            service = Stream(stream.service)
             if stream.name:
                 streams[stream] = _Share(share, failed[stream])
             if service not in services or share < services[service].share:

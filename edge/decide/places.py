@@ -100,7 +100,8 @@ def parse_places(text: str, where: str) -> PlacesTable:
     Raises:
         ConfigError: a line is invalid, or there are too many.
     """
-    table, known = PlacesTable(), dict[tuple[str, ...], Place]()
+    table = PlacesTable()
+    known = dict[tuple[str, ...], Place]()
     not_a_code: ConfigError | None = None
     for position, values in _rows(text, where, table):
         network = parse_network(values.get("prefix", ""), position)
@@ -134,10 +135,13 @@ def _rows(text: str, where: str, table: PlacesTable) -> Iterator[tuple[str, dict
     lines = text.splitlines()
     filled = [line for line in lines if cut_comment(line)[0].strip()]
     has_cells = is_tab_separated(filled)
-    names, preferred, is_first = _COLUMNS, "\t" if has_cells else "", True
+    names = _COLUMNS
+    preferred = "\t" if has_cells else ""
+    is_first = True
     other_order: ConfigError | None = None
     for number, line in enumerate(lines, 1):
-        position, (content, comment) = f"{where}:{number}", cut_comment(line)
+        position = f"{where}:{number}"
+        content, comment = cut_comment(line)
         row = content if has_cells and names[0] != "prefix" else content.strip()  # a cell may be empty
         separator = find_separator(row, preferred)
         columns = split_columns(row, separator, position)
@@ -149,7 +153,8 @@ def _rows(text: str, where: str, table: PlacesTable) -> Iterator[tuple[str, dict
         if is_first:
             is_first = False
             if header := _header(columns):
-                names, preferred = header, "\t" if has_single_tabs(content) else separator
+                names = header
+                preferred = "\t" if has_single_tabs(content) else separator
                 _check_header(names, position, table)
                 continue
             table.warn(other_order)

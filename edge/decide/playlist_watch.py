@@ -96,11 +96,14 @@ class PlaylistWatch:
         seen = self._sighting(origin, now)
         if seen.problem is None:
             seen.good_at = max(seen.good_at, now - self._timeline.target_s)
-        seen.problem, seen.proven_at, self._bad_at[origin] = problem, math.inf, now
+        seen.problem = problem
+        seen.proven_at = math.inf
+        self._bad_at[origin] = now
 
     def on_served(self, origin: str, timeline: Timeline, at: float, *, from_peer: bool) -> None:
         """A fill has ended with a version that an origin had at the time `at`."""
-        served, timeline = self.served, self._with_usual_durations(origin, timeline, at)
+        served = self.served
+        timeline = self._with_usual_durations(origin, timeline, at)
         timeline = self._with_output(origin, timeline, at)
         served.on_fill(Reason.FROZEN, at)
         if not (
@@ -127,7 +130,8 @@ class PlaylistWatch:
 
     def on_own_request(self, origin: str, found: Timeline | Reason | None) -> None:
         """The node has asked an origin for the playlist as a new viewer would. None: it was refused."""
-        trouble, seen = self._latest(origin).trouble, self._latest(origin).timeline
+        trouble = self._latest(origin).trouble
+        seen = self._latest(origin).timeline
         if not trouble:
             return
         if found is None:  # a session that expires looks like a playlist that is gone
@@ -227,7 +231,8 @@ class PlaylistWatch:
         self, origins: Sequence[str], move: Move | None, now: float, wall: float, *, is_own: bool
     ) -> Move | None:
         """What all nodes should do after a check, if that differs from `move`, which this node may have made."""
-        seen, usual = self._sightings.get(self.current), origins[0]
+        seen = self._sightings.get(self.current)
+        usual = origins[0]
         if seen and (reason := seen.trouble):
             return self._leave(seen, reason, origins, now, wall)
         home = self._sightings.get(usual)
@@ -247,7 +252,8 @@ class PlaylistWatch:
 
     def _may_follow(self, wanted: str, move: Move | None, now: float) -> bool:
         """Whether an origin has lately been sound. Numbers of its own are no fault once the stream has moved there."""
-        seen, other = self._sightings.get(self.current), self._sightings.get(wanted)
+        seen = self._sightings.get(self.current)
+        other = self._sightings.get(wanted)
         if self.is_auxiliary or self._confirmed.get(wanted) is False:
             return True
         if move and not move.aligned and seen and seen.trouble and other and other.is_live:
@@ -266,7 +272,8 @@ class PlaylistWatch:
         if not proven or not self._is_dead(seen):
             return None
         name, other = proven[0]
-        left, aligned = self.current, self._is_aligned(other, seen)
+        left = self.current
+        aligned = self._is_aligned(other, seen)
         if reason is not Reason.FAILING and may_have_own_numbers(other.timeline or _UNKNOWN, self._timeline):
             aligned = False  # the encoder itself has failed, so what advances is no late copy of its stream
         self._bad_at[left] = now
@@ -289,7 +296,8 @@ class PlaylistWatch:
     @property
     def _is_lost_track(self) -> bool:
         """Whether it is neither video nor audio, has been live, and is now missing for all its viewers."""
-        seen, was_live = self._sightings.get(self.current), (self.served.timeline or _UNKNOWN).is_live
+        seen = self._sightings.get(self.current)
+        was_live = (self.served.timeline or _UNKNOWN).is_live
         return bool(self.is_auxiliary and was_live and not self.is_of_viewer and seen and seen.has_nothing)
 
     @property

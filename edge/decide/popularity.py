@@ -24,7 +24,9 @@ STALE_AFTER_S = 5.0  # rates always change, so a report that is unchanged for th
 FADE_S = 15.0  # time constant of the exponential decay from then on
 LANGUAGES = "lang"  # tag of a node with the languages of its viewers, e.g. lang=hi+mr
 _COUNTED = (Status.ALIVE, Status.SUSPECT)
-_WEIGHT_ZONE, _WEIGHT_SIMILAR, _WEIGHT_OTHER = 1.0, 0.5, 0.25  # same zone; same region or language; elsewhere
+_WEIGHT_ZONE = 1.0  # same zone
+_WEIGHT_SIMILAR = 0.5  # same region or language
+_WEIGHT_OTHER = 0.25  # elsewhere
 _PREFERRED_FACTOR = 2.0
 _SHARE_MIN = 0.01  # a report that has decayed below this share is left out
 _DIGITS = re.compile(r"[0-9]+")
@@ -142,7 +144,8 @@ def stream_of(path: str) -> str:
 def _rows(view: ClusterView, now: float, me: Member | None) -> Iterator[_Row]:
     weights: dict[tuple[str, str, str], float] = {}
     for node in view.nodes:
-        member, top = node.member, node.top
+        member = node.member
+        top = node.top
         if top is None or not top.value or member.status not in _COUNTED:
             continue
         outdated_s = now - top.at - STALE_AFTER_S

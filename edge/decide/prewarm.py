@@ -76,7 +76,8 @@ def select_prefetches(
     for trend in trends:
         if trend.score < rate_min * _WIDE_RATE_FACTOR:
             return
-        is_rare, is_spared = trend.score < rate_min, spares_origin(trend.path)
+        is_rare = trend.score < rate_min
+        is_spared = spares_origin(trend.path)
         if me.name in trend.nodes or (is_rare and not (is_spared or policy.wide_prefetch)):
             continue
         only_cached = is_rare or is_spared

@@ -142,7 +142,8 @@ class BitrateCaps:
         before, self.agreed = self.agreed, agreed_caps(view, now)
         changed = []
         for place in sorted({**before, **self.agreed}):
-            old, new = before.get(place), self.agreed.get(place)
+            old = before.get(place)
+            new = self.agreed.get(place)
             kbps = new.kbps if new else None
             if kbps != (old.kbps if old else None):
                 changed.append((place, kbps, self._reason(place, new)))

@@ -17,7 +17,8 @@ class Restriction:
     """
 
     def __init__(self, service: Service) -> None:
-        self._networks, self._countries = PrefixTable[bool](), dict[str, bool]()
+        self._networks = PrefixTable[bool]()
+        self._countries = dict[str, bool]()
         self._allows_others = not service.allow
         for entries, is_allowed in ((service.deny, False), (service.allow, True)):
             for entry in entries:

@@ -95,7 +95,8 @@ class ScheduledEvent:
         Rounds follow every 30 s and the last is at the start: a stream that does not exist yet is found by a later
         one.
         """
-        first_ms, at_ms = self.prefetch_round_ms(0, lead_s), self.at_ms or 0
+        first_ms = self.prefetch_round_ms(0, lead_s)
+        at_ms = self.at_ms or 0
         if wall_ms < first_ms:
             return -1
         if wall_ms >= at_ms:

@@ -70,7 +70,8 @@ class Shortages:
 
 def automatic_policy(shortages: Shortages, config: MonsoonConfig) -> DegradationPolicy:
     """What applies to the whole node. The cache adds the remedies for single streams and services."""
-    allowed, summary = policy_for_level(config.level_max, config), policy_for_level(shortages.level, config)
+    allowed = policy_for_level(config.level_max, config)
+    summary = policy_for_level(shortages.level, config)
     policy = DegradationPolicy(level=shortages.level)
     if not (config.enabled and config.level_max):
         return policy

@@ -39,8 +39,10 @@ class Output:
         if newest is None:
             self.since += now - self.seen_at
         elif newest.uri not in ("", self.newest.uri):
-            self.since, self.has_advanced = now, True
-        self.newest, self.seen_at = newest or self.newest, now
+            self.since = now
+            self.has_advanced = True
+        self.newest = newest or self.newest
+        self.seen_at = now
 
     def has_stopped(self, segment_s: float, *, needs_proof: bool) -> bool:
         """Whether it writes nothing; with `needs_proof`, also if it lags and has not been seen to advance."""
@@ -63,22 +65,26 @@ class Served:
 
     def on_fill(self, problem: Reason, at: float) -> None:
         """A fill has ended, with or without a playlist."""
-        self.seen_at, self.problem = max(at, self.seen_at), problem
+        self.seen_at = max(at, self.seen_at)
+        self.problem = problem
 
     def on_version(self, origin: str, timeline: Timeline, at: float) -> Version:
         """Take over a version, unless it is outdated."""
-        old, version = self.timeline, Version.NEWER
+        old = self.timeline
+        version = Version.NEWER
         if old:
             version = compare(timeline, old, at - self.advanced_at, is_other_origin=origin != self.origin)
         if version is not Version.OUTDATED:
             if old is None or _has_new_media(timeline, old):
                 self.advanced_at = at
-            self.timeline, self.origin = timeline, origin
+            self.timeline = timeline
+            self.origin = origin
         return version
 
     def can_continue(self, origin: str, timeline: Timeline, at: float) -> bool:
         """Whether viewers can go on with a version of an origin. They can if they have none yet."""
-        old, stalled_s = self.timeline, at - self.advanced_at
+        old = self.timeline
+        stalled_s = at - self.advanced_at
         if old is None or (origin == self.origin and extends(timeline, old, stalled_s)):
             return True
         return continues(timeline, old, stalled_s)
@@ -95,7 +101,8 @@ class Served:
 
     def stuck(self) -> Stuck | None:
         """Why viewers have got nothing new for too long; None if they have, or the playlist is not live."""
-        live, stalled_s = self.timeline, self.seen_at - self.advanced_at
+        live = self.timeline
+        stalled_s = self.seen_at - self.advanced_at
         if not (live and live.is_live) or stalled_s < live.lead_s + _STUCK_TARGETS * live.target_s:
             return None
         return Stuck(self.origin, self.problem, self.advanced_at)
@@ -145,9 +152,11 @@ class Sighting:
 
     def on_answer(self, timeline: Timeline, served: Served, unmodified_s: float, *, is_current: bool) -> None:
         """It had a version at `seen_at`. `unmodified_s` is what its header says; it counts for the first one only."""
-        advanced_at, failure = self.advanced_at, self.problem if self.has_nothing else None
+        advanced_at = self.advanced_at
+        failure = self.problem if self.has_nothing else None
         was_live = any(version and version.is_live for version in (self.timeline, served.timeline))
-        is_progress, self.latest = self._advance(timeline, unmodified_s), timeline
+        is_progress = self._advance(timeline, unmodified_s)
+        self.latest = timeline
         if self.is_standing:
             self.proven_at = math.inf
         if not timeline.is_live and (was_live or self.problem is Reason.ENDED):
@@ -158,25 +167,29 @@ class Sighting:
             )
         is_behind = served.timeline is not None and served.timeline.is_after(timeline)
         if is_current and is_behind and not self.problem:  # viewers have more, so it has not recovered
-            self.advanced_at, self.problem = advanced_at, failure
+            self.advanced_at = advanced_at
+            self.problem = failure
         elif is_progress and not self.problem:
             self.good_at = self.advanced_at
         self.level_checks = 0 if is_behind else self.level_checks + 1
 
     def accept(self) -> None:
         """Its numbers count from now on."""
-        self.good_at, self.problem = self.advanced_at, None
+        self.good_at = self.advanced_at
+        self.problem = None
 
     def _advance(self, timeline: Timeline, unmodified_s: float) -> bool:
         """Take over a version, unless it is outdated. Returns whether it is the first, or shows progress."""
-        old, now = self.timeline, self.seen_at
+        old = self.timeline
+        now = self.seen_at
         if old and compare(timeline, old, now - self.advanced_at) is Version.OUTDATED:
             return False
         self.timeline = timeline
         if old is None:
             self.advanced_at = now - (unmodified_s if timeline.is_live and timeline.end is not None else 0.0)
         elif _has_new_media(timeline, old) or not timeline.is_live:
-            self.advanced_at, self.proven_at = now, min(now, self.proven_at)
+            self.advanced_at = now
+            self.proven_at = min(now, self.proven_at)
         else:
             return False
         return True

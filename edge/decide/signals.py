@@ -55,7 +55,8 @@ class ZoneLevel:
 
 def collect_signals(view: ClusterView, local: LocalSignals) -> Signals:
     """Return the signals of the node whose view this is."""
-    side, lost_share = Side.WHOLE, 0.0
+    side = Side.WHOLE
+    lost_share = 0.0
     if partition := view.partition:
         # Members are lost one after another. Until that is over, the larger side could take itself for the minority.
         side = Side.MINORITY if partition.settled and not partition.majority else Side.MAJORITY

@@ -82,7 +82,8 @@ def parse_position(latitude: object, longitude: object) -> Position | None:
     if not (isinstance(latitude, str | float | int) and isinstance(longitude, str | float | int)):
         return None
     try:
-        lat, lon = float(latitude), float(longitude)
+        lat = float(latitude)
+        lon = float(longitude)
     except ValueError:
         return None
     return (lat, lon) if abs(lat) <= 90 and abs(lon) <= 180 else None

@@ -11,15 +11,20 @@ from edge.config import Config
 
 WORKERS_MAX = 16
 # With nginx. Viewers of low-latency HLS cost most, so the numbers of processes are enough for them.
-_VIEWERS_PER_NGINX_WORKER, _VIEWERS_PER_WORKER, _CORES_PER_WORKER = 250, 2000, 2
+_VIEWERS_PER_NGINX_WORKER = 250
+_VIEWERS_PER_WORKER = 2000
+_CORES_PER_WORKER = 2
 _CONNECTIONS_PER_VIEWER = 2  # with HTTP/1.1, for video and audio
 # As a factor: held requests have a second connection, and nginx's workers get unequal shares.
 _CONNECTIONS_SPARE = 3
-_CONNECTIONS_MIN, _EMBEDDED_CONNECTIONS_MAX = 16_384, 65_536
+_CONNECTIONS_MIN = 16_384
+_EMBEDDED_CONNECTIONS_MAX = 65_536
 _FILES_PER_CONNECTION = 1.25  # one that sends a stored object has its file open
 # No machine does better than this, whatever the streams are.
-_VIEWERS_PER_CORE_MAX, _EMBEDDED_VIEWERS_MAX = 20_000, 10_000
-_VIEWER_BYTES, _TLS_VIEWER_BYTES = 8 * 1024, 48 * 1024
+_VIEWERS_PER_CORE_MAX = 20_000
+_EMBEDDED_VIEWERS_MAX = 10_000
+_VIEWER_BYTES = 8 * 1024
+_TLS_VIEWER_BYTES = 48 * 1024
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +48,8 @@ class NginxSizing:
 
 def size_nginx(config: Config, machine: Machine) -> NginxSizing:
     """The sizes for the capacity of a node, as far as nginx's machine allows them."""
-    viewers, cores = config.node.capacity, math.ceil(machine.cores)
+    viewers = config.node.capacity
+    cores = math.ceil(machine.cores)
     nginx_workers = config.nginx.workers or min(cores, max(2, math.ceil(viewers / _VIEWERS_PER_NGINX_WORKER)))
     useful = min(math.ceil(cores / _CORES_PER_WORKER), math.ceil(viewers / _VIEWERS_PER_WORKER), WORKERS_MAX)
     workers = config.node.workers or useful

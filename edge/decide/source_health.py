@@ -14,7 +14,8 @@ from edge.decide.circuit_breaker import CircuitBreaker
 from edge.state.token_bucket import TokenBucket
 
 ORIGIN = ""  # name of the origin; the others are names of nodes
-PATIENCE_MIN_S, PATIENCE_MAX_S = 0.25, 2.0
+PATIENCE_MIN_S = 0.25
+PATIENCE_MAX_S = 2.0
 _PATIENCE_FIRST_S = 1.0  # while nothing has been measured
 _SHIELD_PATIENCE_MIN_S = 0.5  # its misses take longer than its hits, which may be most of its answers
 _HELD_TRIAL_AFTER_S = 10.0  # a held request takes longer to tell that the shield is still slow
@@ -37,7 +38,8 @@ class _Delay:
 
     def add(self, took_s: float) -> None:
         if self.mean_s is None:
-            self.mean_s, self.deviation_s = took_s, took_s / 2
+            self.mean_s = took_s
+            self.deviation_s = took_s / 2
         else:
             self.deviation_s += (abs(self.mean_s - took_s) - self.deviation_s) / 4
             self.mean_s += (took_s - self.mean_s) / 8
@@ -54,8 +56,10 @@ class ShieldHealth:
     """
 
     def __init__(self, config: OriginConfig, rng: random.Random) -> None:
-        self._config, self._rng = config, rng
-        self._breaker, self._delay = CircuitBreaker(), _Delay()
+        self._config = config
+        self._rng = rng
+        self._breaker = CircuitBreaker()
+        self._delay = _Delay()
 
     @property
     def patience_s(self) -> float:

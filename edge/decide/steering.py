@@ -36,7 +36,8 @@ _IDLE_LOAD = 0.1  # below this load a node hands over no shards
 _TTL_SPREAD = 0.25  # shards poll at intervals that differ by up to this share from the configured one
 # From this load of the steering node on, players poll this much less often.
 _TTL_FACTORS = ((0.95, 4), (0.8, 2))
-_DISTANCE_KEEP_MIN, _DISTANCE_KEEP_MAX = 0.8, 1.25  # hysteresis of distances, as factors of their bounds
+_DISTANCE_KEEP_MIN = 0.8  # hysteresis of distances, as factors of their bounds
+_DISTANCE_KEEP_MAX = 1.25
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -188,8 +189,10 @@ class SteeringTable:
             shard: its number is below the policy's `shards`.
             previous: the last answer for this shard, for hysteresis.
         """
-        skipped_before, count = previous.skipped if previous else _NONE_SKIPPED, self._policy.pathways
-        skipped, skipped_elsewhere = _Skipped(), _Skipped()
+        skipped_before = previous.skipped if previous else _NONE_SKIPPED
+        count = self._policy.pathways
+        skipped = _Skipped()
+        skipped_elsewhere = _Skipped()
         near = self._nodes_in_zone(shard, skipped_before, skipped)
         distances = self._distances(shard.zone, dict(previous.distances) if previous else {})
         elsewhere = self._nodes_elsewhere(shard, distances, skipped_before, skipped_elsewhere)
@@ -211,7 +214,8 @@ class SteeringTable:
 
     def ttl_s(self, shard: Shard) -> int:
         """Seconds until the players of a shard poll again: differs by shard, and is longer if this node is busy."""
-        policy, load = self._policy, self._me.ratio if self._me else 0.0
+        policy = self._policy
+        load = self._me.ratio if self._me else 0.0
         spread = 1 - _TTL_SPREAD + 2 * _TTL_SPREAD * hash_fraction(f"ttl {shard.zone}/{shard.number}")
         ttl_s = policy.ttl_s * spread
         factor = next((factor for load_min, factor in _TTL_FACTORS if load >= load_min), 1)

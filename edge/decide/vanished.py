@@ -19,12 +19,11 @@ from edge.state.viewers import VIEWER_TTL_S
 VANISHED_FOR_S = 120.0  # by then they have given up
 TROUBLED_SHARE = 0.5  # of a node's viewers; from then on, those who leave have given up
 _SILENT_S = 4.0  # for which the viewers of a node that does not answer have a buffer, and time to move
-_DROP_S, _DROP_TO, _DROP_FROM_MIN = (
-    8.0,
-    0.2,
-    10,
-)  # "at once": in this time, to this share, from so many viewers
-_HISTORY_S, _STEADY = 30.0, 0.7  # and the node had this share of the most that it has had in this time
+_DROP_S = 8.0  # "at once": in this time,
+_DROP_TO = 0.2  # to this share,
+_DROP_FROM_MIN = 10  # from so many viewers
+_HISTORY_S = 30.0
+_STEADY = 0.7  # before a drop, the node had this share of the most that it has had in `_HISTORY_S`
 _BACK = 0.1  # if no more than this share of a node's viewers are missing, they have all come back
 
 
@@ -55,7 +54,9 @@ class VanishedViewers:
             is_troubled: whether `TROUBLED_SHARE` of this node's viewers are in trouble.
             may_lose: whether they have a reason to go: their stream has ended, or the node leaves.
         """
-        me, counts, losses = view.self_name, self._count(view, now), self._losses
+        me = view.self_name
+        counts = self._count(view, now)
+        losses = self._losses
         for name, since in self._silent_since.items():
             if not counts.by_node[name] and self._history and self._history[-1].by_node.get(name):
                 losses[name] = (self._fewest(since - _SILENT_S, since), now)
@@ -66,7 +67,8 @@ class VanishedViewers:
             losses[me] = (self._fewest(now - VIEWER_TTL_S - _DROP_S, now - _DROP_S), now)
         elif me not in losses and is_troubled:
             losses[me] = (self._fewest(now - _SILENT_S, now), now)
-        vanished, missing_shares = dict[str, int](), dict[float, float]()
+        vanished = dict[str, int]()
+        missing_shares = dict[float, float]()
         for name, (before, since) in list(losses.items()):
             if before.at not in missing_shares:
                 missing_shares[before.at] = _missing_share(before, counts)

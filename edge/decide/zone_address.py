@@ -26,7 +26,8 @@ def sharing_address(view: ClusterView) -> list[NodeView]:
 
 def merge_by_address(nodes: Sequence[NodeView]) -> list[NodeView]:
     """The nodes, with one in place of all that have the same zone and zone address. Its name is the address's host."""
-    merged, groups = list[NodeView](), dict[tuple[str, str], list[NodeView]]()
+    merged = list[NodeView]()
+    groups = dict[tuple[str, str], list[NodeView]]()
     for node in nodes:
         url = node.member.zone_url
         (groups.setdefault((node.member.zone, url), []) if url else merged).append(node)
@@ -83,9 +84,11 @@ def _merge(nodes: list[NodeView]) -> NodeView:
     fittest = [node for node in nodes if fitness(node) == best]
     first = min(fittest, key=lambda node: (node.load is None, node.level))
     name = _NOT_IN_NAMES.sub("-", first.member.zone_url.partition("://")[2]).strip("-.")
-    loads, report = [node.load.value for node in fittest if node.load], first.load
+    loads = [node.load.value for node in fittest if node.load]
+    report = first.load
     if report:
-        streams, capacity = sum(load.streams for load in loads), sum(load.capacity for load in loads)
+        streams = sum(load.streams for load in loads)
+        capacity = sum(load.capacity for load in loads)
         report = structs.replace(
             report, value=structs.replace(report.value, streams=streams, capacity=capacity)
         )

@@ -80,7 +80,8 @@ def sum_zones(view: ClusterView, full_load: float, events: Iterable[ScheduledEve
     """
     nodes = nodes_for_viewers(view)
     best = min(map(fitness, nodes), default=0)
-    regions, positions = zone_regions(view), zone_positions(node.member for node in nodes)
+    regions = zone_regions(view)
+    positions = zone_positions(node.member for node in nodes)
     audiences = [(event.peak, zone_shares(event, cluster_capacity(view, full_load))) for event in events]
     by_zone: dict[str, list[NodeView]] = {}
     for node in nodes:
@@ -128,7 +129,8 @@ class ZoneChoice:
 
     def keeps(self, here: str, place: Place) -> bool:
         """Whether the zone `here` serves a new viewer from `place`, and does not redirect them to a nearer zone."""
-        zone, home = self.zones.get(here), self.zones.get(place.zone)
+        zone = self.zones.get(here)
+        home = self.zones.get(place.zone)
         return zone is not None and (zone.intake == 1 or zone.intake > (home.intake if home else 0))
 
     def tiers(self, place: Place) -> list[list[Zone]]:
@@ -139,7 +141,8 @@ class ZoneChoice:
 
     def split(self, place: Place) -> Split:
         """Divide the viewers of a place among the zones, of which there must be some."""
-        tiers, home = self.tiers(place), self.zones.get(place.zone)
+        tiers = self.tiers(place)
+        home = self.zones.get(place.zone)
         is_lost = home is not None and not home.capacity
         shares = _share_lost(tiers, home.viewers) if home and is_lost else _share_new(tiers)
         zones = tuple((self.zones[name], share) for name, share in shares.items())
@@ -177,7 +180,8 @@ def _falling(load: float, begin: float, end: float) -> float:
 
 def _share_new(tiers: Sequence[Sequence[Zone]]) -> dict[str, float]:
     """The shares of new sessions. What no zone takes stays near: nodes send it to another CDN, or refuse it."""
-    shares, left = dict[str, float](), 1.0
+    shares = dict[str, float]()
+    left = 1.0
     for tier in tiers:
         intakes = {zone: zone.intake if tier is tiers[0] else zone.overflow_intake for zone in tier}
         left -= _add(shares, left * max(intakes.values()), intakes)
@@ -188,7 +192,8 @@ def _share_new(tiers: Sequence[Sequence[Zone]]) -> dict[str, float]:
 
 def _share_lost(tiers: Sequence[Sequence[Zone]], viewers: int) -> dict[str, float]:
     """The shares of the viewers of a lost zone. They all come at once, before any load shows it."""
-    shares, left = dict[str, float](), 1.0
+    shares = dict[str, float]()
+    left = 1.0
     for tier in tiers:
         intakes = {zone: zone.intake for zone in tier}
         room = sum(zone.intake * (zone.capacity - zone.viewers) for zone in tier)

@@ -8,7 +8,12 @@ from edge.demo.cities import CITIES, City
 from edge.model import ConfigError
 
 PACKET_LOSS = 0.3  # of the datagrams of a degraded ISP: half of the probes to its nodes then fail
-_POWER, _CITY, _REGION, _ISP, _ORIGIN, _ALL = "power", "city", "region", "isp", "origin", "all"
+_POWER = "power"
+_CITY = "city"
+_REGION = "region"
+_ISP = "isp"
+_ORIGIN = "origin"
+_ALL = "all"
 _ENCODER = "encoder"
 _FIELDS = {"kind", "name", "on"}
 
@@ -58,7 +63,9 @@ class Faults:
         Raises:
             ConfigError: no such fault.
         """
-        kind, name, on = request.get("kind"), request.get("name"), request.get("on")
+        kind = request.get("kind")
+        name = request.get("name")
+        on = request.get("on")
         if not request.keys() <= _FIELDS or not isinstance(on, bool):
             raise ConfigError(
                 "fault", "is invalid", 'use for example {"kind": "city", "name": "mumbai", "on": true}'

@@ -71,7 +71,8 @@ def choose_ports(cities: int, *, well_known: bool, page_port: int = PAGE_PORT) -
             first = FIRST_PORT + _STEP * index
             gossip = take(first, socket.SOCK_DGRAM)
             admin = take(first + 1, socket.SOCK_STREAM) if index else page
-            public, inner = take(first + 2, socket.SOCK_STREAM), take(first + 3, socket.SOCK_DGRAM)
+            public = take(first + 2, socket.SOCK_STREAM)
+            inner = take(first + 3, socket.SOCK_DGRAM)
             backup = take(first + 4, socket.SOCK_DGRAM)
             chosen.append(CityPorts(gossip, admin, public, inner, backup))
         return DemoPorts(origin, backup_origin, control, tuple(chosen))

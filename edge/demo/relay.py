@@ -104,7 +104,9 @@ class Relay:
         if sender is None:
             self.counts.unknown_sender += 1
             return
-        faults, sender_city, receiver_city = self._faults(), sender.node.city, to.node.city
+        faults = self._faults()
+        sender_city = sender.node.city
+        receiver_city = to.node.city
         if not faults.reaches(sender_city, receiver_city):
             self.counts.blocked += 1
         elif self._rng.random() < faults.loss(sender_city, receiver_city):

@@ -278,7 +278,8 @@ def _startup_error(problem: str, children: list[SupervisedProcess]) -> ConfigErr
 
 
 def _banner(demo: Demo, settings: DemoSettings, directory: Path, took_s: float) -> str:
-    first, victim = demo.nodes[0], demo.nodes[6]
+    first = demo.nodes[0]
+    victim = demo.nodes[6]
     option = "" if first.ports.admin == PAGE_PORT else f" --admin {first.admin}"
     return f"""
   live page   {first.admin}

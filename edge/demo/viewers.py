@@ -82,8 +82,10 @@ class Viewer:
     """One viewer in a zone, with random numbers of their own."""
 
     def __init__(self, zone: str, context: ViewerContext, rng: random.Random) -> None:
-        self._zone, self._rng = zone, rng
-        self._settings, self._totals = context.settings, context.counts
+        self._zone = zone
+        self._rng = rng
+        self._settings = context.settings
+        self._totals = context.counts
         self._zones = {URL(url).host_port_subcomponent: zone for zone, url in self._settings.nodes}
         self._profile = player.ViewerProfile(
             urls=(),
@@ -118,9 +120,11 @@ class Viewer:
 
     async def _watch_until_stalled(self, rng: random.Random) -> None:
         """Run a player, and add its counts to the totals each second."""
-        counts, added = Counts(), Counter[str]()
+        counts = Counts()
+        added = Counter[str]()
         viewer = player.Viewer(self._profile, counts, None, rng, time.monotonic())
-        played_at, has_left = time.monotonic(), asyncio.Event()
+        played_at = time.monotonic()
+        has_left = asyncio.Event()
         try:
             async with asyncio.TaskGroup() as group, AsyncExitStack() as stack:
                 playing = group.create_task(self._play(viewer, has_left))
@@ -151,7 +155,8 @@ class Viewer:
 
     async def _play_at_one_node(self, viewer: player.Viewer) -> str:
         """Play until that fails; the reason. Nodes of the own zone are asked first, and the previous one last."""
-        nodes, previous = list(self._settings.nodes), viewer.host or self._host
+        nodes = list(self._settings.nodes)
+        previous = viewer.host or self._host
         self._rng.shuffle(nodes)
         nodes.sort(key=lambda node: (URL(node[1]).host_port_subcomponent == previous, node[0] != self._zone))
         for _, url in nodes[:_ROUTE_TRIES]:

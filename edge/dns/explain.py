@@ -53,7 +53,8 @@ def explain(config: DnsConfig, choice: ZoneChoice, locator: Locator, address: st
         return DnsExplanation(config.apex, config.name_servers)
     client = locate(locator, packed(address)) if address else None
     place = client.place if client else UNKNOWN_PLACE
-    split, home = choice.split(place), choice.zones.get(place.zone) if place.zone else None
+    split = choice.split(place)
+    home = choice.zones.get(place.zone) if place.zone else None
     shares = dict(split.shares)
     ordered = dict.fromkeys(
         (*(candidate for tier in choice.tiers(place) for candidate in tier), *choice.zones.values())

@@ -20,8 +20,10 @@ from edge.net.sharded_cache import sharded_cache
 from edge.public.geo import Locator
 
 ADDRESSES_MAX = 8  # in one answer
-_CACHED_CLIENTS, _CACHED_ANSWERS = 65_536, 4096
-_NOT_READY, _REFUSED = Answer(Code.SERVFAIL), Answer(Code.REFUSED)
+_CACHED_CLIENTS = 65_536
+_CACHED_ANSWERS = 4096
+_NOT_READY = Answer(Code.SERVFAIL)
+_REFUSED = Answer(Code.REFUSED)
 _MINIMAL_ANY = Answer(Code.NOERROR, [wire.record(wire.HINFO, 3600, b"\x07RFC8482\x00")])
 
 
@@ -63,8 +65,10 @@ class Responder:
 
     def __init__(self, config: DnsConfig, locator: Locator) -> None:
         self.counts = Counts()
-        self._apex, self._ttl_s = wire.name_of(config.apex), config.ttl_s
-        self._locator, self._files_version = locator, locator.version
+        self._apex = wire.name_of(config.apex)
+        self._ttl_s = config.ttl_s
+        self._locator = locator
+        self._files_version = locator.version
         self._locate = sharded_cache(partial(locate, locator), _CACHED_CLIENTS)
         self._split = ZoneChoice(()).split
         self._records: StaticRecords | None = None
@@ -109,7 +113,9 @@ class Responder:
         return response
 
     def _answer(self, query: Query, resolver: bytes) -> Answer:
-        name, kind, records = query.name, query.type, self._records
+        name = query.name
+        kind = query.type
+        records = self._records
         depth = len(name) - len(self._apex)
         if name[depth:] != self._apex or query.record_class != wire.INTERNET:
             return _REFUSED
@@ -130,21 +136,26 @@ class Responder:
         return Answer(code, authority=records.negative)
 
     def _addresses(self, query: Query, resolver: bytes) -> Answer:
-        target, address = self._targets.get(query.name), query.subnet or resolver
-        scope, group, is_divided = 0, group_of(address), False
+        target = self._targets.get(query.name)
+        address = query.subnet or resolver
+        scope = 0
+        group = group_of(address)
+        is_divided = False
         if target is None:
             target, scope, group = self._locate(address)
             if target == UNKNOWN_PLACE:
                 target = self._locate(resolver).place
         if isinstance(target, Place):
             split = self._split(target)
-            zone, is_divided = split.zone_for(group), len(split.shares) > 1
+            zone = split.zone_for(group)
+            is_divided = len(split.shares) > 1
             records = _address_records(zone.addresses, query.type, split.ttl_s(self._ttl_s))
             self.counts.answers[zone.name] += bool(records)
         else:
             records = _address_records(tuple(target), query.type, self._ttl_s)
         if len(records) > 1:  # many clients use only the first address
-            first, is_divided = crc32(group) % len(records), is_divided or len(records) > ADDRESSES_MAX
+            first = crc32(group) % len(records)
+            is_divided = is_divided or len(records) > ADDRESSES_MAX
             records = (records[first:] + records[:first])[:ADDRESSES_MAX]
         if is_divided:
             scope = max(scope, 8 * len(group))

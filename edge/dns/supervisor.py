@@ -43,8 +43,11 @@ class NameServer:
         locator: Locator,
         has_joined: Callable[[], bool],
     ) -> None:
-        self._config, self._sockets = config, sockets
-        self._zones, self._locator, self._has_joined = zones, locator, has_joined
+        self._config = config
+        self._sockets = sockets
+        self._zones = zones
+        self._locator = locator
+        self._has_joined = has_joined
         self._records: StaticRecords
         self._read_records()
         self.files = FileWatcher()
@@ -81,7 +84,8 @@ class NameServer:
                 send_message(writer, snapshot := self._snapshot())
                 async with asyncio.timeout(patience_s):
                     self.counts.add(await receive_message(reader))
-                patience_s, self.is_answering = SILENCE_MAX_S, snapshot is not None
+                patience_s = SILENCE_MAX_S
+                self.is_answering = snapshot is not None
                 await asyncio.sleep(self._zones.max_age_s)
 
     def _snapshot(self) -> Snapshot | None:

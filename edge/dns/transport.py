@@ -25,13 +25,15 @@ class RateLimit:
     """Counts the queries of each network in the current second. Networks with the same hash share a count."""
 
     def __init__(self, per_s: int) -> None:
-        self._per_s, self._second = per_s, 0
+        self._per_s = per_s
+        self._second = 0
         self._counts: dict[int, int] = {}
 
     def is_exceeded(self, address: bytes, second: int) -> bool:
         """Count a query, and say whether it is one too many."""
         if second != self._second:
-            self._counts, self._second = {}, second
+            self._counts = {}
+            self._second = second
         slot = hash(address[: _NETWORK_BYTES[len(address)]]) % _RATE_SLOTS
         count = self._counts[slot] = self._counts.get(slot, 0) + 1
         return count > self._per_s
@@ -41,7 +43,8 @@ class Transport:
     """Serves the sockets of one name server."""
 
     def __init__(self, responder: Responder, queries_per_s: int) -> None:
-        self._responder, self._limit = responder, RateLimit(queries_per_s)
+        self._responder = responder
+        self._limit = RateLimit(queries_per_s)
         self._connections: dict[asyncio.StreamWriter, None] = {}  # the one that is idle longest first
 
     async def listen(self, sock: socket.socket, stack: ExitStack) -> None:
@@ -63,7 +66,9 @@ class Transport:
         stack.callback(loop.remove_reader, sock)
 
     def _on_datagrams(self, sock: socket.socket) -> None:
-        respond, is_exceeded, second = self._responder.respond, self._limit.is_exceeded, int(time.monotonic())
+        respond = self._responder.respond
+        is_exceeded = self._limit.is_exceeded
+        second = int(time.monotonic())
         for _ in range(_BATCH):
             try:
                 data, ancillary, _, sender = sock.recvmsg(UDP_MAX_BYTES, _PKTINFO_BYTES)

@@ -9,16 +9,30 @@ from enum import IntEnum
 
 from msgspec import Struct
 
-A, CNAME, SOA, HINFO, AAAA, IXFR, AXFR, ANY = 1, 5, 6, 13, 28, 251, 252, 255  # types of records
+# Types of records
+A = 1
+CNAME = 5
+SOA = 6
+HINFO = 13
+AAAA = 28
+IXFR = 251
+AXFR = 252
+ANY = 255
+
 INTERNET = 1  # the class
 UDP_MAX_BYTES = 1232  # needs no fragments on any IPv6 link
 TCP_MAX_BYTES = 65_535
 _PLAIN_MAX_BYTES = 512  # without EDNS
-_NAME_MAX_BYTES, _LABEL_MAX_BYTES = 255, 63
-_RESPONSE, _OPCODE, _AUTHORITATIVE, _TRUNCATED = 0x8000, 0x7800, 0x0400, 0x0200
+_NAME_MAX_BYTES = 255
+_LABEL_MAX_BYTES = 63
+_RESPONSE = 0x8000
+_OPCODE = 0x7800
+_AUTHORITATIVE = 0x0400
+_TRUNCATED = 0x0200
 _ECHOED_FLAGS = _OPCODE | 0x0110  # and "recursion desired", "checking disabled"
 _DNSSEC_OK = 0x8000
-_OPT, _CLIENT_SUBNET = 41, 8
+_OPT = 41
+_CLIENT_SUBNET = 8
 _ADDRESS_BYTES = {1: 4, 2: 16}  # by family
 _NAME_IN_QUESTION = b"\xc0\x0c"
 
@@ -108,7 +122,8 @@ def parse_query(data: bytes) -> Query | None:
 
 def _read_question(data: bytes, query: Query) -> int:
     """Returns where it ends. Its name cannot be compressed, because no other name comes before it."""
-    at, labels = _HEADER.size, []
+    at = _HEADER.size
+    labels = []
     lowered = data[: at + _NAME_MAX_BYTES].lower()
     while size := lowered[at]:
         if size > _LABEL_MAX_BYTES:
@@ -116,7 +131,8 @@ def _read_question(data: bytes, query: Query) -> int:
         labels.append(lowered[at + 1 : (at := at + 1 + size)])
     query.type, query.record_class = _PAIR.unpack_from(data, at + 1)
     end = at + 1 + _PAIR.size
-    query.name, query.question = tuple(labels), data[_HEADER.size : end]
+    query.name = tuple(labels)
+    query.question = data[_HEADER.size : end]
     return end
 
 
@@ -144,17 +160,21 @@ def _read_edns(data: bytes, at: int, query: Query) -> int:
 
 def _read_subnet(option: bytes, query: Query) -> None:
     family, bits, _ = _SUBNET.unpack_from(option)
-    prefix, size = option[_SUBNET.size :], _ADDRESS_BYTES.get(family)
+    prefix = option[_SUBNET.size :]
+    size = _ADDRESS_BYTES.get(family)
     if query.subnet_option or not size or bits > 8 * size or len(prefix) != (bits + 7) // 8:
         raise ValueError("not one subnet")
     if bits % 8 and prefix[-1] & 0xFF >> bits % 8:
         raise ValueError("bits after the prefix")
-    query.subnet_option, query.subnet = option, prefix and prefix.ljust(size, b"\0")
+    query.subnet_option = option
+    query.subnet = prefix and prefix.ljust(size, b"\0")
 
 
 def write_response(query: Query, answer: Answer, max_bytes: int) -> tuple[bytes, bool]:
     """The response, and whether its records are left out because it would have more than `max_bytes`."""
-    code, question, edns = answer.code, query.question, b""
+    code = answer.code
+    question = query.question
+    edns = b""
     flags = _RESPONSE | query.flags & _ECHOED_FLAGS | code & 0xF
     if code in _AUTHORITATIVE_CODES:
         flags |= _AUTHORITATIVE

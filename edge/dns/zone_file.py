@@ -35,10 +35,13 @@ def read_zone_file(text: str, apex: dns.name.Name, file: str) -> Iterator[tuple[
     """
     lines = text.split("\n")
     tokens = Tokenizer("\n".join("" if line.startswith("#") else line for line in map(str.strip, lines)))
-    name, origin, ttl_s = apex, apex, DEFAULT_TTL_S
+    name = apex
+    origin = apex
+    ttl_s = DEFAULT_TTL_S
     margin = None  # the indentation of the whole file, as in a script or in YAML
     while not tokens.eof:
-        where, line = f"{file}:{tokens.line_number}", lines[tokens.line_number - 1]
+        where = f"{file}:{tokens.line_number}"
+        line = lines[tokens.line_number - 1]
         try:
             if not (words := _read_words(tokens)):
                 continue
@@ -53,7 +56,8 @@ def read_zone_file(text: str, apex: dns.name.Name, file: str) -> Iterator[tuple[
                 hint = "write each record in this file; only `$TTL 300` and `$ORIGIN name.` are supported"
                 raise ConfigError(where, f"has the directive {entry}", hint)
             else:
-                indent, has_name = len(line) - len(line.lstrip()), bool(_WITH_NAME.match(entry))
+                indent = len(line) - len(line.lstrip())
+                has_name = bool(_WITH_NAME.match(entry))
                 if margin is None:
                     margin = indent if has_name else 0
                 if has_name or indent <= margin:

@@ -46,7 +46,8 @@ _NGINX_REASONS = {
 
 async def check_repeats(viewer: Viewer, first: Reply, byte_range: str = "", *, is_playlist: bool) -> bool:
     """Request an object again where it came from; return whether that was a hit."""
-    report, replies = viewer.report, [first]
+    report = viewer.report
+    replies = [first]
     for _ in range(REPEATS):
         reply = await viewer.get(first.url, byte_range)
         if reply is None or reply.status >= 300:
@@ -54,7 +55,8 @@ async def check_repeats(viewer: Viewer, first: Reply, byte_range: str = "", *, i
         replies.append(reply)
         if cache_status(reply).is_hit and NOT_STORED not in reply.headers:
             break
-    last, status = replies[-1], cache_status(replies[-1])
+    last = replies[-1]
+    status = cache_status(replies[-1])
     if not status.node:
         text = f"{shown(last.url)} has no Cache-Status of a node, so caching was not checked."
         remedy = (
@@ -83,7 +85,8 @@ async def check_repeats(viewer: Viewer, first: Reply, byte_range: str = "", *, i
 async def check_other_viewer(other: Viewer, first: Reply, listed: Media, again: Media) -> None:
     """Check that another viewer gets a cached segment. Their playlists have it as `listed` and `again`."""
     fields = [_key_fields(media.url) for media in (listed, again)]
-    segment, given = Media(first.url, listed.byte_range), fields[0] & _key_fields(other.entry)
+    segment = Media(first.url, listed.byte_range)
+    given = fields[0] & _key_fields(other.entry)
     if inherited := _names(other.report, given):
         text = f"Segments get {inherited} from the query of the URL. Viewers with other values do not share them."
         remedy = f'If it names a viewer or a session, set query = "except {inherited}" for the service.'
@@ -93,7 +96,8 @@ async def check_other_viewer(other: Viewer, first: Reply, listed: Media, again: 
     url = f"{first.url.partition('?')[0]}?{query_of(again.url)}" if differing else first.url
     if (reply := await other.get(url, listed.byte_range)) is None or reply.status >= 300:
         return
-    status, report = cache_status(reply), other.report
+    status = cache_status(reply)
+    report = other.report
     if status.is_hit or status.node != cache_status(first).node or status.parameters.get("fwd") == "stale":
         return
     if differing:

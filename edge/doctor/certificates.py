@@ -37,7 +37,8 @@ def check_expiry(report: Report, reply: Reply) -> None:
         )
     except (KeyError, ValueError):
         return
-    origin, left_s = origin_of(reply.url), ends - time.time()
+    origin = origin_of(reply.url)
+    left_s = ends - time.time()
     if left_s < min(SOON_S, (ends - begins) / 4):
         text = f"The certificate of {origin} expires in {duration(left_s)}."
         report.add("warning", "certificates", text, _RENEW, cause=origin)

@@ -18,7 +18,8 @@ def origin_after_redirect(site: str, origin: str, url: str, location: str) -> st
 
 def check_response(report: Report, site: str, origin: str, reply: Reply, *, with_cookies: bool) -> bool:
     """Check whether a page of `site` may read a response to a request with this Origin."""
-    server, allowed = origin_of(reply.url), joined_field(reply.headers, ALLOW_ORIGIN)
+    server = origin_of(reply.url)
+    allowed = joined_field(reply.headers, ALLOW_ORIGIN)
     if site.startswith("https:") and server.startswith("http:") and reach_of(host_of(server)) != LOOPBACK:
         fault = "browsers block http on a page with https"
         remedy = "Serve the stream with TLS: public.tls_cert_file, or a proxy."

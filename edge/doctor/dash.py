@@ -22,7 +22,8 @@ class Mpd:
         mpd = self._mpd = read_mpd(body)
         begun = [period for period in mpd.periods if mpd.began + period.begin_s <= now]
         self._period = begun[-1] if mpd.is_live and begun else mpd.periods[0]
-        self._url, self._began = url, mpd.began + self._period.begin_s
+        self._url = url
+        self._began = mpd.began + self._period.begin_s
         self._elapsed_s = now - self._began
 
     def tracks(self) -> list[Track]:
@@ -48,11 +49,9 @@ class Mpd:
         return steering
 
     def _track(self, source: Representation, base_uri: str) -> Track:
-        base, url, is_live = (
-            resolve(self._url, base_uri),
-            resolve(self._url, self._mpd.locations[0]),
-            self._mpd.is_live,
-        )
+        base = resolve(self._url, base_uri)
+        url = resolve(self._url, self._mpd.locations[0])
+        is_live = self._mpd.is_live
         if not (source.runs or source.has_timeline or source.resources):
             whole = media_of(base, Resource(source.base, _FIRST_BYTES))
             return Track(url=url, init=None, segments=[whole], is_live=False, segment_s=0)
@@ -61,7 +60,8 @@ class Mpd:
         resources = (
             [segment.resource for segment in listed] if source.runs else source.resources[:SEGMENTS_MAX]
         )
-        ends_at, position = None, source.first_number + (steps[-1][1] if steps else len(source.resources))
+        ends_at = None
+        position = source.first_number + (steps[-1][1] if steps else len(source.resources))
         if source.has_timeline and listed:
             ends_at = self._began + listed[-1].begin_s + listed[-1].seconds
             position = int(1000 * ends_at)

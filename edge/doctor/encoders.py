@@ -29,7 +29,8 @@ async def check_encoders(
     for check in checks.streams:
         if check.origins and check.origins[0].state is State.ENDED:
             continue  # a recording
-        reason, backups = report.quote(check.reason), check.origins[1:]
+        reason = report.quote(check.reason)
+        backups = check.origins[1:]
         if check.noticed:
             report.add("ok", "encoders", "A dead encoder would be noticed.")
         elif check.noticed is None:

@@ -26,7 +26,8 @@ from edge.doctor.viewer import Viewer
 from edge.model import host_of
 from edge.public.echo import ECHO_PATH
 
-PLAY_MAX_S, ASK_MAX_S = 60.0, 30.0
+PLAY_MAX_S = 60.0
+ASK_MAX_S = 30.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,10 +61,8 @@ async def examine(options: Options, admin: Admin) -> Report:
         viewer = Viewer(
             http, report, Addresses(report, options.url), options.url, options.site, options.headers
         )
-        other, nodes = (
-            replace(viewer, http=other_http, user_agent="edge-doctor (second viewer)"),
-            Nodes(viewer),
-        )
+        other = replace(viewer, http=other_http, user_agent="edge-doctor (second viewer)")
+        nodes = Nodes(viewer)
         await _within(PLAY_MAX_S, report, "Playing", Playback(viewer, nodes).play(other))
         await _within(ASK_MAX_S, report, "Asking the nodes", _ask_nodes(viewer, nodes, admin))
     viewer.addresses.summarize()

@@ -105,7 +105,8 @@ async def check_members(report: Report, nodes: Nodes, members: list[Member]) -> 
 
 
 async def _check_member(report: Report, nodes: Nodes, member: Member, *, is_shared: bool) -> None:
-    name, remedy = report.quote(member.name), "Set its public.advertise to a URL at which viewers reach it."
+    name = report.quote(member.name)
+    remedy = "Set its public.advertise to a URL at which viewers reach it."
     try:
         base = resolve("", member.public).rstrip("/")
     except ValueError:

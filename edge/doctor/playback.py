@@ -35,7 +35,9 @@ class Playback:
     """Plays the stream at `viewer.entry`."""
 
     def __init__(self, viewer: Viewer, nodes: Nodes) -> None:
-        self._viewer, self._nodes, self._report = viewer, nodes, viewer.report
+        self._viewer = viewer
+        self._nodes = nodes
+        self._report = viewer.report
         self._ahead_s = 0.0  # of the node's clock, which players of DASH would learn from UTCTiming
         self._session: sessions.Session | None = None
 
@@ -51,7 +53,8 @@ class Playback:
             if self._session:
                 await sessions.check_session(other, self._session, None, None)
             return
-        track, segments = opened.tracks[0], []
+        track = opened.tracks[0]
+        segments = []
         for listed_track in opened.tracks:
             if listed_track.init:
                 await self._get(listed_track.init)
@@ -68,7 +71,8 @@ class Playback:
         if has_played:
             form = "DASH" if format_of(entry.body) is Format.MPD else "HLS"
             kind = f"{'live' if track.is_live else 'recorded'} {form}"
-            count, steered = len(opened.tracks), ", with content steering" if opened.steering else ""
+            count = len(opened.tracks)
+            steered = ", with content steering" if opened.steering else ""
             self._report.add(
                 "ok", "playback", f"Played {count} rendition{'s' * (count > 1)} of {kind}{steered}."
             )
@@ -125,7 +129,8 @@ class Playback:
                     else None
                 )
             parent = Playlist(entry.url, entry.body)
-            urls, steered = parent.renditions()[:tracks_max], parent.steering()
+            urls = parent.renditions()[:tracks_max]
+            steered = parent.steering()
         except (PlaybackError, ValueError):
             self._unreadable(entry, "is malformed")
             return None
@@ -161,7 +166,8 @@ class Playback:
     async def _follow(self, track: Track, parent: Playlist | None) -> bool:
         """Reload a live playlist until it has a new segment; return whether that was played."""
         segment_s = max(_SEGMENT_MIN_S, track.segment_s)
-        stall_s, started = STALL_SEGMENTS * segment_s + 2, time.monotonic()
+        stall_s = STALL_SEGMENTS * segment_s + 2
+        started = time.monotonic()
         while time.monotonic() - started < min(stall_s, WAIT_MAX_S):
             await asyncio.sleep(min(segment_s / 2, 2))
             reply = await self._get(Media(track.url))

@@ -10,8 +10,10 @@ _EFFECT = "All its viewers then count as one, have its location, and share one l
 
 def check_proxy(report: Report, node: NodeAnswer) -> None:
     """Report a proxy in front of a node that hides the viewer's address or scheme."""
-    echo, origin = node.echo, origin_of(node.reply.url)
-    address, scheme = report.quote(echo.address), origin.partition(":")[0]
+    echo = node.echo
+    origin = origin_of(node.reply.url)
+    address = report.quote(echo.address)
+    scheme = origin.partition(":")[0]
     if fault := _address_fault(report, node):
         level, text, remedy = fault
         report.add(level, "proxy", f"{text} {_EFFECT}", remedy, cause=address)
@@ -30,7 +32,9 @@ def check_proxy(report: Report, node: NodeAnswer) -> None:
 
 
 def _address_fault(report: Report, node: NodeAnswer) -> tuple[Level, str, str] | None:
-    echo, origin, address = node.echo, origin_of(node.reply.url), report.quote(node.echo.address)
+    echo = node.echo
+    origin = origin_of(node.reply.url)
+    address = report.quote(node.echo.address)
     if echo.ignored_headers and echo.from_trusted_proxy:
         return (
             "problem",

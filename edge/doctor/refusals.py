@@ -77,7 +77,8 @@ def check_stale(report: Report, reply: Reply) -> None:
 
 
 def _token(reason: str, with_token: str, reply: Reply, node: NodeAnswer | None) -> _Explanation:
-    fault, times = f"the token {REASONS[reason]}", find_token(with_token)
+    fault = f"the token {REASONS[reason]}"
+    times = find_token(with_token)
     if times and (at := {"expired": times.expires, "early": times.begins}.get(reason)):
         ahead_s = at - reply.sent_at - (node.ahead_s if node else 0.0)
         when = f"it begins in {duration(ahead_s)}" if reason == "early" else f"{duration(ahead_s)} ago"

@@ -25,7 +25,8 @@ Topic = Literal[
 ]
 LEVELS: tuple[Level, ...] = ("ok", "note", "warning", "problem")
 FINDINGS_MAX = 8  # of one topic and level
-_QUOTED_MAX, _SEARCHED_MAX = 120, 16_384  # characters
+_QUOTED_MAX = 120  # characters
+_SEARCHED_MAX = 16_384  # characters
 _SECRET_MIN = 8  # shorter values, such as lang=en, would match ordinary words
 _JWT = re.compile(r"eyJ[\w.=-]{8,}", re.ASCII)
 

@@ -78,7 +78,8 @@ def _possible_ids(viewer: Viewer, reply: Reply | None) -> dict[str, str]:
     """The query fields that were added to the first rendition's URL, and under "" a long number in its file name."""
     if reply and reply.status == 200 and format_of(reply.body) is Format.MULTIVARIANT:
         with suppress(PlaybackError, ValueError, IndexError):
-            url, given = Playlist(reply.url, reply.body).renditions()[0], key_fields(viewer.entry)
+            url = Playlist(reply.url, reply.body).renditions()[0]
+            given = key_fields(viewer.entry)
             added = {name: value for name, value in key_fields(url).items() if name not in given}
             return added | ({"": found[0]} if (found := _ID_IN_NAME.search(file_of(url))) else {})
     return {}

@@ -76,7 +76,8 @@ async def send(http: aiohttp.ClientSession, method: str, url: str, headers: Mapp
     Raises:
         NoReplyError: there is no complete response.
     """
-    sent_at, started = time.time(), time.monotonic()
+    sent_at = time.time()
+    started = time.monotonic()
     try:
         async with http.request(
             method, URL(url, encoded=True), headers=headers, allow_redirects=False

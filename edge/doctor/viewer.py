@@ -34,7 +34,8 @@ class Viewer:
 
     async def get(self, url: str, byte_range: str = "", source: str = "a playlist") -> Reply | None:
         """Request a URL that `source` has named, and follow its redirects."""
-        origin, is_cross_site = self.site, False
+        origin = self.site
+        is_cross_site = False
         for _ in range(REDIRECTS_MAX + 1):
             is_cross_site = is_cross_site or self.site not in ("", origin_of(url))
             headers = {"Referer": f"{self.site}/"} if self.site else {}
@@ -63,7 +64,8 @@ class Viewer:
             except (KeyError, ValueError):
                 return self._bad_redirect(f"{shown(url)} redirects to something that is not a URL for HTTP.")
             origin = cors.origin_after_redirect(self.site, origin, url, location)
-            url, source = location, REDIRECT
+            url = location
+            source = REDIRECT
         return self._bad_redirect(f"{shown(url)} is still redirected after {REDIRECTS_MAX} redirects.")
 
     async def request(self, method: str, url: str, headers: Mapping[str, str], source: str) -> Reply | None:

@@ -57,7 +57,8 @@ def keepalived_config(
         ConfigError: a value is wrong. Names its flag of `edge failover-config keepalived`.
     """
     own = _parse(address, "--address")
-    fixed, moving = _parse_all(hosts, "--host", own), _parse_all(floating, "--floating", own)
+    fixed = _parse_all(hosts, "--host", own)
+    moving = _parse_all(floating, "--floating", own)
     _check_addresses(own, fixed, moving)
     if not _NAME.fullmatch(interface) or len(interface) > _INTERFACE_MAX:
         raise ConfigError("--interface", f"{interface!r} is not an interface", "`ip address` lists them")

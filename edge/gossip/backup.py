@@ -21,7 +21,8 @@ from edge.wire.frame import OVERHEAD_BYTES
 from edge.wire.messages import EventMessage, LoadRow, Loads, decode, encode
 
 _DATAGRAMS_PER_S = 4.0  # of all members of this side together, if there are no new events
-_PAUSE_MIN_S, _PAUSE_MAX_S = 0.25, 2.5  # mean pause between two datagrams of one node
+_PAUSE_MIN_S = 0.25  # mean pause between two datagrams of one node
+_PAUSE_MAX_S = 2.5
 _EVENT_SENDERS = 4  # members of this side, on average, that send a new event at once
 _REPLY_DELAY_S = 0.1  # so that the application can apply the events that the reply acknowledges
 _BURST_S = 2.0  # unused budget is kept for so long
@@ -93,7 +94,8 @@ class Backup:
             self._send(self._core.rng.choice(targets), [event], now)
 
     def _send_next(self, now: float) -> None:
-        core, pause_s = self._core, _PAUSE_MIN_S
+        core = self._core
+        pause_s = _PAUSE_MIN_S
         if targets := self._targets(now):
             member = core.rng.choice(targets)
             self._send(member, self._events_for(member, now), now)
@@ -182,7 +184,8 @@ class Backup:
         report = self._core.loads.get(self._core.name)
         if report is None:
             return []
-        name, applied = self._core.name, self._events.applied
+        name = self._core.name
+        applied = self._events.applied
         row = LoadRow(
             name, report.version, report.value, applied, self._core.keys.ids_for_row(name), report.purges
         )

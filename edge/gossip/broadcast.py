@@ -10,7 +10,8 @@ from edge.wire.messages import LOADS_FRAME, QUALITY_FRAME, REGIONS_FRAME, TOPS_F
 
 SHARES = (0.4, 0.4, 0.2)  # of a datagram's bytes: urgent, regular, bulk; the others use what one leaves
 _QUALITY_SHARE = 0.05  # part of the regular share, reserved for quality reports if there are any
-_REGIONS_SHARE, _DETAIL_SHARE = 0.05, 0.1  # likewise for sums of regions, and for loads of nodes in others
+_REGIONS_SHARE = 0.05  # likewise for sums of regions
+_DETAIL_SHARE = 0.1  # likewise for loads of nodes in other regions
 _OTHER_REGION_SHARES = (0.4, 0.2, 0.4)  # of a datagram to another region: urgent, sums, loads
 _SEPARATOR_BYTES = 1  # the comma between two messages
 _SKIPPED_MAX = 8  # updates that are too large for the remaining space, after which no smaller ones are tried
@@ -61,7 +62,8 @@ class Queue:
 
     def put_all(self, records: list[Record], limit: int) -> None:
         """Queue many updates, the newest last."""
-        known, by_sends = self._sends.get, self._by_sends
+        known = self._sends.get
+        by_sends = self._by_sends
         for key, _ in records:
             if (sends := known(key)) is not None:
                 by_sends[sends].pop(key, None)
@@ -77,7 +79,8 @@ class Queue:
 
     def take(self, max_bytes: int, selection: Selection) -> int:
         """Move updates that fit into `max_bytes` to `selection`. Return their size with separators."""
-        used, skipped = 0, list[tuple[int, Record]]()
+        used = 0
+        skipped = list[tuple[int, Record]]()
         for sends, updates in enumerate(self._by_sends):
             batch = list[Record]()
             while updates and len(skipped) < _SKIPPED_MAX:

@@ -155,7 +155,8 @@ class Bulk:
             return
         core = self._core
         core.counters.bulk_asked += 1
-        self._digests_before, self._received_bytes = self._digests(), 0
+        self._digests_before = self._digests()
+        self._received_bytes = 0
         request = BulkRequest(core.name, member.name, generation_of(member.incarnation), self._digests_before)
         self._serial += 1
         self._current = self._next = BulkFetch(
@@ -219,7 +220,8 @@ class Bulk:
     def _finish(self, now: float, *, changed: bool) -> None:
         """End the bulk sync, and pause before the next one."""
         self._schedule(None, self._request)
-        self._current = self._next = None
+        self._current = None
+        self._next = None
         self._candidates.clear()
         if changed:
             self._pause_s = _PAUSE_MIN_S

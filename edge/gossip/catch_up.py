@@ -40,14 +40,16 @@ class CatchUp:
 
     def start(self, now: float, *, is_needed: bool, had_peers: bool) -> None:
         """Begin. `had_peers`: other nodes may have accepted purges, so finding none is a reason to revalidate."""
-        self._started_at, self._had_peers = now, had_peers
+        self._started_at = now
+        self._had_peers = had_peers
         if is_needed:
             self._core.timers.at(now, self._check)
         else:
             self.serial = self._purges.streams.serial
 
     def _check(self, now: float) -> None:
-        core, waited_s = self._core, now - self._started_at
+        core = self._core
+        waited_s = now - self._started_at
         members = core.others(Status.ALIVE, Status.SUSPECT)
         for member in members:
             if (

@@ -33,7 +33,8 @@ class ClusterClock:
     def set_own(self, offset_s: float, now: float) -> None:
         """This node's clock was read again."""
         core = self._core
-        step_s, core.wall_offset_s = offset_s - core.wall_offset_s, offset_s
+        step_s = offset_s - core.wall_offset_s
+        core.wall_offset_s = offset_s
         for peer in core.members.all_peers():
             if peer.clock_offset_s is not None:
                 peer.clock_offset_s -= step_s
@@ -46,10 +47,13 @@ class ClusterClock:
             self._update(now)
 
     def _update(self, now: float) -> None:
-        core, own_s = self._core, self._core.wall_offset_s
+        core = self._core
+        own_s = self._core.wall_offset_s
         offsets = [own_s, *(offset for name, offset in self._offsets.items() if core.members.is_alive(name))]
-        agreeing, middle_s = _count_near(offsets, own_s), median_low(offsets)
-        is_wrong, before_s = 2 * agreeing <= len(offsets), core.cluster_offset_s
+        agreeing = _count_near(offsets, own_s)
+        middle_s = median_low(offsets)
+        is_wrong = 2 * agreeing <= len(offsets)
+        before_s = core.cluster_offset_s
         has_majority = 2 * _count_near(offsets, middle_s) > len(offsets)
         if not is_wrong:
             core.cluster_offset_s = own_s

@@ -79,7 +79,8 @@ class Events:
             EventRejectedError: it does not fit into a datagram, the log is full, or the event that it replaces is
                 dated in the future.
         """
-        at, replaced = self._clock.next(self._wall_ms(now)), self._log.get(kind, key)
+        at = self._clock.next(self._wall_ms(now))
+        replaced = self._log.get(kind, key)
         if replaced and replaced.at >= at:
             text = f"{key} was last changed at {replaced.origin} by a clock that was ahead"
             raise EventRejectedError(
@@ -146,7 +147,8 @@ class Events:
         for event in own:
             self._log.remove(event)
         self._clean_up_removed()
-        self._clock, latest = HybridClock(), self._wall_ms(now) + AHEAD_MAX_MS
+        self._clock = HybridClock()
+        latest = self._wall_ms(now) + AHEAD_MAX_MS
         for event in self._log.events():
             if event.at >> TICK_BITS <= latest:
                 self._clock.observe(event.at)
@@ -189,7 +191,8 @@ class Events:
 
     def on_acknowledgements(self, rows: list[LoadRow], now: float) -> None:
         """Read from load rows which events other nodes have applied."""
-        serial_of, known = self._history.get, self._applied_up_to
+        serial_of = self._history.get
+        known = self._applied_up_to
         for row in rows:
             serial = serial_of(row.applied)
             if serial is not None and serial > known.get(row.node, -1):

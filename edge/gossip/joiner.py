@@ -52,7 +52,8 @@ class Joiner:
 
     def on_join(self, message: Join, source: Address, now: float) -> None:
         """Add a joining node, or tell it that its name is known with a higher incarnation."""
-        core, member = self._core, message.member
+        core = self._core
+        member = message.member
         if member.name == core.name and member.address == core.me.address:
             return  # this node's own message: one of its seeds is itself
         peer = core.members.get(member.name)
@@ -79,7 +80,8 @@ class Joiner:
 
     def _admit(self, message: Join, source: Address, known: int, now: float) -> None:
         """Answer a joining process; add it, unless its name is `known` with a higher incarnation."""
-        core, member = self._core, message.member
+        core = self._core
+        member = message.member
         if known or member.address != source:
             core.keys.learn_joiner(source, member.key_ids)
         core.outbox.send(source, encode(JoinReply(core.name, known, self._sync.record_count)))
@@ -117,7 +119,8 @@ class Joiner:
 
     def _ping_unreachable(self, now: float) -> None:
         """Ping each unreachable member whose pause is over. `PartitionReconnector` pings partitioned ones."""
-        core, config = self._core, self._core.config
+        core = self._core
+        config = self._core.config
         core.timers.at(now + _CHECK_EVERY_S, self._ping_unreachable)
         if not core.members.count(Status.UNREACHABLE):
             return

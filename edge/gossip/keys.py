@@ -139,8 +139,11 @@ class Keys:
         KeyRing.of([*ring.keys, *old], "keys")
         if (ring, tuple(forced)) == (self.target, tuple(self._forced)):
             return
-        self.target, self._forced = ring, tuple(forced)
-        self._target_since, self._blocked_reported, self._unneeded_since = now, False, {}
+        self.target = ring
+        self._forced = tuple(forced)
+        self._target_since = now
+        self._blocked_reported = False
+        self._unneeded_since = {}
         if self._timer:
             self._timer.cancel()
         self._advance(now)
@@ -250,7 +253,9 @@ class Keys:
     def _set_ring(self, ring: KeyRing, now: float) -> None:
         if ring == self.ring:
             return
-        before, self.ring, self._ids, self._has_changed = self._ids, ring, ring.ids, True
+        before, self._ids = self._ids, ring.ids
+        self.ring = ring
+        self._has_changed = True
         self.decryptor.set_ring(ring)
         self.encryptor.set_ring(ring)
         changes = [f"added key {key:02x}" for key in self._ids if key not in before]

@@ -128,7 +128,8 @@ class MemberTable:
         """Return a random member, also a hidden one. The table must not be empty."""
         longest = max(map(len, self._bucket_names))
         while True:
-            names, index = rng.choice(self._bucket_names), rng.randrange(longest)
+            names = rng.choice(self._bucket_names)
+            index = rng.randrange(longest)
             if index < len(names):  # otherwise members of short buckets would be drawn more often
                 return self._peers[names[index]]
 
@@ -186,7 +187,8 @@ class MemberTable:
         peer = self._peers.get(name)
         if peer is None or peer.partitioned == partitioned:
             return
-        before, peer.partitioned = peer.status, partitioned
+        before = peer.status
+        peer.partitioned = partitioned
         peer.update_status()
         if peer.status is not before and not peer.hidden:
             self.counts.add(peer.member, before, -1)
@@ -236,7 +238,8 @@ class MemberTable:
             or not self.is_forgotten(peer.member)
         ):
             return False
-        peer.hidden, peer.partitioned = True, False
+        peer.hidden = True
+        peer.partitioned = False
         self.counts.add(peer.member, peer.status, -1)
         self.version += 1
         return True
@@ -276,7 +279,8 @@ class MemberTable:
 
     def _replace(self, peer: Peer, member: Member) -> None:
         if peer.member.address != member.address:
-            peer.measured_rtt = peer.heartbeats = None
+            peer.measured_rtt = None
+            peer.heartbeats = None
         self._remove_address(peer.member)
         self._names[member.address] = member.name
         peer.member = member
@@ -296,7 +300,8 @@ def adds_signature(member: Member, known: Member) -> bool:
 
 def has_valid_addresses(member: Member) -> bool:
     """Whether the hosts in a record are IP addresses, and its URLs are valid. A node without a typo ensures both."""
-    hosts, urls = (member.host, member.backup_host), (member.public, member.admin)
+    hosts = (member.host, member.backup_host)
+    urls = (member.public, member.admin)
     return all(is_ip_address(host) for host in hosts if host) and all(is_http_url(url) for url in urls if url)
 
 

@@ -58,7 +58,8 @@ class Membership:
 
     def merge_record(self, message: Announce, now: float, source: Address | None = None) -> None:
         """Merge a member record from `source`."""
-        member, away_s = message.member, message.away_s
+        member = message.member
+        away_s = message.away_s
         if self._first_contact is None and source is not None:
             self._first_contact = now
         if member.name == self._core.name:
@@ -254,7 +255,8 @@ class Membership:
         self, change: Change, accuser: str, encoded: bytes, now: float, source: Address | None
     ) -> None:
         """Broadcast a change of another member, and update all state that depends on it."""
-        core, member = self._core, change.after
+        core = self._core
+        member = change.after
         for reports in (core.loads, core.popularity, core.qualities):  # those of its previous process
             reports.forget(member.name, before=first_version(member.incarnation))
         if change.before and generation_of(change.before.incarnation) != generation_of(member.incarnation):
@@ -356,7 +358,8 @@ def _is_forged(member: Member, me: Member) -> bool:
 
 def _describe(change: Change, suspicion: Suspicion | None, accuser: str, now: float) -> tuple[str, str, str]:
     """Return kind, node and text of the event about a change."""
-    name, status = change.after.name, change.after.status
+    name = change.after.name
+    status = change.after.status
     if status is Status.ALIVE:
         return ("alive" if change.before else "joined", name, change.describe_alive())
     if status is Status.SUSPECT:
@@ -365,6 +368,7 @@ def _describe(change: Change, suspicion: Suspicion | None, accuser: str, now: fl
         return ("left", name, f"{name} left")
     if suspicion is None:
         return ("unreachable", name, f"{name} is unreachable, as reported by {accuser or 'another node'}")
-    waited_s, nodes = now - suspicion.started, len(suspicion.accusers)
+    waited_s = now - suspicion.started
+    nodes = len(suspicion.accusers)
     text = f"{name} is unreachable: no answer for {waited_s:.1f} s, confirmed by {nodes} node{'s' * (nodes != 1)}"
     return ("unreachable", name, text)

@@ -94,8 +94,10 @@ class GossipNode:
 
     def __init__(self, identity: Identity, config: GossipConfig, rng: random.Random, now: float) -> None:
         self.counters = Counters()
-        broadcasts, members = Broadcasts(), MemberTable(config.members_max)
-        timers, events = Timers(), EventQueue(self.counters)
+        broadcasts = Broadcasts()
+        members = MemberTable(config.members_max)
+        timers = Timers()
+        events = EventQueue(self.counters)
         self.keys = Keys(identity, members, timers, events.emit)
         self.signatures = Signatures(identity.cluster, identity.signing)
         self._outbox = Outbox(self.keys.encryptor, broadcasts, self.counters, config.datagram_bytes)

@@ -70,7 +70,8 @@ class Outbox:
                 frame, count = self._pack(messages, start, address)
                 start += count
                 datagrams.append((frame, address))
-        self._messages, self._gossip_peers = {}, {}
+        self._messages = {}
+        self._gossip_peers = {}
         return datagrams
 
     def _pack(self, messages: list[bytes], start: int, address: Address) -> tuple[bytes, int]:
@@ -79,7 +80,8 @@ class Outbox:
         other_region = self._gossip_peers.get(address)  # None: only urgent updates
         budget = int(self.body_max * _MARGIN / self._ratio)
         while True:
-            end, size = start + 1, len(messages[start])
+            end = start + 1
+            size = len(messages[start])
             while end < len(messages) and size + 1 + len(messages[end]) <= budget:
                 size += 1 + len(messages[end])
                 end += 1

@@ -107,7 +107,8 @@ class PeerSelector:
         return None
 
     def _start_round(self, scope: _Scope) -> None:
-        me, peers = self._me(), self._members.peers()
+        me = self._me()
+        peers = self._members.peers()
         if scope is _Scope.OTHER_REGIONS:
             peers = [peer for peer in peers if peer.member.region != me.region]
         elif self._regions.are_summed:

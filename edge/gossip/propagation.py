@@ -43,7 +43,8 @@ class PropagationLatency:
 
     def on_event(self, event: Durable | PurgeRecord, now: float) -> None:
         """Measure an event or a purge that another node created."""
-        core, created_s = self._core, (event.at >> TICK_BITS) / 1000
+        core = self._core
+        created_s = (event.at >> TICK_BITS) / 1000
         peer = core.members.get(event.origin)
         if core.suppress_rebroadcast or peer is None or peer.clock_offset_s is None:
             return

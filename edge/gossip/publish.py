@@ -50,7 +50,8 @@ class Publisher:
     ) -> None:
         self._core = core
         self.events = events
-        self._purges, self._purge_sync = purges, purge_sync
+        self._purges = purges
+        self._purge_sync = purge_sync
         self._propagation = PropagationLatency(core, now)
         self._versions = versions
         self._load_version = 0
@@ -99,7 +100,8 @@ class Publisher:
 
     def publish_quality(self, now: float) -> bool:
         """Publish `quality` and `health` if they changed or were published long ago."""
-        core, new = self._core, _fitting(QualityRow(self._core.name, _VERSION_MAX, self.quality, self.health))
+        core = self._core
+        new = _fitting(QualityRow(self._core.name, _VERSION_MAX, self.quality, self.health))
         last = core.qualities.get(core.name)
         before, health = (last.value, last.health) if last else ((), NO_HEALTH)
         if not (before or new.quality) and health == new.health == NO_HEALTH:
@@ -130,9 +132,14 @@ class Publisher:
 
     def on_loads(self, message: Loads, now: float) -> int:
         """Merge load and quality reports of other nodes. Return how many reports have changed."""
-        core, name, put = self._core, self._core.name, self._core.loads.put
+        core = self._core
+        name = self._core.name
+        put = self._core.loads.put
         are_summed = core.regions.are_summed
-        newer, stopped, detail, republished = list[LoadRow](), list[LoadRow](), list[LoadRow](), 0
+        newer = list[LoadRow]()
+        stopped = list[LoadRow]()
+        detail = list[LoadRow]()
+        republished = 0
         for row in core.loads.newer(message.rows):
             if row.node == name:
                 republished += self.on_known_version(row.version, now)
@@ -158,7 +165,8 @@ class Publisher:
 
     def on_tops(self, message: Tops, now: float) -> int:
         """Merge popularity reports of other nodes. Return how many were newer."""
-        core, count = self._core, 0
+        core = self._core
+        count = 0
         for row in core.popularity.newer(message.rows):
             if row.node == core.name:
                 self._top_version = max(self._top_version, row.version)
@@ -170,7 +178,8 @@ class Publisher:
         return count
 
     def _merge_qualities(self, rows: list[QualityRow], now: float) -> int:
-        core, count = self._core, 0
+        core = self._core
+        count = 0
         for row in core.qualities.newer(rows):
             if row.node == core.name:
                 self._quality_version = max(self._quality_version, row.version)
@@ -192,14 +201,17 @@ class Publisher:
         core.broadcasts.regular.put_all([(row.node, encode_row(row)) for row in rows], self._load_sends(now))
 
     def _forward(self, row: QualityRow | TopRow, queue: Queue) -> None:
-        core, encoded = self._core, encode(row)
+        core = self._core
+        encoded = encode(row)
         if len(encoded) > _ROW_MAX_BYTES:
             core.counters.oversize += 1
         elif not core.suppress_rebroadcast:
             queue.put(row.node, encoded, core.retransmit_limit())
 
     def _broadcast_load(self, load: Load, now: float) -> None:
-        core, applied, purges = self._core, self.events.applied, self._purges.applied
+        core = self._core
+        applied = self.events.applied
+        purges = self._purges.applied
         last = core.loads.get(core.name)
         self._load_version = self._versions.next(self._load_version, now)
         core.loads.put(core.name, Report(self._load_version, load, now, applied, purges))

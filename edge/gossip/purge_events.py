@@ -16,7 +16,8 @@ from edge.state.events import EventLog
 from edge.state.token_bucket import TokenBucket
 
 _COPY_EVERY_S = 0.5
-_COPIES_PER_S, _COPIES_BURST = 15.0, 75.0  # nodes distrust one that creates 256 events in 10 s
+_COPIES_PER_S = 15.0  # nodes distrust one that creates 256 events in 10 s
+_COPIES_BURST = 75.0
 _NAMES_SHOWN = 3
 
 
@@ -44,7 +45,8 @@ class PurgeEvents:
             [],
         )
         self._copied = 0  # serial of the last entry that was considered
-        purges.on_created, purges.check_room = self._copy, self._check_room
+        purges.on_created = self._copy
+        purges.check_room = self._check_room
         events.on_new.append(self._on_event)
 
     def start(self, now: float) -> None:

@@ -30,7 +30,8 @@ WAITING_MAX = 16  # peers to ask; further ones are noticed again by their next l
 _ANSWER_MAX_BYTES = 48 * 1024  # before compression
 _FRESH_WEIGHT = 8  # records that are not late count so many times
 _ANSWER_DATAGRAMS = 64  # that the rate limit does not count, because they were requested
-_QUERIES_PER_S, _QUERIES_BURST = 25.0, 40.0  # half of what the peer's rate limit allows
+_QUERIES_PER_S = 25.0  # half of what the peer's rate limit allows
+_QUERIES_BURST = 40.0
 _DELAY_S = 0.1  # after a row with an unknown digest, because the purges are probably on their way
 _TIMEOUT_S = 0.25
 _TRIES = 8
@@ -63,7 +64,8 @@ class PurgeSync:
 
     def __init__(self, core: Core, purges: Purges, now: float) -> None:
         self._core = core
-        self._purges, self._streams = purges, purges.streams
+        self._purges = purges
+        self._streams = purges.streams
         self._round: _Round | None = None
         self._serial = 0  # of the query whose answer is expected
         self._timer = core.timers.at(now, self._step)
@@ -156,14 +158,17 @@ class PurgeSync:
 
     def _on_query(self, query: PurgeQuery, source: Address, now: float) -> None:
         """Send wanted records, as many as one answer holds, and a page of heads."""
-        streams, messages, size = self._streams, list[bytes](), 0
+        streams = self._streams
+        messages = list[bytes]()
+        size = 0
         for stream, after in query.wanted:
             number = after + 1
             while size < _ANSWER_MAX_BYTES and (entry := streams.find(stream, number)):
                 parts = encode_purge(entry.record, now - entry.ordered_at)
                 messages += parts
                 weight = 1 if now - entry.ordered_at > LATE_S else _FRESH_WEIGHT
-                number, size = number + 1, size + weight * sum(map(len, parts))
+                number = number + 1
+                size = size + weight * sum(map(len, parts))
         heads = sorted(
             (head for head in streams.heads() if head.stream >= query.low), key=lambda head: head.stream
         )
@@ -178,11 +183,13 @@ class PurgeSync:
 
     def _on_heads(self, answer: PurgeHeads, source: Address, now: float) -> None:
         """Compare a page of heads with this node's, and go on."""
-        current, streams = self._round, self._streams
+        current = self._round
+        streams = self._streams
         if current is None or (current.peer, self._serial) != (source, answer.serial):
             return
         self._serial += 1
-        current.tries, trimmed_at = 0, now - answer.trimmed_ms / 1000
+        current.tries = 0
+        trimmed_at = now - answer.trimmed_ms / 1000
         if current.digest is None:
             current.digest = answer.digest
             if answer.floor > self._complete_rank and streams.serial_at(answer.digest) is None:
@@ -198,10 +205,8 @@ class PurgeSync:
             if streams.last(offered.stream) + 1 < offered.first <= offered.last + 1:
                 self._purges.add_gap(HARD, trimmed_at, offered.stream, offered.first - 1, offered.rank)
         if current.targets is None:
-            current.targets, current.next_low = (
-                {offered.stream: offered.last for offered in ranges},
-                answer.next_low,
-            )
+            current.targets = {offered.stream: offered.last for offered in ranges}
+            current.next_low = answer.next_low
         # A stream that has left the page has been forgotten, or is found by the next round.
         targets = {
             offered.stream: min(offered.last, current.targets.get(offered.stream, 0)) for offered in ranges
@@ -212,9 +217,11 @@ class PurgeSync:
         self._schedule(now + self._queries.wait_s(now))
 
     def _turn_page(self, current: _Round) -> None:
-        streams, digest = self._streams, current.digest or 0
+        streams = self._streams
+        digest = current.digest or 0
         if current.is_whole and current.next_low > current.low and streams.serial_at(digest) is None:
-            current.low, current.targets = current.next_low, None
+            current.low = current.next_low
+            current.targets = None
             return
         self._round = None
         if current.is_whole:
@@ -242,13 +249,15 @@ class PurgeSync:
 
     def _schedule(self, when: float) -> None:
         self._timer.cancel()
-        self._timer, self._is_waiting = self._core.timers.at(when, self._step), True
+        self._timer = self._core.timers.at(when, self._step)
+        self._is_waiting = True
 
     def _step(self, now: float) -> None:
         """Send the next query, or the last one again."""
         self._is_waiting = False
         if self._round is None or self._round.tries >= _TRIES:
-            self._round, self._serial = self._next_round(), self._serial + 1
+            self._round = self._next_round()
+            self._serial = self._serial + 1
         if (current := self._round) is None:
             return
         if not self._purges.can_receive or not self._queries.take(now):
@@ -261,7 +270,8 @@ class PurgeSync:
         self._schedule(now + _TIMEOUT_S)
 
     def _next_round(self) -> _Round | None:
-        core, streams = self._core, self._streams
+        core = self._core
+        streams = self._streams
         if self._asked:
             return _Round(self._asked.popitem()[0], 0, is_whole=True, is_asked=True)
         while self._holes:
@@ -270,7 +280,8 @@ class PurgeSync:
                 return _Round(source, stream, is_whole=False, wanted=[stream])
         while self._ahead:
             name, _ = self._ahead.popitem()
-            peer, report = core.members.get(name), core.loads.get(name)
+            peer = core.members.get(name)
+            report = core.loads.get(name)
             if peer and report and peer.status is Status.ALIVE and streams.serial_at(report.purges) is None:
                 return _Round(peer.member.address, 0, is_whole=True)
         return None

@@ -67,7 +67,8 @@ class Purges:
         """Begin, with what an earlier process has stored. Entries that it had not applied are handed out again."""
         streams = self.streams
         streams.restore(saved)
-        self.is_started, self._forwarded = True, streams.serial
+        self.is_started = True
+        self._forwarded = streams.serial
         self.taken = self.confirmed = min(max(saved.applied, streams.oldest - 1), streams.serial)
         if saved.applied < streams.oldest - 1:
             self.add_gap(HARD, now)
@@ -93,12 +94,15 @@ class Purges:
         if len(orders) > self.room:
             raise EventRejectedError(f"{PENDING_MAX - self.room} purges wait to be applied at this node")
         self.check_room(orders)
-        core, streams, entries = self._core, self.streams, []
+        core = self._core
+        streams = self.streams
+        entries = []
         if not streams.last(self.stream):  # none yet, or forgotten
             self.stream = core.rng.randrange(1, _STREAM_IDS)
         wall_ms = core.cluster_ms(now)
         for key, body, ttl_s, cdns in orders:
-            number, rank = streams.last(self.stream) + 1, max(streams.rank + 1, wall_ms)
+            number = streams.last(self.stream) + 1
+            rank = max(streams.rank + 1, wall_ms)
             # Caches tell purges apart by `at`, so it must differ even if the clock repeats a millisecond.
             at = wall_ms << TICK_BITS | (self.stream + number) % (1 << TICK_BITS)
             record = PurgeRecord(self.stream, number, rank, core.name, at, key, body, ttl_s, cdns)
@@ -133,7 +137,8 @@ class Purges:
     def confirm(self, entry: Entry, now: float) -> None:
         """Note that all entries up to this one are applied. Other nodes learn it from the next load report."""
         if entry.serial > self.confirmed:
-            self.confirmed, self.applied = entry.serial, entry.digest
+            self.confirmed = entry.serial
+            self.applied = entry.digest
             self._set_applied_up_to(self._core.name, entry.serial, now)
             self._acknowledging.request(now)
 
@@ -154,10 +159,8 @@ class Purges:
 
     def latest(self, count_max: int, now: float) -> list[Entry]:
         """The unexpired purges among the latest `count_max` entries, the newest one for each key; oldest first."""
-        wall_ms, entries = (
-            self._core.cluster_ms(now),
-            self.streams.after(self.streams.serial - count_max, count_max),
-        )
+        wall_ms = self._core.cluster_ms(now)
+        entries = self.streams.after(self.streams.serial - count_max, count_max)
         newest = {entry.record.key: entry for entry in sorted(entries, key=lambda entry: entry.record.rank)}
         return [
             entry
@@ -182,7 +185,9 @@ class Purges:
         self.on_applied(now)
 
     def _forward(self, now: float) -> None:
-        core, messages, size = self._core, list[bytes](), 0
+        core = self._core
+        messages = list[bytes]()
+        size = 0
         entries = [
             entry
             for entry in self.streams.after(self._forwarded, len(self.streams))
@@ -191,7 +196,8 @@ class Purges:
         self._forwarded = self.streams.serial
         for entry in entries:
             parts = encode_purge(entry.record, now - entry.ordered_at)
-            messages, size = messages + parts, size + sum(map(len, parts))
+            messages = messages + parts
+            size = size + sum(map(len, parts))
             if size > _FORWARD_MAX_BYTES:
                 lasts = {entry.record.stream: entry for entry in entries}.values()
                 messages = [encode_purge(entry.record, now - entry.ordered_at)[-1] for entry in lasts]
@@ -222,5 +228,6 @@ class _Paced:
             self._core.timers.at(max(now, self._not_before), self._run)
 
     def _run(self, now: float) -> None:
-        self._is_due, self._not_before = False, now + _PAUSE_S
+        self._is_due = False
+        self._not_before = now + _PAUSE_S
         self._action(now)

@@ -69,7 +69,8 @@ class RateLimiter:
                 oldest, _ = self._senders.popitem(last=False)
                 self._excess.pop(oldest, None)
         elif bucket.rate != rate:
-            bucket.rate, bucket.burst = rate, rate * BURST_S
+            bucket.rate = rate
+            bucket.burst = rate * BURST_S
         admitted = bucket.take(now)
         if not admitted:
             excess = self._excess.setdefault(sender, TokenBucket(rate, rate * FLOOD_S, now))
@@ -77,7 +78,8 @@ class RateLimiter:
             excess.spend(1)
         total_rate = TOTAL_PER_S + TOTAL_PER_MEMBER_S * members
         if self._total.rate != total_rate:
-            self._total.rate, self._total.burst = total_rate, total_rate * BURST_S
+            self._total.rate = total_rate
+            self._total.burst = total_rate * BURST_S
         if not self._total.take(now):
             self._overloaded_until = now + OVERLOAD_S
             admitted = False

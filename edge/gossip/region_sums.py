@@ -37,7 +37,8 @@ class RegionSums:
 
     def on_rows(self, rows: list[RegionRow], now: float) -> int:
         """Merge sums that other nodes have published. Return how many were newer."""
-        core, count = self._core, 0
+        core = self._core
+        count = 0
         for row in self._reports.newer(rows):
             if row.node != core.name and self._reports.put(row.node, Report(row.version, row.sums, now)):
                 self._forward(row)
@@ -51,7 +52,8 @@ class RegionSums:
             return {}
         newest: dict[str, Report[RegionSum]] = {}
         for node in self._reports.nodes():
-            report, peer = self._reports.get(node), core.members.get(node)
+            report = self._reports.get(node)
+            peer = core.members.get(node)
             if (
                 not (report and peer)
                 or peer.status is not Status.ALIVE
@@ -100,7 +102,8 @@ class RegionSums:
         return tuple(HotSegment(path, round(rates[path], 1)) for path in hottest)
 
     def _forward(self, row: RegionRow) -> None:
-        core, encoded = self._core, encode(row)
+        core = self._core
+        encoded = encode(row)
         if len(encoded) > _ROW_MAX_BYTES:
             core.counters.oversize += 1
         elif not core.suppress_rebroadcast:

@@ -57,7 +57,8 @@ class Regions:
         others = self._members.count(Status.ALIVE) + self._members.count(Status.SUSPECT) - near
         self.are_summed = bool(self._region) and near >= REGION_MIN and others >= OTHERS_FROM
         self.near = near if self.are_summed else 0
-        self.reporters, self.own = {}, []
+        self.reporters = {}
+        self.own = []
         if self.are_summed:
             present = self._members.select((Status.ALIVE, Status.SUSPECT), exclude="")
             self.own = [member.name for member in present if member.region == self._region]

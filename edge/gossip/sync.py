@@ -48,7 +48,8 @@ class Sync:
         self._bulk = bulk
         self._not_before = now
         self._peer: Address | None = None  # of the latest sync that this node started
-        self._compared = self._missing = 0  # records in that sync, and those of them that this node lacks
+        self._compared = 0  # records in that sync
+        self._missing = 0  # those of them that this node lacks
         self._reminded: tuple[Address | None, float] = (None, now)
         self.was_equal = False  # this node has had all members and events of a peer
 
@@ -84,7 +85,9 @@ class Sync:
         """Start a sync with `peer`."""
         self._not_before = now + self._core.jitter(self._core.config.sync_s)
         self._core.counters.syncs += 1
-        self._peer, self._compared, self._missing = peer, 0, 0
+        self._peer = peer
+        self._compared = 0
+        self._missing = 0
         self._core.outbox.send(peer, encode(BucketDigests(self.bucket_digests)))
 
     def on_buckets(self, message: BucketDigests, source: Address) -> None:
@@ -137,7 +140,8 @@ class Sync:
         The record of a member that is gone says for how long, so that all nodes remove it at about the same time and
         none sends it to those that already have.
         """
-        core, encoded = self._core, []
+        core = self._core
+        encoded = []
         for name in names[:_RECORDS_MAX]:
             if (peer := core.members.get(name)) is None:
                 continue
@@ -160,7 +164,8 @@ class Sync:
     @property
     def bucket_digests(self) -> bytes:
         """Digests of the `BUCKETS` parts of members and durable events."""
-        members, events = self._core.members.bucket_digests, self._log.digests
+        members = self._core.members.bucket_digests
+        events = self._log.digests
         mask = (1 << 8 * BUCKET_BYTES) - 1
         digests = ((a ^ b) & mask for a, b in zip(members, events, strict=True))
         return b"".join(digest.to_bytes(BUCKET_BYTES, "big") for digest in digests)
@@ -185,8 +190,10 @@ class Sync:
 
     def _compare_events(self, message: BucketEntries) -> tuple[list[bytes], bytes]:
         """Return the events of a bucket that the peer lacks, encoded, and the digests of those that this node lacks."""
-        ours, theirs = self._log.bucket(message.bucket), _split(message.events)
-        known, new_events = dict.fromkeys(theirs), list[bytes]()
+        ours = self._log.bucket(message.bucket)
+        theirs = _split(message.events)
+        known = dict.fromkeys(theirs)
+        new_events = list[bytes]()
         # Otherwise the message does not list all of its events.
         if not message.low and len(theirs) < _EVENTS_PER_MESSAGE:
             new_events = [

@@ -34,7 +34,8 @@ class Ticker:
         core = self._core
         if core.overloaded or not core.rate_limiter.overloaded(now):
             return
-        core.overloaded = core.broadcasts.bulk_paused = True
+        core.overloaded = True
+        core.broadcasts.bulk_paused = True
         text = "this node receives more datagrams than it can process; it sends less gossip for a while"
         core.emit("storm", core.name, text, now)
         core.timers.at(now + OVERLOAD_S, self._check_overload)
@@ -44,7 +45,8 @@ class Ticker:
         if core.rate_limiter.overloaded(now):
             core.timers.at(now + 1, self._check_overload)
             return
-        core.overloaded = core.broadcasts.bulk_paused = False
+        core.overloaded = False
+        core.broadcasts.bulk_paused = False
         core.emit("storm-over", core.name, "the rate of received datagrams is normal again", now)
 
     def _tick(self, now: float) -> None:

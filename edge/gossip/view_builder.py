@@ -41,7 +41,8 @@ class ViewBuilder:
 
     def view(self, reports_version: int, now: float) -> ClusterView:
         """Return the cluster as this node knows it. `reports_version` rises with every new report."""
-        core, partitions = self._core, self._partitions
+        core = self._core
+        partitions = self._partitions
         version = core.version + reports_version + partitions.version
         if self._view is None or self._view.version != version:
             regions = self._region_sums.by_region()
@@ -72,12 +73,14 @@ class ViewBuilder:
 
     def _build_other(self, peer: Peer, reported: Mapping[str, RegionSum], now: float) -> NodeView:
         """Return a node of another region, whose load is corrected by that of its region."""
-        member, load = peer.member, _load_of(self._core, peer)
+        member = peer.member
+        load = _load_of(self._core, peer)
         stops = load is not None and load.value.health == 0  # sent to all regions at once
         node = self._others.get(member.name)
         if node is not None and node.member.rank == (member.incarnation, peer.status) and not stops:
             return node
-        known, newer = self._known.get(member.region), reported.get(member.region)
+        known = self._known.get(member.region)
+        newer = reported.get(member.region)
         if load is not None and known and newer:  # a region may have joined since `_known` was calculated
             value = corrected(load.value, known, newer)
             load = structs.replace(load, value=value)
@@ -99,7 +102,9 @@ def _sum_known_loads(core: Core, peers: Sequence[Peer]) -> dict[str, RegionSum]:
 
 
 def _build_node(core: Core, peer: Peer, load: Report[Load] | None, now: float) -> NodeView:
-    name, rtt, link = peer.member.name, peer.measured_rtt, None
+    name = peer.member.name
+    rtt = peer.measured_rtt
+    link = None
     if rtt and rtt.srtt_s is not None:
         link = Link(rtt.srtt_s, rtt.loss, peer.clock_offset_s or 0.0, core.doubt(name, now))
     reputation = core.reputation
@@ -112,7 +117,8 @@ def _build_node(core: Core, peer: Peer, load: Report[Load] | None, now: float) -
         if load.value.streams < streams_min:
             load = structs.replace(load, value=structs.replace(load.value, streams=streams_min))
     member = peer.member
-    public, admin = _valid_url(member.public), _valid_url(member.admin)
+    public = _valid_url(member.public)
+    admin = _valid_url(member.admin)
     if (public, admin, peer.status) != (member.public, member.admin, member.status):
         member = structs.replace(member, public=public, admin=admin, status=peer.status)
     node = NodeView(member, load, core.popularity.get(name), link, core.qualities.get(name))

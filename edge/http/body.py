@@ -52,7 +52,9 @@ class BodyRange(Body):
     """A part of another body."""
 
     def __init__(self, whole: Body, first: int, size: int) -> None:
-        self._whole, self._first, self.size = whole, first, size
+        self._whole = whole
+        self._first = first
+        self.size = size
 
     def pieces(self, first: int = 0, size: int | None = None) -> Pieces:
         """See `Body.pieces`."""
@@ -103,7 +105,9 @@ class ArrivingBody(Body):
         self.received_bytes = 0
         self._pieces: list[bytes] = []  # as they have arrived; a single one once it is complete
         self._offsets: list[int] = []  # of each piece
-        self._is_broken = self._is_paused = self._has_copy = False
+        self._is_broken = False
+        self._is_paused = False
+        self._has_copy = False
         self._error: Exception | None = None  # see `abort`
         self.was_paused = False  # then its speed says nothing about the network
         self._positions: dict[object, int] = {}  # of its readers
@@ -120,12 +124,10 @@ class ArrivingBody(Body):
     def of(cls, content: bytes) -> Self:
         """A body that is complete."""
         body = cls(len(content), len(content))
-        body._pieces, body._offsets, body.received_bytes, body.is_incomplete = (
-            [content],
-            [0],
-            len(content),
-            False,
-        )
+        body._pieces = [content]
+        body._offsets = [0]
+        body.received_bytes = len(content)
+        body.is_incomplete = False
         return body
 
     def __len__(self) -> int:
@@ -183,11 +185,13 @@ class ArrivingBody(Body):
 
     def pass_on(self) -> None:
         """Do not keep the body, because it has a single reader."""
-        self.is_kept, self._unread_max = False, _UNREAD_MAX_BYTES
+        self.is_kept = False
+        self._unread_max = _UNREAD_MAX_BYTES
 
     def pause(self) -> None:
         """Receive no more until `resume`."""
-        self._is_paused = self.was_paused = True
+        self._is_paused = True
+        self.was_paused = True
 
     def resume(self) -> None:
         """Continue to receive the body."""
@@ -197,8 +201,10 @@ class ArrivingBody(Body):
     def finish(self) -> bytes:
         """Mark the body as complete, and return it, as far as it is kept."""
         content = b"".join(self._pieces)
-        self._pieces, self._offsets = [content], [self.received_bytes - len(content)]
-        self.size, self.is_incomplete = self.received_bytes, False
+        self._pieces = [content]
+        self._offsets = [self.received_bytes - len(content)]
+        self.size = self.received_bytes
+        self.is_incomplete = False
         self._notify()
         return content
 
@@ -206,11 +212,10 @@ class ArrivingBody(Body):
         """Stop receiving the body. Readers fail unless it is complete."""
         self.reading.cancel()
         if self.is_incomplete:
-            self._is_broken, self.is_incomplete = True, False
-            self._pieces, self._offsets = (
-                [],
-                [],
-            )  # its error refers to it, so only the garbage collector frees it
+            self._is_broken = True
+            self.is_incomplete = False
+            self._pieces = []  # its error refers to it, so only the garbage collector frees it
+            self._offsets = []
             self._notify()
 
     async def wait_until(self, condition: Callable[[], bool]) -> None:
@@ -248,7 +253,8 @@ class ArrivingBody(Body):
 
     async def pieces(self, first: int = 0, size: int | None = None) -> Pieces:
         """See `Body.pieces`. The origin may pause only for a limited time, so this does not wait for ever."""
-        reader, end = object(), None if size is None else first + size
+        reader = object()
+        end = None if size is None else first + size
         self._positions[reader] = first
         if len(self._positions) == 1:
             self.on_readers(self)

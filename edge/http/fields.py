@@ -32,5 +32,6 @@ def parse_http_date(text: str | None) -> datetime | None:
 
 def unmodified_s(headers: Mapping[str, str]) -> float | None:
     """Seconds from the Last-Modified of a response to its Date; None if one of them is missing."""
-    modified, date = parse_http_date(headers.get("Last-Modified")), parse_http_date(headers.get("Date"))
+    modified = parse_http_date(headers.get("Last-Modified"))
+    date = parse_http_date(headers.get("Date"))
     return (date - modified).total_seconds() if modified and date else None

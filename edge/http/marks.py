@@ -14,7 +14,8 @@ from edge.config import TOKEN_FIELD
 from edge.http.keys import BadTargetError, normal_path
 
 ROUTE_PATH = "/v1/route"
-NODE_MARK, TOKEN_MARK = "edge-node=", "edge-token="
+NODE_MARK = "edge-node="
+TOKEN_MARK = "edge-token="  # noqa: S105 - only a name
 NODE_NAME = "[A-Za-z0-9._-]{1,63}"
 TOKEN_FIELDS = {  # of `PathToken`, which are joined by dots
     "ident": "[0-9a-f]{16}",
@@ -133,11 +134,17 @@ def split_marks(path: str) -> Marks | None:
     """
     if not (path.startswith(_ROUTED) or TOKEN_MARK in path or "%" in path):  # most requests end here
         return None
-    route, node, folder, token = "", "", "", None
+    route = ""
+    node = ""
+    folder = ""
+    token = None
     if path.startswith(_ROUTED) and (found := _ROUTE.match(path)):
-        route, node, path = found[0], found[1] or "", path[found.end() :]
+        route = found[0]
+        node = found[1] or ""
+        path = path[found.end() :]
     if found := _TOKEN.search(path):
-        folder, token = path[: found.start() + 1], PathToken(*found.groups())
+        folder = path[: found.start() + 1]
+        token = PathToken(*found.groups())
         path = folder + path[found.end() :]
     if f"/{TOKEN_MARK}" in unquote(path):  # nginx decodes a path first, and would remove this as well
         raise BadTargetError(400, f"the path may have one segment {TOKEN_MARK}, as a playlist gave it")

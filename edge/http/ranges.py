@@ -32,7 +32,9 @@ class UnsatisfiableError(ValueError):
 
 def select(request: Request, response: Response) -> None:
     """Turn a 200 for an object into a 304, 206 or 416, if the conditions or the range of the request say so."""
-    fields, body, stored = request.headers, response.body, response.stored
+    fields = request.headers
+    body = response.body
+    stored = response.stored
     if not ("Range" in fields or "If-None-Match" in fields or "If-Modified-Since" in fields):
         return
     if response.status != 200 or stored is None:
@@ -50,9 +52,11 @@ def select(request: Request, response: Response) -> None:
         return
     first, last = span
     if isinstance(body, Body):
-        response.body, size = BodyRange(body, first, last + 1 - first), body.size
+        response.body = BodyRange(body, first, last + 1 - first)
+        size = body.size
     else:
-        response.body, size = memoryview(body)[first : last + 1], len(body)
+        response.body = memoryview(body)[first : last + 1]
+        size = len(body)
     response.status = 206
     response.headers["Content-Range"] = f"bytes {first}-{last}/{'*' if size is None else size}"
 
@@ -65,7 +69,8 @@ def requested_range(
     Raises:
         UnsatisfiableError: the range begins after the end.
     """
-    fields, body = request.headers, stored.body
+    fields = request.headers
+    body = stored.body
     if request.method != "GET" or "Range" not in fields:
         return None
     if isinstance(body, LargeBody):
@@ -139,7 +144,8 @@ def is_not_modified(fields: Mapping[str, str], response: Response) -> bool:
     if response.is_personal:
         return False
     if "If-None-Match" in fields:
-        tags, known = joined_field(fields, "If-None-Match"), headers.get("ETag", "").removeprefix("W/")
+        tags = joined_field(fields, "If-None-Match")
+        known = headers.get("ETag", "").removeprefix("W/")
         return tags.strip() == "*" or (bool(known) and known in _ENTITY_TAG.findall(tags))
     if response.stored and response.stored.format in (Format.MEDIA, Format.MPD):
         return False  # two versions may have the same date
@@ -156,7 +162,8 @@ def may_grow(stored: StoredResponse) -> bool:
 
 def _remove_content(response: Response, stored: StoredResponse, status: int, kept: Collection[str]) -> None:
     """Remove the body, and the fields of the origin that are not `kept`."""
-    response.status, response.body = status, b""
+    response.status = status
+    response.body = b""
     response.headers = {
         name: value
         for name, value in response.headers.items()

@@ -137,7 +137,8 @@ class OrdersConfigMap:
 
     async def _reconcile(self) -> _Problem | None:
         """Merge in both directions, again if another pod writes first. Return what prevented it."""
-        backoff, attempts = Backoff(*_CONFLICT_PAUSE_S), 0
+        backoff = Backoff(*_CONFLICT_PAUSE_S)
+        attempts = 0
         while True:
             try:
                 await self._merge()
@@ -162,7 +163,8 @@ class OrdersConfigMap:
         kept = within_limits(newest)
         if set(kept) != set(stored):
             await self._api.update_config_map(self._name, config_map, {DATA_KEY: encode_orders(kept)})
-        self._merged, self._merged_at = {*stored, *own}, time.monotonic()
+        self._merged = {*stored, *own}
+        self._merged_at = time.monotonic()
         self._dropped = {event for event in newest[len(kept) :] if event.expires_ms > 1000 * wall_s}
         self._unsaved = [event for event in self._unsaved if event not in self._merged]
 

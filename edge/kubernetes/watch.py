@@ -73,7 +73,8 @@ class SliceWatcher:
     async def run(self) -> None:
         """Follow until cancelled."""
         while True:
-            started_at, self._is_working = time.monotonic(), False
+            started_at = time.monotonic()
+            self._is_working = False
             try:
                 await self._follow()
             except ApiError as error:

@@ -139,7 +139,9 @@ def backend_metrics(backend: Backend) -> Iterator[Metric]:
 def origin_metrics(pools: Mapping[str, OriginPool]) -> Iterator[Metric]:
     """Requests to the origins and their health checks. Services with one origin are counted together."""
     up: dict[str, int] = {}
-    requests, failures, checks = Counter[str](), Counter[tuple[str, str]](), Counter[tuple[str, str]]()
+    requests = Counter[str]()
+    failures = Counter[tuple[str, str]]()
+    checks = Counter[tuple[str, str]]()
     pool_of = {state: pool for pool in pools.values() for state in pool.states}  # services can share one
     for state, pool in pool_of.items():
         name = state.server.name

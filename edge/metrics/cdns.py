@@ -12,7 +12,8 @@ from edge.node.cdns import Cdns
 
 def cdn_metrics(cdns: Cdns, purges: CdnPurges) -> Iterator[Metric]:
     """Viewers who were sent to other CDNs, their health, and purges there."""
-    states, now = {state.cdn.name: state for state in cdns.selector.states}, time.monotonic()
+    states = {state.cdn.name: state for state in cdns.selector.states}
+    now = time.monotonic()
     yield gauge(
         "edge_cdn_up",
         "Whether another CDN is healthy, 1 or 0.",

@@ -217,7 +217,9 @@ def key_metrics(keyring: KeyringManager) -> Iterator[Metric]:
 
 def trust_metrics(node: GossipNode) -> Iterator[Metric]:
     """Reputation of members, and signatures of their records."""
-    nodes, trust, signatures = node.view().nodes, node.trust, node.signatures
+    nodes = node.view().nodes
+    trust = node.trust
+    signatures = node.signatures
     yield counter("edge_trust_faults", "Misbehaviour detected in members.", trust.faults, "reason")
     yield gauge(
         "edge_trust_quarantined",

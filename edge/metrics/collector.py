@@ -81,7 +81,8 @@ class NodeCollector(Collector):
     def collect(self) -> Iterator[Metric]:
         """The current values."""
         sources = self._sources
-        node, serving = sources.node, sources.serving
+        node = sources.node
+        serving = sources.serving
         yield gauge("edge_event_loop_lag_seconds", "Smoothed lag of the event loop.", sources.lag.lag_s)
         yield counter(
             "edge_gossip_send_errors",

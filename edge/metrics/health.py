@@ -16,7 +16,8 @@ from edge.state.view import ClusterView
 
 def health_metrics(health: HealthMonitor, view: ClusterView, services: ServiceIndex) -> Iterator[Metric]:
     """What the first row of the dashboard Match overview shows."""
-    places, streams = health.own.places, Counter[tuple[str, str]]()
+    places = health.own.places
+    streams = Counter[tuple[str, str]]()
     for name, advances in health.streams.items():
         with suppress(BadTargetError):
             service = services.key_of(name).service.name or "-"

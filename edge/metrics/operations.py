@@ -48,7 +48,8 @@ def order_metrics(node: GossipNode, store: OrderStore) -> Iterator[Metric]:
 
 def admin_metrics(port: AdminPort) -> Iterator[Metric]:
     """The admin port."""
-    auth, connections = port.authorizer, port.connections
+    auth = port.authorizer
+    connections = port.connections
     yield counter(
         "edge_admin_requests", "Responses of the admin port, by status class.", auth.counters.answers, "code"
     )
@@ -122,7 +123,8 @@ def monsoon_metrics(monsoon: MonsoonRunner) -> Iterator[Metric]:
 def schedule_metrics(schedule: Schedule) -> Iterator[Metric]:
     """Planned events. An autoscaler needs only the first two metrics."""
     needed, zones = schedule.demand()
-    capacity, wall_ms = schedule.capacity(), schedule.wall_ms()
+    capacity = schedule.capacity()
+    wall_ms = schedule.wall_ms()
     yield gauge(
         "edge_schedule_needed_streams",
         "Viewers expected at events that are running or start within schedule.capacity_lead_s.",
@@ -160,7 +162,9 @@ def schedule_metrics(schedule: Schedule) -> Iterator[Metric]:
 
 def kubernetes_metrics(kubernetes: Kubernetes) -> Iterator[Metric]:
     """Discovery by EndpointSlices, and Events on the pod."""
-    watch, endpoints, writer = kubernetes.watch, kubernetes.pods, kubernetes.event_writer
+    watch = kubernetes.watch
+    endpoints = kubernetes.pods
+    writer = kubernetes.event_writer
     errors = {reason: watch.errors[reason] for reason in REASONS}
     yield gauge("edge_kubernetes_endpoints", "Pods in the EndpointSlices.", len(endpoints.addresses))
     yield counter("edge_kubernetes_lists", "List requests for EndpointSlices.", watch.lists)

@@ -115,7 +115,9 @@ def admission_metrics(sessions: Sessions, editor: Editor) -> Iterator[Metric]:
 
 def quality_metrics(audience: Audience) -> Iterator[Metric]:
     """Playback quality that players report with CMCD, by zone and ISP."""
-    meter, caps, labels = audience.quality.meter, audience.quality.caps, ("zone", "isp")
+    meter = audience.quality.meter
+    caps = audience.quality.caps
+    labels = ("zone", "isp")
     reports = dict(islice(caps.stats.items(), PLACES_MAX))
     limits = {
         place: cap.kbps for place, cap in islice(caps.agreed.items(), PLACES_MAX) if cap.kbps is not None

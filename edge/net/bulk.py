@@ -80,7 +80,8 @@ class BulkClient:
         self._pump()
 
     async def _request(self, fetch: BulkFetch) -> None:
-        bulk, headers = self._node.bulk, {"Authorization": _credential(fetch.request)}
+        bulk = self._node.bulk
+        headers = {"Authorization": _credential(fetch.request)}
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=IDLE_S, sock_read=IDLE_S)
         async with (
             create_client(timeout=timeout, auto_decompress=False) as http,
@@ -102,7 +103,8 @@ class BulkClient:
 
     async def _read_frames(self, fetch: BulkFetch, content: aiohttp.StreamReader) -> bool:
         """Read all frames. Return False if the engine rejects one."""
-        frames, started_at = 0, self._now()
+        frames = 0
+        started_at = self._now()
         while (data := await _read_frame(content)) is not None:
             if not self._node.bulk.frame(fetch, data, self._now()):
                 return False
@@ -137,10 +139,8 @@ class BulkHandler:
                 case Verdict.MISDIRECTED:
                     return web.Response(status=421, text="this request is for another process\n")
                 case Verdict.REFUSED:
-                    headers, text = (
-                        {"WWW-Authenticate": "Gossip"},
-                        "needs a new frame of this cluster\n",
-                    )
+                    headers = {"WWW-Authenticate": "Gossip"}
+                    text = "needs a new frame of this cluster\n"
                     return web.Response(status=401, text=text, headers=headers)
         finally:
             answer.close()

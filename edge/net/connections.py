@@ -191,7 +191,8 @@ class ConnectionLimiter:
                 connection.address = address
                 if not self._count_client(connection):
                     raise _TooManyConnectionsError
-        loop, tls = asyncio.get_running_loop(), self._tls()
+        loop = asyncio.get_running_loop()
+        tls = self._tls()
         await loop.connect_accepted_socket(
             lambda: connection, accepted, ssl=tls, ssl_handshake_timeout=HEAD_S if tls else None
         )
@@ -263,7 +264,9 @@ class _Connection(asyncio.Protocol):
     )
 
     def __init__(self, limiter: ConnectionLimiter, http: asyncio.Protocol, address: str) -> None:
-        self._limiter, self._http, self.address = limiter, http, address
+        self._limiter = limiter
+        self._http = http
+        self.address = address
         self.client = ""  # for which it counts against the limit
         self._transport: asyncio.Transport | None = None
         self._time = asyncio.get_running_loop().time
@@ -311,7 +314,8 @@ class _Connection(asyncio.Protocol):
     def on_request(self) -> None:
         """The header of a request is complete."""
         self.header_since = 0.0
-        self.header_bytes, self.has_header = 0, False
+        self.header_bytes = 0
+        self.has_header = False
         self.request_at = self._time()
 
     @property

@@ -52,7 +52,9 @@ class LogFile:
     """
 
     def __init__(self, path: str, max_bytes: int, counts: dict[str, int]) -> None:
-        self._path, self._max_bytes, self._counts = path, max_bytes, counts
+        self._path = path
+        self._max_bytes = max_bytes
+        self._counts = counts
         self._waiting = deque[bytes]()
         self._closing = threading.Event()
         # Python does not wait for a daemon at the end; a write may block for ever.
@@ -86,7 +88,8 @@ class LogFile:
         self._close_file()
 
     def _write(self, lines: list[bytes]) -> None:
-        left, problem = len(lines), ""
+        left = len(lines)
+        problem = ""
         try:
             for written in self._write_stream(1, lines) if self._path == STDOUT else self._write_file(lines):
                 self._counts[WRITTEN] += written
@@ -104,12 +107,14 @@ class LogFile:
 
     def _write_stream(self, fd: int, lines: list[bytes]) -> Iterator[int]:
         """Write pieces that a pipe does not mix with those of other processes. Yield their numbers of lines."""
-        piece, size = list[bytes](), 0
+        piece = list[bytes]()
+        size = 0
         for line in lines:
             if piece and size + len(line) > select.PIPE_BUF:
                 _write_all(fd, b"".join(piece))
                 yield len(piece)
-                piece, size = [], 0
+                piece = []
+                size = 0
             piece.append(line)
             size += len(line)
         _write_all(fd, b"".join(piece))

@@ -5,8 +5,10 @@ import socket
 from contextlib import suppress
 from ipaddress import ip_address
 
-_V1, _V2 = b"PROXY ", b"\r\n\r\n\x00\r\nQUIT\n"
-_V1_MIN_BYTES, _V1_MAX_BYTES = 15, 107
+_V1 = b"PROXY "
+_V2 = b"\r\n\r\n\x00\r\nQUIT\n"
+_V1_MIN_BYTES = 15
+_V1_MAX_BYTES = 107
 _V2_FIXED_BYTES = 16
 _V2_FOR_CLIENT = 0x21  # version 2, command PROXY; the balancer's own connections have LOCAL
 _V2_ADDRESS_BYTES = {1: 4, 2: 16}  # by address family

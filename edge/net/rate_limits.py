@@ -25,7 +25,9 @@ class WriteLimits:
     """
 
     def __init__(self, config: AdminConfig, clock: Clock) -> None:
-        self._rate, self._burst, self._clock = config.writes_per_s, config.writes_burst, clock
+        self._rate = config.writes_per_s
+        self._burst = config.writes_burst
+        self._clock = clock
         self._all = TokenBucket(ALL * self._rate, ALL * self._burst, clock())
         self._callers: OrderedDict[str, TokenBucket] = OrderedDict()  # least recently seen first
 
@@ -52,7 +54,8 @@ class ThrottledLogger:
     """
 
     def __init__(self, log: logging.Logger, clock: Clock) -> None:
-        self._log, self._clock = log, clock
+        self._log = log
+        self._clock = clock
         # By subject: time of the last warning, and how many were left out since.
         self._subjects: OrderedDict[str, tuple[float, int]] = OrderedDict()
 

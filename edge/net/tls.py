@@ -93,7 +93,8 @@ class PublicTls:
 
     def use(self, table: ServiceTable) -> None:
         """These services are the current ones."""
-        self._in_use, self._owners = _pairs(table), table.certificate_owners
+        self._in_use = _pairs(table)
+        self._owners = table.certificate_owners
 
     def _by_name(self) -> dict[str, ServerCertificate]:
         own = {name: self._of_services[pair] for name, pair in self._in_use.items()}

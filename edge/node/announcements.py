@@ -65,7 +65,8 @@ class Announcements:
             ConfigError: the path is invalid, the time is too far away, or no member is in the zone.
             EventRejectedError: the event log is full.
         """
-        now, zone = self._cluster_ms() / 1000, fields.get("zone", "")
+        now = self._cluster_ms() / 1000
+        zone = fields.get("zone", "")
         at = fields.get("at", now)
         if not -DELAY_MAX_S <= at - now <= _AHEAD_MAX_S:
             hint = f"use seconds since 1970, at most {_AHEAD_MAX_S // 86_400} days ahead"
@@ -80,7 +81,9 @@ class Announcements:
 
     def due(self) -> list[str]:
         """Paths that this node should fetch now; each is returned once."""
-        cluster_ms, view, paths = self._cluster_ms(), self._view(), []
+        cluster_ms = self._cluster_ms()
+        view = self._view()
+        paths = []
         node = view.node(view.self_name)
         for key, announcement in list(self._announcements.items()):
             if announcement.is_expired(cluster_ms):

@@ -78,7 +78,9 @@ class CdnPurges:
     """
 
     def __init__(self, node: GossipNode, cdns: Cdns, flush: Callable[[], None]) -> None:
-        self._node, self._cdns, self._flush = node, cdns, flush
+        self._node = node
+        self._cdns = cdns
+        self._flush = flush
         self._queues = BoundedDict[str, _Queue](_CDNS_MAX)
         self._serial = 0  # of the last entry that was read
         self._changed = asyncio.Event()
@@ -94,7 +96,8 @@ class CdnPurges:
 
     def waiting(self) -> dict[str, tuple[int, float]]:
         """By CDN: how many purges wait, and the seconds for which the oldest one has."""
-        now, waiting = time.monotonic(), dict.fromkeys(self._purging(), (0, 0.0))
+        now = time.monotonic()
+        waiting = dict.fromkeys(self._purging(), (0, 0.0))
         for name, queue in self._queues.items():
             if queue.pending:
                 waiting[name] = len(queue.pending), now - min(since for _, since in queue.pending.values())
@@ -111,7 +114,8 @@ class CdnPurges:
         states: dict[str, dict[str, Any]] = {}
         for record in records:
             for name in record.cdns:
-                queue, position = self._queue(name), (record.stream, record.number)
+                queue = self._queue(name)
+                position = (record.stream, record.number)
                 found = queue.finished.get(position)
                 outcome, problem = (found.outcome, found.problem) if found else ("pending", queue.problem)
                 states[name] = worse(states.get(name), {"outcome": outcome, "problem": problem})
@@ -122,7 +126,8 @@ class CdnPurges:
         streams = self._node.purges.streams
         if self._serial == streams.serial:
             return
-        entries, self._serial = streams.after(self._serial, len(streams)), streams.serial
+        entries = streams.after(self._serial, len(streams))
+        self._serial = streams.serial
         for entry in entries:
             record = entry.record
             for name in record.cdns:
@@ -159,7 +164,8 @@ class CdnPurges:
         return self._queues[name]
 
     def _add(self, name: str, record: PurgeRecord) -> None:
-        queue, position = self._queue(name), (record.stream, record.number)
+        queue = self._queue(name)
+        position = (record.stream, record.number)
         if position in queue.finished:
             return
         queue.pending[position] = record, time.monotonic()
@@ -181,7 +187,8 @@ class CdnPurges:
 
     def _senders(self) -> Callable[[PurgeRecord], bool]:
         """A function that says whether this node has to send a purge."""
-        node, me = self._node, self._node.member.name
+        node = self._node
+        me = self._node.member.name
         if time.monotonic() < self._started_at + SETTLE_S or node.caught_up_at is None:
             return lambda record: record.stream == node.purges.stream
         alive = {peer.name for peer in node.view().alive if PROTOCOL_TAG in peer.member.tags} | {me}
@@ -200,7 +207,8 @@ class CdnPurges:
     ) -> None:
         """Send some purges, and tell all nodes their outcomes. After a failure the whole CDN gets a pause."""
         attempts = await asyncio.gather(*(self._attempt(http, name, record) for record in records))
-        now, ended = time.monotonic(), list[tuple[PurgeRecord, Attempt]]()
+        now = time.monotonic()
+        ended = list[tuple[PurgeRecord, Attempt]]()
         for record, attempt in zip(records, attempts, strict=True):
             if (waiting := queue.pending.get((record.stream, record.number))) is None:
                 continue
@@ -211,10 +219,12 @@ class CdnPurges:
         if failed := [attempt for attempt in attempts if not attempt.outcome]:
             pause_s = RETRY_S[min(queue.failures, len(RETRY_S) - 1)]
             queue.not_before = now + max(pause_s, *(attempt.retry_after_s for attempt in failed))
-            queue.failures, queue.problem = queue.failures + 1, failed[0].problem
+            queue.failures = queue.failures + 1
+            queue.problem = failed[0].problem
             log.warning("purges at CDN %s wait for %.0f s: %s", name, queue.not_before - now, queue.problem)
         else:
-            queue.failures, queue.problem = 0, ""
+            queue.failures = 0
+            queue.problem = ""
         if ended:
             self._publish(name, queue, ended)
 

@@ -85,7 +85,8 @@ def purge_request(cdn: Cdn, purge: Purge, services: ServiceTable, token: str) ->
         headers = {"Authorization": f"Bearer {token}"} if token else {}
         target = path + ("*" if purge.what == "prefix" else "")
         return PurgeRequest("PURGE", (cdn.purge_url or cdn.url).rstrip("/") + target, headers | soft)
-    api, headers = (cdn.purge_url or FASTLY_API).rstrip("/"), {"Fastly-Key": token}
+    api = (cdn.purge_url or FASTLY_API).rstrip("/")
+    headers = {"Fastly-Key": token}
     if purge.what == "url":
         url = urlsplit(cdn.url)
         return PurgeRequest("POST", f"{api}/purge/{url.netloc}{url.path.rstrip('/')}{path}", headers | soft)
@@ -118,7 +119,8 @@ async def send(http: aiohttp.ClientSession, cdn: Cdn, purge: Purge, services: Se
         async with http.request(
             wanted.method, url, headers=wanted.headers, allow_redirects=False
         ) as response:
-            status, retry_after = response.status, response.headers.get("Retry-After", "")
+            status = response.status
+            retry_after = response.headers.get("Retry-After", "")
     except UnsupportedError as error:
         return Attempt(UNSUPPORTED, str(error))
     except TimeoutError:

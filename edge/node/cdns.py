@@ -73,12 +73,16 @@ class Cdns:
         """
         cdns = parse_cdns(text, where, frozenset(service.name for service in services.services))
         key_files = FileWatcher()
-        key_files.reloads, key_files.failures = self.key_files.reloads, self.key_files.failures
+        key_files.reloads = self.key_files.reloads
+        key_files.failures = self.key_files.failures
         signers: dict[str, CdnSigner] = {}
 
         for cdn in cdns:
             key_files.add([cdn.signing_key_file], partial(_read_key, cdn, signers))
-        self.configured, self.services, self.signers, self.key_files = cdns, services, signers, key_files
+        self.configured = cdns
+        self.services = services
+        self.signers = signers
+        self.key_files = key_files
 
     async def _check_all(self) -> None:
         """Start each health check when it is due."""
@@ -97,7 +101,8 @@ class Cdns:
                 await asyncio.sleep(_STEP_S)
 
     async def _check(self, http: aiohttp.ClientSession, state: CdnState) -> None:
-        cdn, was_healthy = state.cdn, state.healthy
+        cdn = state.cdn
+        was_healthy = state.healthy
         url = URL(cdn.url.rstrip("/") + cdn.check_path, encoded=True)
         timeout = aiohttp.ClientTimeout(total=cdn.check_timeout_s)
         try:

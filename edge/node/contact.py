@@ -36,14 +36,16 @@ class ContactMonitor:
 
     async def run(self) -> None:
         """Watch until cancelled. Warnings are repeated with growing pauses."""
-        since, pause_s = time.monotonic(), FIRST_AFTER_S
+        since = time.monotonic()
+        pause_s = FIRST_AFTER_S
         while True:
             await asyncio.sleep(CHECK_EVERY_S)
             now = time.monotonic()
             seeds = [str(seed) for seed in self._seeds() if seed != self._gossip.member.address]
             others_answer = not self._is_alone() or self._gossip.signatures.waits_for_name(now)
             if not seeds or others_answer:
-                since, pause_s = now, FIRST_AFTER_S
+                since = now
+                pause_s = FIRST_AFTER_S
             elif now - since >= pause_s:
                 log.warning("%s", self._describe(seeds, now - since))
                 pause_s = now - since + min(pause_s, _PAUSE_MAX_S)

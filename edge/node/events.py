@@ -65,7 +65,9 @@ class DurableEvents:
         save_elsewhere: SaveElsewhere | None = None,
     ) -> None:
         self._node = node
-        self._purges, self._cdns, self._store = purges, cdns, store
+        self._purges = purges
+        self._cdns = cdns
+        self._store = store
         self._flush = flush
         self.target_of = target_of
         self._save_elsewhere = save_elsewhere
@@ -254,7 +256,8 @@ class DurableEvents:
         return event_json(self._node, event)
 
     def _orders(self, fields: dict[str, Any]) -> Iterator[Order]:
-        soft, ttl_s = fields.get("soft", False), fields.get("ttl_s", PURGE_TTL_S)
+        soft = fields.get("soft", False)
+        ttl_s = fields.get("ttl_s", PURGE_TTL_S)
         named = [(what, fields[what]) for what in KINDS if what in fields]
         named += [(what, value) for name, what in BATCHES.items() for value in fields.get(name, ())]
         for what, value in named:

@@ -194,7 +194,8 @@ class KeyringManager:
             self._warn_unsaved(f"{self.path} cannot be written ({error.strerror})")
         else:
             self._file.accept()
-            self._file_ring, self.unsaved = ring, ""
+            self._file_ring = ring
+            self.unsaved = ""
             log.info("saved the changed gossip keys in %s", self.path)
 
     @property

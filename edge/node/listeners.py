@@ -47,11 +47,9 @@ def bind_sockets(config: Config, undo: ExitStack) -> Sockets:
     def bound(address: str, field: str, kind: socket.SocketKind) -> socket.socket:
         return undo.enter_context(bind(Address.parse(address, field), field, kind))
 
-    gossip, backup, is_embedded = (
-        config.gossip.bind,
-        config.gossip.backup_bind,
-        config.cache.backend == "embedded",
-    )
+    gossip = config.gossip.bind
+    backup = config.gossip.backup_bind
+    is_embedded = config.cache.backend == "embedded"
     public = (config.public.bind, "public.bind") if is_embedded else (config.nginx.bind, "nginx.bind")
     proxied = config.public.proxy_protocol_bind if is_embedded else ""
     return Sockets(
@@ -87,7 +85,8 @@ def create_member(config: Config, sockets: Sockets) -> Member:
     Raises:
         ConfigError: an advertised address cannot be resolved.
     """
-    node, gossip = config.node, config.gossip
+    node = config.node
+    gossip = config.gossip
     address = _advertised(gossip.advertise, "gossip.advertise", sockets.gossip)
     backup = _advertised(gossip.backup_advertise, "gossip.backup_advertise", sockets.backup)
     public = public_address(config, sockets)

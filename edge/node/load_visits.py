@@ -44,7 +44,8 @@ class LoadVisitor:
                 await self._visit(name)
 
     async def _visit(self, name: str) -> None:
-        node, path = self._gossip.view().node(name), self._last_paths.get(name)
+        node = self._gossip.view().node(name)
+        path = self._last_paths.get(name)
         if node is None or not node.member.public or path is None:
             return
         try:
@@ -57,7 +58,8 @@ class LoadVisitor:
     async def _request(self, http: aiohttp.ClientSession, name: str, url: URL) -> None:
         viewer = secrets.token_hex(8)
         headers = {"CMCD-Session": f'sid="{viewer}"'}
-        ssl, host = self._tls.context, self._tls.name if url.scheme == "https" else None
+        ssl = self._tls.context
+        host = self._tls.name if url.scheme == "https" else None
         async with http.get(
             url, headers=headers, allow_redirects=False, ssl=ssl, server_hostname=host
         ) as response:

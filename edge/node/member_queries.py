@@ -43,7 +43,9 @@ class MemberQueries:
     """
 
     def __init__(self, view: Callable[[], ClusterView], auth: PeerAuth, tls: ClientTls) -> None:
-        self._view, self._auth, self._tls = view, auth, tls
+        self._view = view
+        self._auth = auth
+        self._tls = tls
         self.handlers: dict[str, Handler] = {}  # by name of the question
         self.failures = 0
         self._silent = BoundedDict[str, None](_SILENT_MAX)  # members whose last failure is logged
@@ -102,7 +104,9 @@ class MemberQueries:
         return await self._get(http, member.name, member.public, target)
 
     async def _get(self, http: aiohttp.ClientSession, name: str, server: str, target: str) -> bytes:
-        credential, url, body = self._auth.header_for(name), URL(server + target, encoded=True), bytearray()
+        credential = self._auth.header_for(name)
+        url = URL(server + target, encoded=True)
+        body = bytearray()
         async with http.get(
             url,
             headers={HEADER: credential},

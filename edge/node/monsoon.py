@@ -75,7 +75,8 @@ class MonsoonRunner:
         kubernetes: Kubernetes | None = None,
     ) -> None:
         self._node = node
-        self._cache, self._remedies = cache, cache.remedies
+        self._cache = cache
+        self._remedies = cache.remedies
         self._has_lower = has_lower
         self._lag = lag
         self._events = events
@@ -84,7 +85,8 @@ class MonsoonRunner:
         self._config = config
         self._machine = Monsoon(config)
         self.load_shedder = load_shedder
-        self.outages, self.links = cache.remedies.outages, cache.remedies.links
+        self.outages = cache.remedies.outages
+        self.links = cache.remedies.links
         self.shortages: list[Shortage] = []
         self._overrides: dict[str, Override] = {}  # by key
         self._override: Override | None = None  # the one that applies to this node
@@ -112,12 +114,14 @@ class MonsoonRunner:
 
     def update(self) -> None:
         """Collect the signals, and apply the remedies that they call for."""
-        now, wall_ms = time.monotonic(), int(1000 * self._events.wall_s())
+        now = time.monotonic()
+        wall_ms = int(1000 * self._events.wall_s())
         for key in [override.key for override in self._overrides.values() if not override.is_active(wall_ms)]:
             del self._overrides[key]
         member = self._node.member
         self._override = active_override(self._overrides.values(), member.name, member.zone, wall_ms)
-        audience, level_max = self.load_shedder.audience, self._level_max()
+        audience = self.load_shedder.audience
+        level_max = self._level_max()
         self.outages.update(now)
         self.links.set_enabled(enabled=level_max > 0)
         links = self._update_links(now)
@@ -154,8 +158,10 @@ class MonsoonRunner:
             ConfigError: no member has this name or zone.
             EventRejectedError: the event log is full.
         """
-        level, for_s = fields["level"], fields.get("for_s", OVERRIDE_DEFAULT_S)
-        scope, name = fields.get("scope", "cluster"), fields.get("name", "")
+        level = fields["level"]
+        for_s = fields.get("for_s", OVERRIDE_DEFAULT_S)
+        scope = fields.get("scope", "cluster")
+        name = fields.get("name", "")
         override = create_override(scope, name, level, int(1000 * self._events.wall_s()) + 1000 * for_s)
         self._check_name(override)
         ttl_s = _WITHDRAWAL_S if level is None else for_s
@@ -164,7 +170,8 @@ class MonsoonRunner:
 
     def status(self) -> dict[str, Any]:
         """Mode, signals, policy, overrides and past transitions, for `/v1/monsoon`."""
-        machine, view = self._machine, self._node.view()
+        machine = self._machine
+        view = self._node.view()
         signals = asdict(self._signals) | {"side": self._signals.side.value}
         del signals["override"]
         return {
@@ -203,7 +210,9 @@ class MonsoonRunner:
 
     def _apply(self, shortages: Shortages, outage_level: int, now: float) -> None:
         """Apply the remedies, and report those that have changed."""
-        config, audience, override = self._config, self.load_shedder.audience, self._override
+        config = self._config
+        audience = self.load_shedder.audience
+        override = self._override
         policy = policy_for_level(self.level, config) if override else automatic_policy(shortages, config)
         audience.policy = policy
         audience.withdrawn = frozenset(name for link in shortages.links for name in link.withdrawn)

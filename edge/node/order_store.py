@@ -72,7 +72,9 @@ class OrderStore:
         self.revocations = revocations
         self._changed_ids: dict[str, None] = {}  # of revocations, since the last write
         self._written_ids = 0
-        self._node, self._on_event, self._cluster = node, on_event, config.node.cluster
+        self._node = node
+        self._on_event = on_event
+        self._cluster = config.node.cluster
         self._caches = [str(Path(folder).absolute()) for folder in config.cache_folders]
         self._file = StateFile(Path(config.state_folder)) if config.state_folder else None
         self._thread = Workers("edge-state", 1, _JOBS_MAX)
@@ -165,15 +167,18 @@ class OrderStore:
         return (self._node.events_version, self.revocations.version), self._node.purges.streams.serial
 
     def _restore(self, contents: Contents) -> Restored:
-        summary, first = contents.summary, contents.last + 1 - len(contents.purges)
+        summary = contents.summary
+        first = contents.last + 1 - len(contents.purges)
         shift_s = self._shift_s = summary.now - time.monotonic()  # the time without a process does not count
         entries = [
             Entry(serial, record, at - shift_s) for serial, (record, at) in enumerate(contents.purges, first)
         ]
         trimmed_at = -math.inf if summary.trimmed_at is None else summary.trimmed_at - shift_s
         self._events = {(event.kind, event.key): event for event in contents.events}
-        self._applied, self._peers = summary.applied, summary.peers
-        self._written, self._replaces_all = (None, contents.last), bool(self.problem)
+        self._applied = summary.applied
+        self._peers = summary.peers
+        self._written = (None, contents.last)
+        self._replaces_all = bool(self.problem)
         for row in contents.revocations:
             self._written_ids += len(row)
             for ident, order in row.items():
@@ -185,14 +190,17 @@ class OrderStore:
 
     async def _write(self, file: StateFile, settle_s: float) -> None:
         self._update_summary(settle_s)
-        version, summary = self._version, (self._applied, self._peers)
+        version = self._version
+        summary = (self._applied, self._peers)
         callbacks, self._callbacks = self._callbacks, []
         try:
             if self.problem or (version, summary) != (self._written, self._written_summary):
                 changes = self._changes()
                 self._replaces_all = True  # unless this write is known to succeed
                 await self._thread.run(file.write, changes)
-                self._written, self._written_summary, self._replaces_all = version, summary, False
+                self._written = version
+                self._written_summary = summary
+                self._replaces_all = False
                 if self.problem:
                     self.problem = ""
                     self._report(GossipEvent, f"orders are stored in {file.path} again")
@@ -202,12 +210,14 @@ class OrderStore:
         except (UnusableStateError, ConfigError) as error:
             self._on_failure(file, error)
         if self.problem:
-            callbacks, self._callbacks = callbacks + self._callbacks, []
+            callbacks = callbacks + self._callbacks
+            self._callbacks = []
         for callback in callbacks:
             callback()
 
     def _update_summary(self, settle_s: float) -> None:
-        now, confirmed = time.monotonic(), self._confirmed
+        now = time.monotonic()
+        confirmed = self._confirmed
         if not confirmed or now - confirmed[-1][0] >= UPDATE_EVERY_S or not settle_s:
             confirmed.append((now, self._node.purges.confirmed))
         while confirmed and confirmed[0][0] <= now - settle_s:
@@ -217,7 +227,8 @@ class OrderStore:
         self._peers = others[:_PEERS_MAX] or self._peers
 
     def _changes(self) -> Changes:
-        streams, shift_s = self._node.purges.streams, self._shift_s
+        streams = self._node.purges.streams
+        shift_s = self._shift_s
         # A row must follow the one before it, so a write that was too slow for that begins anew.
         replaces_all = self._replaces_all or self._written[1] + 1 < streams.oldest
         before = {} if replaces_all else self._events

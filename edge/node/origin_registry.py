@@ -45,7 +45,8 @@ class OriginRegistry:
         self._name = node.member.name
         self._services = services
         self._default = default
-        self._states, self._streams = states, streams
+        self._states = states
+        self._streams = streams
         events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: services.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:
@@ -56,7 +57,8 @@ class OriginRegistry:
             EventRejectedError: the event log is full.
         """
         [action] = [name for name in ACTIONS if name in fields]
-        url, service = parse_url(fields[action]), fields.get("service", "")
+        url = parse_url(fields[action])
+        service = fields.get("service", "")
         configured = self._configured(service)
         changes = [change for change in self.changes.all() if change.service == service]
         listed = {origin.name: origin for origin in change_origins(configured, changes)}

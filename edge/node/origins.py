@@ -104,8 +104,10 @@ class OriginMonitor:
 
     async def _is_healthy(self, http: aiohttp.ClientSession, origin: Origin, server: OriginServer) -> bool:
         """Send one check. A bucket has no health page, so it passes if it accepts the keys."""
-        path, bucket = self._config.check_path, origin.bucket_at(server)
-        url, headers = URL(server.url + path, encoded=True), {"User-Agent": "edge", **origin.fields}
+        path = self._config.check_path
+        bucket = origin.bucket_at(server)
+        url = URL(server.url + path, encoded=True)
+        headers = {"User-Agent": "edge", **origin.fields}
         if bucket:
             url, headers = bucket.request(object_name(path) or "healthz", headers)
         tls_name = origin.tls.name if url.scheme == "https" else None

@@ -125,7 +125,9 @@ class Prewarmer:
 
     def update(self) -> None:
         """Select what to fetch now, and start as many fetches as the limits allow."""
-        now, policy, schedule = time.monotonic(), self._policy(), self._schedule
+        now = time.monotonic()
+        policy = self._policy()
+        schedule = self._schedule
         self._recently_popular.update(self._popularity.snapshot(now), now)
         self._cache.retain(self._recently_popular if policy.retain_popular else ())
         self._update_unused()
@@ -217,7 +219,8 @@ class Prewarmer:
 
         Announced objects wait while their origin is spared.
         """
-        policy, now = self._policy(), time.monotonic()
+        policy = self._policy()
+        now = time.monotonic()
         if policy != self._planned_policy:  # it may allow other sources; `update` selects again
             self._popular.clear()
         while self._running and ((announced := self._next_announced()) or self._popular):

@@ -17,7 +17,8 @@ from edge.state.purges import LATE_S, Entry
 log = logging.getLogger(__name__)
 
 # Purges in one turn of the event loop, and the pause after it.
-SLICE, PAUSE_S = 2, 0.002
+SLICE = 2
+PAUSE_S = 0.002
 HURRIED_SLICE = 32  # for purges that are late, and before the node serves
 BACKLOG_MAX = 4096  # of the cache, which replaces twice as many by one purge of everything
 _IDENTS_MAX = 8192  # as many as the largest event log holds
@@ -34,8 +35,10 @@ class PurgeRunner:
     """
 
     def __init__(self, node: GossipNode, cache: Purges, store: OrderStore, flush: Callable[[], None]) -> None:
-        self._node, self._purges = node, node.purges
-        self._cache, self._store = cache, store
+        self._node = node
+        self._purges = node.purges
+        self._cache = cache
+        self._store = store
         self._flush = flush
         # A purge may arrive twice: in its stream, and copied into a durable event.
         self._idents = BoundedDict[str, None](_IDENTS_MAX)
@@ -49,7 +52,8 @@ class PurgeRunner:
 
     def start(self, restored: Restored, *, has_objects: bool, expects_others: bool) -> None:
         """Begin, with what the store has. `has_objects`: the cache has some of an earlier process."""
-        node, now = self._node, time.monotonic()
+        node = self._node
+        now = time.monotonic()
         had_peers = bool(restored.peers) or restored.is_lost
         node.restore_events(restored.events, now)
         node.start_purges(
@@ -112,13 +116,15 @@ class PurgeRunner:
             await self._changed.wait()
 
     def _apply_slice(self) -> None:
-        self._timer, now = None, time.monotonic()
+        self._timer = None
+        now = time.monotonic()
         is_late = any(
             now - entry.ordered_at > LATE_S for entry in self._purges.streams.after(self._purges.taken, 1)
         )
         count_max = HURRIED_SLICE if is_late or not self.is_current else SLICE
         for entry in self._purges.take(count_max if self._cache.backlog < BACKLOG_MAX else 0):
-            self._taken, record = entry, entry.record
+            self._taken = entry
+            record = entry.record
             if ids := self._store.revocations.apply(record):
                 log.info(
                     "ids of tokens or subscribers: %d %s, requested at %s",
@@ -158,7 +164,8 @@ class PurgeRunner:
 
     def _log(self) -> None:
         if self._unlogged:
-            record, more = self._unlogged[0][0], len(self._unlogged) - 1
+            record = self._unlogged[0][0]
+            more = len(self._unlogged) - 1
             log.info(
                 "purged %s (%s)%s: %d objects, requested at %s",
                 *(record.key, record.body, f" and {more} more" if more else ""),

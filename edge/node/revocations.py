@@ -69,7 +69,10 @@ class Revoker:
         queries: MemberQueries,
         services: Callable[[], ServiceTable],
     ) -> None:
-        self.table, self._events, self._queries, self._services = table, events, queries, services
+        self.table = table
+        self._events = events
+        self._queries = queries
+        self._services = services
         self._has_gap = asyncio.Event()
         table.on_gap = self._has_gap.set
         queries.handlers[_QUESTION] = self._table_for
@@ -81,7 +84,8 @@ class Revoker:
             ConfigError: a token is malformed.
             EventRejectedError: too many are revoked, or this node cannot take the order now.
         """
-        now_s, services = self._events.wall_s(), self._services().services
+        now_s = self._events.wall_s()
+        services = self._services().services
         # A token does not tell its service.
         session_s = max((service.signing_session_s for service in services), default=0)
         options = AkamaiOptions(ignores_data=any(service.signing_ignore_data for service in services))
@@ -128,13 +132,16 @@ class Revoker:
 
     async def run(self) -> None:
         """Work until cancelled."""
-        backoff, turn = Backoff(_RETRY_S, CHECK_EVERY_S), 0
+        backoff = Backoff(_RETRY_S, CHECK_EVERY_S)
+        turn = 0
         while True:
             self.table.expire(self._events.wall_s())
             with suppress(TimeoutError):
                 async with asyncio.timeout(CHECK_EVERY_S):
                     await self._has_gap.wait()
-            members, has_gap, turn = self._queries.others(), self._has_gap.is_set(), turn + 1
+            members = self._queries.others()
+            has_gap = self._has_gap.is_set()
+            turn = turn + 1
             self._has_gap.clear()
             asked = members[:_ASKED_AT_ONCE] if has_gap else members[turn % max(1, len(members)) :][:1]
             if await self._fetch(asked) or not has_gap:

@@ -111,7 +111,9 @@ class Schedule:
 
     def due(self) -> list[str]:
         """Paths that this node should fetch now; those of an event are returned once in each prefetch round."""
-        wall_ms, capacity, paths = self.wall_ms(), self.capacity(), dict[str, None]()
+        wall_ms = self.wall_ms()
+        capacity = self.capacity()
+        paths = dict[str, None]()
         for entry in self._entries.values():
             event = entry.event
             number = event.prefetch_round(wall_ms, self.config.prewarm_lead_s)
@@ -124,7 +126,8 @@ class Schedule:
 
     def next_s(self) -> float | None:
         """Seconds until the next prefetch round of any event; None if there is none."""
-        wall_ms, lead_s = self.wall_ms(), self.config.prewarm_lead_s
+        wall_ms = self.wall_ms()
+        lead_s = self.config.prewarm_lead_s
         waits = []
         for entry in self._entries.values():
             last_round = entry.event.prefetch_round(entry.event.at_ms or 0, lead_s)
@@ -135,7 +138,8 @@ class Schedule:
 
     def budget_factor(self) -> float:
         """Factor for this node's prewarm budget, by the viewers that upcoming events expect in its zone."""
-        wall_ms, lead_s = self.wall_ms(), self.config.prewarm_lead_s
+        wall_ms = self.wall_ms()
+        lead_s = self.config.prewarm_lead_s
         upcoming = [event for event in self.events if event.phase(wall_ms, lead_s) is Phase.PREPARING]
         return capacities.budget_factor(upcoming, self.capacity(), self._zone()) if upcoming else 1.0
 
@@ -150,9 +154,12 @@ class Schedule:
 
     def update(self) -> float:
         """Report new phases of events and speed up gossip near them; returns seconds until the next call."""
-        wall_ms, pause_s, is_near = self.wall_ms(), UPDATE_EVERY_S, False
+        wall_ms = self.wall_ms()
+        pause_s = UPDATE_EVERY_S
+        is_near = False
         for name, entry in list(self._entries.items()):
-            event, phase = entry.event, entry.event.phase(wall_ms, self.lead_s)
+            event = entry.event
+            phase = entry.event.phase(wall_ms, self.lead_s)
             if phase is not entry.phase:
                 entry.phase = phase
                 self._report_phase(event, phase, wall_ms)

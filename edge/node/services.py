@@ -49,17 +49,22 @@ class Services:
         s3_key_files: Callable[[ServiceTable], dict[str, str]] = lambda _: {},
     ) -> None:
         self._latest = protect(ServiceTable())  # of the file as it was last read, in another thread
-        self._protect, self._check, self._read_also, self._overlay = protect, check, read_also, overlay
+        self._protect = protect
+        self._check = check
+        self._read_also = read_also
+        self._overlay = overlay
         self.files = FileWatcher(retry=True)  # counts reloads and failures
         self.header_files = FileWatcher()
         self._file = file
         self._origin_headers: dict[str, OriginHeaders] = {}  # by path of their file
-        self.key_files, self._s3_key_files = FileWatcher(), s3_key_files
+        self.key_files = FileWatcher()
+        self._s3_key_files = s3_key_files
         self._s3_keys = watch_s3_keys(s3_key_files(ServiceTable()), {}, self.key_files)  # by file
         self._subscribers: list[Callable[[], None]] = []
         self._asked = asyncio.Event()
         self.files.add([file], self._read)
-        self.table, self.protection = self.configured, self._latest  # these two change together
+        self.table = self.configured
+        self.protection = self._latest  # changes together with `table`
 
     @property
     def configured(self) -> ServiceTable:
@@ -102,21 +107,26 @@ class Services:
         protection = self._protect(table)
         protection.check_change(self._latest, self._file)
         self._check(table)
-        files, headers = FileWatcher(), dict[str, OriginHeaders]()
-        files.reloads, files.failures = self.header_files.reloads, self.header_files.failures
+        files = FileWatcher()
+        headers = dict[str, OriginHeaders]()
+        files.reloads = self.header_files.reloads
+        files.failures = self.header_files.failures
         for file in {
             service.origin_headers_file: None for service in table.services if service.origin_headers_file
         }:
             headers[file] = self._origin_headers.get(file, OriginHeaders())
             files.add([file], partial(_read_headers, headers[file], file))
         key_files = FileWatcher()
-        key_files.reloads, key_files.failures = self.key_files.reloads, self.key_files.failures
+        key_files.reloads = self.key_files.reloads
+        key_files.failures = self.key_files.failures
         keys = watch_s3_keys(self._s3_key_files(table), self._s3_keys, key_files)
         self._read_also(text, self._file, table)  # last, so that all of the file is used or nothing
         for warning in protection.warnings():
             log.warning("%s", warning)
-        self.header_files, self._origin_headers = files, headers
-        self.key_files, self._s3_keys = key_files, keys
+        self.header_files = files
+        self._origin_headers = headers
+        self.key_files = key_files
+        self._s3_keys = keys
         self._latest = protection
 
     def refresh(self) -> None:
@@ -129,7 +139,8 @@ class Services:
             log.info(
                 "the services are now: %s", ", ".join(service.name for service in table.services) or "none"
             )
-        self.table, self.protection = table, protection
+        self.table = table
+        self.protection = protection
         for subscriber in self._subscribers:
             subscriber()
 

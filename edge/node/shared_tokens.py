@@ -36,7 +36,10 @@ class SharedTokens:
         local: Callable[[Collection[str]], Awaitable[Addresses]],
         revocations: Revocations,
     ) -> None:
-        self._view, self._queries, self._local, self._revocations = view, queries, local, revocations
+        self._view = view
+        self._queries = queries
+        self._local = local
+        self._revocations = revocations
         self._lock = asyncio.Lock()
         self._found: dict[str, Addresses] = {}  # by node
         self._found_at = float("-inf")
@@ -49,8 +52,10 @@ class SharedTokens:
                 found = await self._round(())
                 if candidates := merge_addresses(found.values()):
                     found |= await self._round(candidates)
-                self._found, self._found_at = found, time.monotonic()
-        found, view = self._found, self._view()
+                self._found = found
+                self._found_at = time.monotonic()
+        found = self._found
+        view = self._view()
         tokens = [
             {
                 "id": token_id,

@@ -19,7 +19,8 @@ async def watch_sites(
     view: Callable[[], ClusterView], locator: Locator, on_change: Callable[[], None]
 ) -> None:
     """Keep the sites of `locator` current until cancelled. Each version of the places file is checked once."""
-    changed_at, checked = time.monotonic(), b""
+    changed_at = time.monotonic()
+    checked = b""
     while True:
         sites = Sites.of(
             node.member for node in view().nodes if node.load is None or node.load.value.capacity

@@ -197,7 +197,8 @@ def _read(db: sqlite3.Connection) -> Contents | None:
     if (row := db.execute("SELECT json, crc FROM node").fetchone()) is None:
         return None
     events = [_decode(event_row, Durable) for event_row in db.execute("SELECT json, crc FROM events")]
-    purges, last = list[Row](), 0
+    purges = list[Row]()
+    last = 0
     for serial, *value in db.execute("SELECT last, json, crc FROM purges ORDER BY last"):
         rows = _decode(tuple(value), list[Row])
         if purges and serial != last + len(rows):

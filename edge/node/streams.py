@@ -47,13 +47,16 @@ class StreamMonitor:
         events_max: int,
         on_event: Callable[[GossipEvent], None],
     ) -> None:
-        self._cache, self._streams = cache, cache.streams
-        self._node, self._events = node, events
+        self._cache = cache
+        self._streams = cache.streams
+        self._node = node
+        self._events = events
         self._events_max = events_max
         self._on_event = on_event
         self._reported: dict[str, tuple[bool, str]] = {}  # whether it is stuck, and where it has moved
         self.not_announced = 0  # moves and restarts; each node then has to notice them by itself
-        self._streams.announce, self._streams.announce_restart = self._announce_move, self._announce_restart
+        self._streams.announce = self._announce_move
+        self._streams.announce_restart = self._announce_restart
         events.subscribe(EventKind.OVERRIDE, RESTART_PREFIX, self._on_restart)
         events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, self._on_move)
 
@@ -70,7 +73,9 @@ class StreamMonitor:
 
     def status(self) -> list[dict[str, Any]]:
         """The streams that are stuck, then those that are not at their usual origin."""
-        stuck, moves, found = self._cache.stuck_streams(), dict(self._streams.moves()), list[dict[str, Any]]()
+        stuck = self._cache.stuck_streams()
+        moves = dict(self._streams.moves())
+        found = list[dict[str, Any]]()
         for stream in [*sorted(stuck), *sorted(moves.keys() - stuck.keys())]:
             service, origins = self._service_of(stream)
             move = moves.get(stream)
@@ -78,7 +83,10 @@ class StreamMonitor:
             if stream in stuck:
                 playlist, (origin, reason, since) = stuck[stream]
             elif move:
-                playlist, origin, reason, since = move.playlist, move.left, move.reason, move.since
+                playlist = move.playlist
+                origin = move.left
+                reason = move.reason
+                since = move.since
             else:
                 continue
             found.append(
@@ -109,7 +117,8 @@ class StreamMonitor:
 
     def report(self) -> None:
         """Create an event for each stream whose state has changed."""
-        now, before = time.monotonic(), self._reported
+        now = time.monotonic()
+        before = self._reported
         status = {state["stream"]: state for state in self.status()}
         self._reported = {stream: (state["stuck"], state["moved_to"]) for stream, state in status.items()}
         for stream, state in status.items():

@@ -76,7 +76,8 @@ class Adaptation:
 
     def on_capped(self, kbps: float, now: float) -> None:
         """Avoid this bitrate and higher ones for some time."""
-        self._refused_kbps, self._refused_until = kbps, now + _CAPPED_S
+        self._refused_kbps = kbps
+        self._refused_until = now + _CAPPED_S
 
     def switch_after_error(self, pathway: Pathway, now: float, avoid_s: float = math.inf) -> bool:
         """Leave the current bitrate for the next lower one, or else the highest. False if it is the last."""

@@ -38,10 +38,12 @@ class DashStream:
     protocol = "DASH"
 
     def __init__(self, requester: Requester, response: Response, language: int) -> None:
-        self._requester, self._language = requester, language
+        self._requester = requester
+        self._language = language
         self._indexed: dict[tuple[str, str], Representation] = {}
         self._reloading = asyncio.Lock()
-        self._requested, self._has_changed = time.monotonic(), True
+        self._requested = time.monotonic()
+        self._has_changed = True
         self.updates = 0
         self._failed_locations = Penalties[str]()
         self._keep(response)
@@ -50,7 +52,8 @@ class DashStream:
         """See `Stream`."""
         while True:
             await self._reload_after(max(self._mpd.update_s, track.target_s))
-            mpd, rendition = self._mpd, choose()
+            mpd = self._mpd
+            rendition = choose()
             track.target_s = min(max(mpd.segment_s, TARGET_MIN_S), TARGET_MAX_S)
             position = track.position = self._position_of(track, other)
             found = await self._find(track, rendition, position)
@@ -168,7 +171,8 @@ class DashStream:
         async with self._reloading:
             now = time.monotonic()
             if self.is_live and now - self._requested >= age_s - 0.01:
-                before, self._requested = self._mpd, now
+                before = self._mpd
+                self._requested = now
                 self._keep(
                     await self._requester.send(Request(Resource(self._url), "playlist", policy=PLAYLIST))
                 )

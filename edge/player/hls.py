@@ -53,7 +53,8 @@ class _Loaded:
 
     def directives(self, position: float, now: float) -> str:
         """The query of a blocking reload or a delta update, in the order that caches expect."""
-        playlist, fields = self.playlist, []
+        playlist = self.playlist
+        fields = []
         if playlist.can_block and self.has_changed:
             number = math.floor(playlist.end)
             fields.append(f"_HLS_msn={number}")
@@ -99,7 +100,8 @@ class HlsStream:
 
     async def refresh(self, track: Track) -> None:
         """See `Stream`."""
-        before, now = self._loaded.get(track.kind), time.monotonic()
+        before = self._loaded.get(track.kind)
+        now = time.monotonic()
         if before and not before.playlist.has_ended:
             response = await self._request(before.rendition)
             if self._loaded.get(track.kind) is before:  # otherwise the track has gone on meanwhile
@@ -120,13 +122,15 @@ class HlsStream:
     async def _reload(self, track: Track, before: _Loaded) -> _Loaded:
         now = time.monotonic()
         directives = before.directives(track.position or 0.0, now)
-        is_held, policy = "_HLS_msn" in directives, PLAYLIST
+        is_held = "_HLS_msn" in directives
+        policy = PLAYLIST
         if "_HLS_part" in directives:
             policy = part_reload_policy(before.playlist.part_s, before.playlist.target_s)
         resource = Resource(with_query(before.url, directives))
         request = Request(resource, "playlist", kbps=before.rendition.kbps, is_held=is_held, policy=policy)
         loaded = self._keep(track, before.rendition, await self.requester.send(request), now)
-        loaded.url, loaded.has_changed = before.url, loaded.playlist.end != before.playlist.end
+        loaded.url = before.url
+        loaded.has_changed = loaded.playlist.end != before.playlist.end
         has_restarted = loaded.playlist.end < (track.position or 0.0) - len(loaded.playlist.segments)
         if has_restarted and loaded.playlist.end > before.playlist.end:  # a stale playlist would not grow
             track.on_fault("playlist reset")
@@ -138,7 +142,8 @@ class HlsStream:
     def _keep(self, track: Track, rendition: Rendition, response: Response, requested: float) -> _Loaded:
         playlist = parse_media(response.body)
         variables = read_variables(response.body, response.url, self.variables)
-        track.target_s, self.is_live = playlist.target_s, not playlist.has_ended
+        track.target_s = playlist.target_s
+        self.is_live = not playlist.has_ended
         if track.kind not in self._newest or playlist.end > self._newest[track.kind][0]:
             self._newest[track.kind] = playlist.end, time.monotonic()
         self.updates += track.kind != "a"
@@ -181,7 +186,8 @@ def _segment(entry: Entry, loaded: _Loaded) -> Segment:
     def resolve(resource: Resource) -> Resource:
         return Resource(resolve_uri(loaded.url, resource.url, loaded.variables), resource.byte_range)
 
-    resource, needs = entry.resource and resolve(entry.resource), tuple(map(resolve, entry.needs))
+    resource = entry.resource and resolve(entry.resource)
+    needs = tuple(map(resolve, entry.needs))
     can_skip = not loaded.playlist.has_ended and math.floor(entry.position) + 1 < loaded.playlist.end
     kbps = loaded.rendition.kbps
     return Segment(

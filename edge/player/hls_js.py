@@ -29,7 +29,8 @@ class HlsJs(Rules):
         """See `Rules`."""
         has_bitrates = failure.track.kind != "a" and self._stream.protocol == "HLS"  # an MPD has all bitrates
         retries = self._playlist_errors if self._stream.updates == self._updates else 0
-        self._playlist_errors, self._updates = retries + 1, self._stream.updates
+        self._playlist_errors = retries + 1
+        self._updates = self._stream.updates
         delay_s = PLAYLIST.retry_delay_s(failure.problem, retries)
         if has_bitrates and delay_s is not None and is_temporary(failure.problem):
             return Step(Action.RETRY, delay_s)
@@ -40,7 +41,8 @@ class HlsJs(Rules):
 
     def on_segment_error(self, failure: Failure, segment: Segment) -> Step:
         """See `Rules`."""
-        pathway, now = self.pathway, time.monotonic()
+        pathway = self.pathway
+        now = time.monotonic()
         delay_s = FRAGMENT.retry_delay_s(failure.problem, self._segment_errors.total())
         self._segment_errors[pathway.variants[self._adaptation.variant(pathway, now)].kbps] += 1
         if delay_s is not None and is_temporary(failure.problem):

@@ -184,7 +184,8 @@ def parse_media(body: bytes) -> MediaPlaylist:
     """A media playlist, parsed once for all viewers who received the same."""
     tail, cut = _tail(body)
     playlist = _parse(tail)
-    first, control = (playlist["media_sequence"] or 0) + cut, playlist.get("server_control", {})
+    first = (playlist["media_sequence"] or 0) + cut
+    control = playlist.get("server_control", {})
     try:
         entries = list(_entries(playlist["segments"], first + playlist["skip"].get("skipped_segments", 0)))
     except (KeyError, ValueError, OverflowError) as error:
@@ -224,7 +225,8 @@ def _tail(body: bytes) -> tuple[bytes, int]:
 
 def _entries(segments: list[dict[str, Any]], first: int) -> Iterator[Entry]:
     """All segments and parts. The segment that is being produced has only parts."""
-    segment_end = part_end = 0  # a byte range without an offset follows the one before
+    segment_end = 0  # a byte range without an offset follows the one before
+    part_end = 0
     needs: tuple[Resource, ...] = ()
     for number, segment in enumerate(segments, first):
         if "uri" in segment:
@@ -250,7 +252,8 @@ def _seconds(entry: Mapping[str, Any]) -> float:
 
 def _needs(segment: Mapping[str, Any]) -> tuple[Resource, ...]:
     """The initialization section, and the key unless it comes from a DRM system."""
-    init, key = segment.get("init_section") or {}, segment.get("key") or {}
+    init = segment.get("init_section") or {}
+    key = segment.get("key") or {}
     has_key = key.get("keyformat", "identity") == "identity" and not key.get("uri", "").startswith("data:")
     return tuple(_resource(tag, 0)[0] for tag in (init, key if has_key else {}) if tag.get("uri"))
 

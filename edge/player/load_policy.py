@@ -3,7 +3,8 @@
 import math
 from dataclasses import dataclass, replace
 
-_RETRY_FIRST_S, _RETRY_MAX_S = 1.0, 8.0  # after an error; a timeout is retried at once
+_RETRY_FIRST_S = 1.0  # after an error; a timeout is retried at once
+_RETRY_MAX_S = 8.0
 
 
 @dataclass(frozen=True, slots=True)

@@ -70,11 +70,13 @@ class Representation(NamedTuple):
 
     def segment(self, run: Run, step: int) -> Listed | None:
         """The segment with an index in a run; None if a list has fewer segments than its timeline."""
-        begin, index = run.time + step * run.duration, run.before + step
+        begin = run.time + step * run.duration
+        index = run.before + step
         if not self.template and index >= len(self.resources):
             return None
         resource = self._fill_template(begin, index) if self.template else self.resources[index]
-        begin_s, seconds = (begin - self.offset) / self.timescale, run.duration / self.timescale
+        begin_s = (begin - self.offset) / self.timescale
+        seconds = run.duration / self.timescale
         return Listed(resource, begin_s, seconds, run.length < math.inf)
 
     @property
@@ -145,14 +147,16 @@ def _read(root: Element) -> Mpd:
     periods = tuple(period for period in _periods(root) if period.videos)
     if not periods:
         raise InvalidStreamError("the MPD has no video or audio")
-    is_live, began = root.get("type") == "dynamic", 0.0
+    is_live = root.get("type") == "dynamic"
+    began = 0.0
     if is_live:
         date = datetime.fromisoformat(root.attrib["availabilityStartTime"])
         began = date.replace(tzinfo=date.tzinfo or UTC).timestamp()
     bases: dict[str, str] = {}
     for element in root.findall("BaseURL"):
         bases.setdefault(element.get("serviceLocation", DEFAULT_PATHWAY), (element.text or "").strip())
-    steering, video = root.find("ContentSteering"), periods[-1].videos[0]
+    steering = root.find("ContentSteering")
+    video = periods[-1].videos[0]
     named = "" if steering is None else steering.get("defaultServiceLocation", "").partition(" ")[0]
     segment_s = max((run.duration / video.timescale for run in video.runs[-10:]), default=_SEGMENT_S)
     return Mpd(
@@ -184,7 +188,8 @@ def _priorities(root: Element) -> dict[str, int]:
 
 
 def _periods(root: Element) -> Iterator[Period]:
-    elements, end_s = root.findall("Period"), 0.0
+    elements = root.findall("Period")
+    end_s = 0.0
     for index, period in enumerate(elements):
         begin_s = _seconds(period, "start", end_s)
         if index + 1 < len(elements):
@@ -232,13 +237,15 @@ def _representation(levels: Sequence[Element]) -> Representation:
     ]
     given = {name: value for source in sources for name, value in source.attrib.items()}
     children = {child.tag: child for source in sources for child in source}
-    name, bandwidth = levels[-1].get("id", ""), _whole(levels[-1].get("bandwidth", 0))
+    name = levels[-1].get("id", "")
+    bandwidth = _whole(levels[-1].get("bandwidth", 0))
     init = None
     if template := given.get("initialization"):
         init = Resource(_join(base, _fill(template, RepresentationID=name, Bandwidth=bandwidth)))
     elif (element := children.get("Initialization")) is not None:
         init = Resource(_join(base, element.get("sourceURL", "")), element.get("range", ""))
-    timescale, offset = _whole(given.get("timescale", 1)), _whole(given.get("presentationTimeOffset", 0))
+    timescale = _whole(given.get("timescale", 1))
+    offset = _whole(given.get("presentationTimeOffset", 0))
     resources = tuple(
         Resource(_join(base, segment_url.get("media", "")), segment_url.get("mediaRange", ""))
         for source in sources
@@ -271,20 +278,20 @@ def _timeline(element: Element) -> tuple[Run, ...]:
 
 def _runs(elements: Sequence[Element]) -> Iterator[Run]:
     """A timeline. A negative number of repetitions lasts until the next element."""
-    time = index = 0
+    time = 0
+    index = 0
     for position, element in enumerate(elements):
-        time, duration, length = (
-            _whole(element.get("t", time)),
-            _whole(element.attrib["d"], least=1),
-            _whole(element.get("r", 0), least=-1) + 1,
-        )
+        time = _whole(element.get("t", time))
+        duration = _whole(element.attrib["d"], least=1)
+        length = _whole(element.get("r", 0), least=-1) + 1
         if length <= 0 and position + 1 == len(elements):
             yield Run(time, duration, math.inf, index)
             return
         if length <= 0:
             length = math.ceil((_whole(elements[position + 1].attrib["t"]) - time) / duration)
         yield Run(time, duration, length, index)
-        time, index = time + length * duration, index + length
+        time = time + length * duration
+        index = index + length
 
 
 def _whole(text: str | int, least: int = 0) -> int:

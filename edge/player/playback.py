@@ -26,7 +26,8 @@ class Playback:
             self.began = now
         else:
             self._stalled_s += now - self._updated
-        self._playing, self._updated = True, now
+        self._playing = True
+        self._updated = now
 
     def buffer_s(self, now: float) -> float:
         """Seconds of buffered media."""

@@ -36,7 +36,9 @@ class RequestError(PlaybackError):
 
     def __init__(self, request: "Request", problem: str, detail: str = "") -> None:
         super().__init__(f"{request.kind} {problem}")
-        self.request, self.problem, self.detail = request, problem, detail
+        self.request = request
+        self.problem = problem
+        self.detail = detail
 
 
 class CappedError(PlaybackError):
@@ -80,7 +82,8 @@ class RateLimit:
 
     async def wait(self) -> bool:
         """Wait until a request may be sent; whether it was held back."""
-        now, planned = time.monotonic(), self._planned
+        now = time.monotonic()
+        planned = self._planned
         at = max(now, planned[0] + 1.0) if len(planned) == planned.maxlen else now
         planned.append(at)
         if at > now:
@@ -135,7 +138,8 @@ class Requester:
 
     async def send_with_retries(self, request: Request) -> Response:
         """Like `send`, for a request without an alternative. Its policy says how often it is repeated."""
-        retries, policy = 0, self.policy or request.policy
+        retries = 0
+        policy = self.policy or request.policy
         while True:
             try:
                 return await self.send(request)
@@ -144,7 +148,8 @@ class Requester:
                 if delay_s is None or not policy.repeats(error.problem):
                     raise
             await asyncio.sleep(delay_s)
-            request, retries = request._replace(due=None), retries + 1
+            request = request._replace(due=None)
+            retries = retries + 1
 
     def count_failure(self, error: Exception) -> None:
         """Count that a response could not be used, unless `send` has counted it."""
@@ -160,7 +165,8 @@ class Requester:
     async def _fetch(self, request: Request, sent: float) -> Response:
         url, headers = self._url_and_headers(request)
         follow = not any(300 <= status < 400 for status in request.expected)
-        policy, loop = self.policy or request.policy, asyncio.get_running_loop()
+        policy = self.policy or request.policy
+        loop = asyncio.get_running_loop()
         began = loop.time()
         limit_s = min(policy.first_byte_s, policy.load_s)
         needs_timer = limit_s < (self.session.timeout.total or math.inf)  # else the client's own comes first
@@ -197,7 +203,8 @@ class Requester:
             self.host = host
         final_url = without_cmcd(str(response.url)) if response.history else request.resource.url
         if response.history and self.stays and request.kind == "playlist":
-            self.moved, final_url = _moved_prefix(request.resource.url, final_url), request.resource.url
+            self.moved = _moved_prefix(request.resource.url, final_url)
+            final_url = request.resource.url
         return Response(final_url, response.status, response.headers, body, size, time.monotonic() - sent)
 
     def _url_and_headers(self, request: Request) -> tuple[URL, dict[str, str]]:
@@ -238,7 +245,8 @@ class Requester:
     async def _read(
         self, request: Request, response: aiohttp.ClientResponse, on_piece: Callable[[], None]
     ) -> tuple[bytes, int]:
-        pieces, size = [], 0
+        pieces = []
+        size = 0
         async for piece in response.content.iter_any():
             on_piece()
             size += len(piece)

@@ -45,7 +45,9 @@ class Rules(ABC):
     abandons_slow_segments: ClassVar[bool]
 
     def __init__(self, stream: Stream, adaptation: Adaptation, rng: random.Random) -> None:
-        self._stream, self._adaptation, self._rng = stream, adaptation, rng
+        self._stream = stream
+        self._adaptation = adaptation
+        self._rng = rng
         self.steering = self._create_steering()
 
     @property

@@ -25,11 +25,13 @@ def add_index(representation: Representation, body: bytes) -> Representation:
         or any(reference[0] & _OTHER_INDEX or not reference[1] for reference in references)
     ):
         raise InvalidStreamError("indexRange is not a simple MP4 segment index")
-    runs, resources = [], []
+    runs = []
+    resources = []
     for index, (length, duration, _) in enumerate(references):
         runs.append(Run(time, duration, 1, index))
         resources.append(Resource(representation.base, f"{offset}-{offset + length - 1}"))
-        time, offset = time + duration, offset + length
+        time = time + duration
+        offset = offset + length
     period_offset = representation.offset * timescale // representation.timescale
     return representation._replace(
         timescale=timescale,

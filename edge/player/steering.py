@@ -16,8 +16,10 @@ from edge.player.requester import Request, Requester, Response, sleep_until, wit
 from edge.player.stream import Pathway, PlaybackError, Presentation, Rendition, Resource, resolve_url
 
 _TTL_S = 300.0  # default
-_TTL_MIN_S, _TTL_MAX_S = 1.0, 3600.0
-_GONE, _TOO_MANY = 410, 429
+_TTL_MIN_S = 1.0
+_TTL_MAX_S = 3600.0
+_GONE = 410
+_TOO_MANY = 429
 _INVALID = AttributeError, KeyError, TypeError, ValueError
 
 
@@ -55,7 +57,8 @@ class Steering:
         if self.server_url.startswith("data:") and not await self._follow_inline(requester, on_switch):
             return
         while True:
-            due, pause_s = time.monotonic(), None
+            due = time.monotonic()
+            pause_s = None
             resource = Resource(self.request_url(throughput.kbps))
             try:
                 response = await self._send(
@@ -107,10 +110,12 @@ class Steering:
             clones = list(manifest.get("PATHWAY-CLONES", ()))
         except _INVALID:
             raise PlaybackError("bad steering") from None
-        self._pathways, self._clones = _with_clones(self._listed, clones), clones
+        self._pathways = _with_clones(self._listed, clones)
+        self._clones = clones
         self.ttl_s = min(max(ttl_s, _TTL_MIN_S), _TTL_MAX_S)
         self.server_url = resolve_url(url, reload_uri) if reload_uri else self.server_url
-        before, self._priority = self.current, priority
+        before = self.current
+        self._priority = priority
         self.current = self._first_usable(priority)
         if self.current not in self._pathways:  # a clone that the server no longer describes
             self.current = next(iter(self._pathways))
@@ -149,7 +154,8 @@ def _with_clones(pathways: dict[str, Pathway], clones: Iterable[Any]) -> dict[st
 
 def _clone(base: Pathway, replacement: Any) -> Pathway:
     """A pathway at another host, with more query parameters. The port stays unless the host has one, as in DASH."""
-    host, params = replacement.get("HOST"), replacement.get("PARAMS") or {}
+    host = replacement.get("HOST")
+    params = replacement.get("PARAMS") or {}
 
     def move(rendition: Rendition) -> Rendition:
         url = URL(rendition.url, encoded=True)

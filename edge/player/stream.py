@@ -10,7 +10,8 @@ from yarl import URL
 
 DEFAULT_PATHWAY = "."
 START_BEHIND = 3  # segments before the live edge at which a player starts (RFC 8216 §6.3.3)
-TARGET_MIN_S, TARGET_MAX_S = 0.5, 30.0  # of a segment's duration, whatever the playlist says
+TARGET_MIN_S = 0.5  # of a segment's duration, whatever the playlist says
+TARGET_MAX_S = 30.0
 BEHIND_WINDOW = "behind the live window"
 URI_MAX = 8192  # characters, after variables and identifiers are replaced
 

@@ -51,7 +51,8 @@ GC_THRESHOLDS = (20_000, 20, 100)
 _BUFFER_MAX_S = 30.0
 _PART_MIN_S = 0.05
 _NEEDS_KEPT = 32  # initialization sections and keys
-_FOUND, _NOT_FOUND = 302, 404
+_FOUND = 302
+_NOT_FOUND = 404
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +98,9 @@ class Viewer:
         rng: random.Random,
         due: float,
     ) -> None:
-        self._profile, self._counters, self._due = profile, counters, due
+        self._profile = profile
+        self._counters = counters
+        self._due = due
         session = profile.client or profile.ticket.create_client(profile.urls)
         self._requester = Requester(
             session, counters, limit, self._state_of, profile.ticket.access.cmcd, profile.rules.policy
@@ -150,14 +153,17 @@ class Viewer:
 
     async def _watch(self, until: float) -> None:
         """After a fatal error, go on at the next URL, until all have failed without a segment in between."""
-        urls, due, failed = self._profile.urls, self._due, 0
+        urls = self._profile.urls
+        due = self._due
+        failed = 0
         for url in itertools.cycle(urls):
             before = self.segments
             try:
                 await self.play(url, due)
             except* PlaybackError:
                 pass  # it is counted
-            failed, due = 1 if self.segments > before else failed + 1, time.monotonic()
+            failed = 1 if self.segments > before else failed + 1
+            due = time.monotonic()
             if due >= until:  # a failure at the very end has swallowed the timeout
                 return
             if failed == len(urls):
@@ -166,7 +172,8 @@ class Viewer:
             self._counters.counts["rerouted"] += 1
 
     def _count_playback(self, now: float) -> None:
-        playback, counts = self.playback, self._counters.counts
+        playback = self.playback
+        counts = self._counters.counts
         began = playback.began if playback else None
         waited_s = (began or now) - self._due
         counts["waited_s"] += waited_s
@@ -180,7 +187,8 @@ class Viewer:
 
     async def play(self, template: str, due: float | None) -> None:
         """Play from a URL until an error is fatal; raises PlaybackError or a group of them. The buffer is kept."""
-        self._requester.stays, self._requester.moved = False, None
+        self._requester.stays = False
+        self._requester.moved = None
         try:
             stream = self.stream = await self._open(self._profile.ticket.url(template), due)
         except PlaybackError as error:
@@ -206,7 +214,8 @@ class Viewer:
     async def _play_pathway(self, source: _Source) -> None:
         """Play until the pathway changes. Requests that still wait at the old one are given up."""
         source.switched.clear()
-        self._requester.stays, self._requester.moved = self._profile.stays, None
+        self._requester.stays = self._profile.stays
+        self._requester.moved = None
         self._adaptation.forget_errors()
         async with asyncio.TaskGroup() as group:
             tasks = []
@@ -221,10 +230,12 @@ class Viewer:
                 task.cancel()
 
     async def _open(self, url: str, due: float | None) -> Stream:
-        requester, profile = self._requester, self._profile
+        requester = self._requester
+        profile = self._profile
         requester.query = url.partition("?")[2] if profile.ticket.access.keep_query else ""
         if profile.route:
-            url, due = await self._route(url, due), None
+            url = await self._route(url, due)
+            due = None
         response = await self._send_first(Request(Resource(url), "playlist", due=due))
         form = format_of(response.body)
         if form in HLS:
@@ -236,7 +247,8 @@ class Viewer:
 
     async def _route(self, url: str, due: float | None) -> str:
         """The URL of the stream at the node to which `/v1/route` redirects."""
-        parts, city = urlsplit(url), self._profile.ticket.city
+        parts = urlsplit(url)
+        city = self._profile.ticket.city
         target = f"{parts.path}?{parts.query}" if parts.query else parts.path
         route = f"{parts.scheme}://{parts.netloc}/v1/route?path={quote(target, safe='/')}"
         route += f"&zone={quote(city, safe='')}" if city else ""
@@ -307,7 +319,8 @@ class Viewer:
         step = source.rules.on_segment_error(self._failure(track, error), segment)
         await self._take_step(source, track, step, error)
         if step.action is Action.SKIP:
-            track.position, track.skipped = segment.next_position, track.skipped + 1
+            track.position = segment.next_position
+            track.skipped = track.skipped + 1
 
     def _failure(self, track: Track, error: PlaybackError) -> Failure:
         assert self.playback
@@ -331,7 +344,8 @@ class Viewer:
             return
         # Low latency leaves no room for a buffer of several segments, so its parts count in their place.
         unit_s = max(segment.seconds, _PART_MIN_S) if segment.is_part else track.target_s
-        pathway, now = source.rules.pathway, time.monotonic()
+        pathway = source.rules.pathway
+        now = time.monotonic()
         if source.rules.follows_cmsd and self._adaptation.follow_cap(self._requester.cap_kbps, pathway, now):
             self._counters.counts["capped"] += 1
         self._adaptation.update(pathway, self.playback.ahead_s(track.kind, now) / unit_s, now)
@@ -371,7 +385,8 @@ class Viewer:
         if response.status == _NOT_FOUND:
             await asyncio.sleep(segment.seconds / 4)
             return False
-        seconds, counts = response.seconds, self._counters.counts
+        seconds = response.seconds
+        counts = self._counters.counts
         if self._profile.last_mile:
             delay_s = self._profile.last_mile(response.size, seconds, time.monotonic())
             await asyncio.sleep(delay_s)
@@ -387,7 +402,8 @@ class Viewer:
     def _on_segment(self, track: Track, segment: Segment, now: float) -> None:
         assert self.playback
         had_begun = self.playback.began is not None
-        track.position, track.is_strict = segment.next_position, self._profile.rules.is_strict
+        track.position = segment.next_position
+        track.is_strict = self._profile.rules.is_strict
         self.playback.add(track.kind, segment.seconds, now)
         if not self.segments:
             self._was_refused = self._requester.was_refused
@@ -396,8 +412,11 @@ class Viewer:
             self._counters.on_startup(now - self._due)
 
     def _state_of(self, request: Request) -> PlayerState:
-        playback, now = self.playback, time.monotonic()
-        starved, startup, buffer_s = False, True, None
+        playback = self.playback
+        now = time.monotonic()
+        starved = False
+        startup = True
+        buffer_s = None
         if playback is not None:
             startup = playback.began is None or playback.is_stalled(now)
             if request.kind in ("segment", "init"):

@@ -15,7 +15,8 @@ from msgspec.structs import asdict
 # Possessive, and only from the beginning of a name: else junk would take quadratic time.
 _ATTRIBUTE = re.compile(r'(?<![A-Z0-9-])([A-Z0-9-]++)\s*+=\s*+("[^"]*"|[^",]*)')
 VARIANT = "#EXT-X-STREAM-INF"  # a playlist that has this tag is multivariant (RFC 8216 §4.3.4.2)
-_VARIANT, _MEDIA = VARIANT.encode(), b"#EXT-X-TARGETDURATION"
+_VARIANT = VARIANT.encode()
+_MEDIA = b"#EXT-X-TARGETDURATION"
 _HEAD_BYTES = 1024
 IFRAME_VARIANT = "#EXT-X-I-FRAME-STREAM-INF"
 RENDITION = "#EXT-X-MEDIA"  # e.g. a language that variants refer to
@@ -160,7 +161,8 @@ def parse_multivariant(text: str) -> MultivariantPlaylist:
 
 def abridge(body: bytes) -> bytes:
     """A media playlist with only its first and last segments. The others are counted, as in a delta update."""
-    start, end = 0, len(body)
+    start = 0
+    end = len(body)
     for _ in range(_FIRST_SEGMENTS + 1):
         if (start := body.find(_SEGMENT_TAG, start + 1)) < 0:
             return body
@@ -180,16 +182,20 @@ def parse_media(text: str) -> MediaPlaylist:
     for name, value in fields.items():
         if isinstance(value, tuple):
             fields[name] = list(value)
-    segments, parts = fields["segments"], fields["parts"]
+    segments = fields["segments"]
+    parts = fields["parts"]
     durations_s = dict[str, float]()  # by their text, for most are equal
-    duration_s, is_gap = 0.0, False
+    duration_s = 0.0
+    is_gap = False
     byte_range: ByteRange | None = None
     for line in map(str.strip, text.split("\n")):
         if not line:
             continue
         if line[0] != "#":
             segments.append(Segment(line, duration_s, byte_range, tuple(parts), is_gap))
-            duration_s, byte_range, is_gap = 0.0, None, False
+            duration_s = 0.0
+            byte_range = None
+            is_gap = False
             parts.clear()
         elif line.startswith("#EXTINF:"):
             digits = line[8:].partition(",")[0]

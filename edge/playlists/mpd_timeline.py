@@ -15,7 +15,8 @@ from edge.playlists.representations import REPRESENTATIONS_MAX, Template, intege
 from edge.playlists.segment_timelines import SegmentTimelines, Tail
 
 _READ_MAX = 16  # periods
-_LAG_SEGMENTS, _DUE_MAX = 8, 32
+_LAG_SEGMENTS = 8
+_DUE_MAX = 32
 _PERIOD = re.compile(rb"<(?:[\w.-]{1,32}+:)?Period\b([^<>]*+)>")
 _TIMING = re.compile(rb"""\s(start|duration)\s{0,8}=\s{0,8}["']([^"']{1,64})""")
 _COMMENT = re.compile(rb"<!--.*?(?:-->|\Z)", re.DOTALL)
@@ -82,10 +83,12 @@ def due_uris(mpd: Mpd, now: float) -> tuple[list[str], bool]:
 
 def _spans(outline: bytes) -> list[_Span]:
     """All periods. One without a start begins where the duration of the one before ends (§5.3.2.1)."""
-    spans, end_s = list[_Span](), 0.0
+    spans = list[_Span]()
+    end_s = 0.0
     for tag in _PERIOD.finditer(outline):
         timing = {name: duration_s(text.decode("latin-1")) for name, text in _TIMING.findall(tag[1])}
-        start_s, length_s = timing.get(b"start", end_s if end_s < math.inf else None), timing.get(b"duration")
+        start_s = timing.get(b"start", end_s if end_s < math.inf else None)
+        length_s = timing.get(b"duration")
         if spans and start_s is not None:
             spans[-1] = spans[-1]._replace(end_s=min(end_s, start_s))
         end_s = math.inf if start_s is None or length_s is None else start_s + length_s
@@ -157,9 +160,13 @@ def _continues_without_timeline(
 
 
 def _with_segments(mpd: Mpd, start_s: float, tracks: list[tuple[Template, Tail]]) -> Mpd:
-    ends_s, durations_s, listed, upcoming = list[float](), list[float](), list[str](), list[str]()
+    ends_s = list[float]()
+    durations_s = list[float]()
+    listed = list[str]()
+    upcoming = list[str]()
     for template, tail in tracks:
-        scale, first = template.number("timescale") or 1, integer(template.attributes.get("startNumber", "1"))
+        scale = template.number("timescale") or 1
+        first = integer(template.attributes.get("startNumber", "1"))
         ends_s.append((tail.end - template.number("presentationTimeOffset")) / scale)
         durations_s += (duration / scale for _, duration in tail.last)
         if _IDENTIFIER.search(template.media) and not template.is_chunked:
@@ -202,11 +209,14 @@ def _schedule(period: _Period, timelines: SegmentTimelines) -> Schedule | None:
     )
     if template is None or not _IDENTIFIER.search(template.media):
         return None
-    scale, offset = template.number("timescale") or 1, template.number("presentationTimeOffset")
-    number, time = integer(template.attributes.get("startNumber", "1")), offset
+    scale = template.number("timescale") or 1
+    offset = template.number("presentationTimeOffset")
+    number = integer(template.attributes.get("startNumber", "1"))
+    time = offset
     duration = template.number("duration") if template.timeline is None else 0
     if (tail := timelines.tail(template.timeline)) and tail.is_open:
-        number, (time, duration) = number + tail.segments - 1, tail.last[0]
+        number = number + tail.segments - 1
+        time, duration = tail.last[0]
     if not duration:
         return None
     start_s = period.start_s + (time - offset) / scale

@@ -83,7 +83,8 @@ def _representations(root: ET.Element, timelines: SegmentTimelines) -> Iterator[
             ]
             for representation, kbps in zip(members, choices_kbps, strict=True):
                 template = template_of((root, period, group, representation))
-                media, segment_s = template.numbered, _segment_s(template, timelines)
+                media = template.numbered
+                segment_s = _segment_s(template, timelines)
                 is_whole_video = (
                     template.kind.startswith("video") and NUMBER in media and not template.is_chunked
                 )
@@ -99,7 +100,9 @@ def _segment_s(template: Template, timelines: SegmentTimelines) -> float:
 
 def template_of(levels: tuple[ET.Element, ...]) -> Template:
     """That of a representation. `levels` are the MPD, its period, its adaptation set and itself."""
-    base, attributes, timeline = "", dict[str, str](), None
+    base = ""
+    attributes = dict[str, str]()
+    timeline = None
     for level in levels:
         if (url := level.find("{*}BaseURL")) is not None:
             base = urljoin(base, (url.text or "").strip())

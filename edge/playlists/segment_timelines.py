@@ -10,7 +10,8 @@ from typing import NamedTuple
 from xml.etree import ElementTree as ET
 
 _LAST = 3  # segments
-_PATTERNS_MAX, _PATTERN_LENGTH_MAX = 64, 256
+_PATTERNS_MAX = 64
+_PATTERN_LENGTH_MAX = 256
 _TAG_END = b"SegmentTimeline>"
 _ATTRIBUTE = re.compile(rb"""\s([tdr]|pE)\s{0,8}=\s{0,8}["'](-?\d{1,20})""")
 _PATTERN_ID = re.compile(rb"""\s(?:p|id)=["']([^"']{1,64})""")
@@ -84,13 +85,15 @@ def _patterns(text: bytes) -> _Patterns:
 def _tail(entries: bytes, patterns: _Patterns) -> Tail | None:
     timed_at = entries.rfind(b"<", 0, max(0, entries.rfind(b"t=")))  # of the last entry that gives its time
     earlier = entries[: max(0, timed_at)]
-    end, total = 0, earlier.count(b"<") - earlier.count(b"</") - earlier.count(b"<!")
+    end = 0
+    total = earlier.count(b"<") - earlier.count(b"</") - earlier.count(b"<!")
     total += sum(map(int, _REPEATS.findall(earlier)))
     for text, times in Counter(entries[len(earlier) :].split(b"<")).items():
         entry = _entry(text, patterns)
         end += (entry.start or 0) + times * entry.length
         total += times * entry.segments * any(entry.durations)
-    last, at = list[tuple[int, int]](), end
+    last = list[tuple[int, int]]()
+    at = end
     for text in reversed(entries.rsplit(b"<", 2 * _LAST + 1)[1:]):
         entry = _entry(text, patterns)
         if min(entry.durations) <= 0 or len(last) == _LAST:

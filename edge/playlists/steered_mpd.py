@@ -59,7 +59,8 @@ class _Layout:
             if self.path != ["MPD"] or not (tag := _TAG.match(self.body, offset)) or tag[0].endswith(b"/>"):
                 raise _CannotSteerError(name)
             self.prefix = name.removesuffix("MPD")
-            self.attributes, self.root_tag = attributes, tag.span()
+            self.attributes = attributes
+            self.root_tag = tag.span()
             self.base_url_at = self.steering_at = tag.end()
             self.live = mpd_of_root(attributes).live
         elif self.path[-1] == "ContentSteering":
@@ -163,7 +164,8 @@ def _priority(rank: int, pathway: str) -> dict[str, str]:
 
 def _adding_dvb_profile(layout: _Layout) -> tuple[int, int, str]:
     """The change for `_replace` that adds DVB-DASH to the profiles of an MPD."""
-    profile, (start, end) = f"{DVB_PROFILES}2014", layout.root_tag
+    profile = f"{DVB_PROFILES}2014"
+    start, end = layout.root_tag
     for attribute in _ATTRIBUTE.finditer(layout.body, start, end):
         if attribute[1] == b"profiles":
             return attribute.end() - 1, attribute.end() - 1, f",{profile}"
@@ -229,7 +231,8 @@ def _check_relative(url: str) -> str:
 
 def _replace(body: bytes, changes: list[tuple[int, int, str]]) -> bytes:
     """The MPD with other texts in some places, each given as start, end and text."""
-    pieces, copied_to = [], 0
+    pieces = []
+    copied_to = 0
     for start, end, text in sorted(changes, key=lambda change: change[:2]):
         pieces += [body[copied_to:start], text.encode()]
         copied_to = end

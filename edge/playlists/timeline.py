@@ -44,7 +44,8 @@ def _lead_s(mpd: Mpd) -> float:
 
 
 def _of_media_playlist(playlist: MediaPlaylist) -> Timeline:
-    last, (number, parts) = playlist.segments[-_LAST:], playlist.end
+    last = playlist.segments[-_LAST:]
+    number, parts = playlist.end
     longest_s = max((segment.duration_s for segment in last), default=0.0) or playlist.target_duration_s
     segment_s = max(_SEGMENT_MIN_S, longest_s or _SEGMENT_DEFAULT_S)
     last_parts = (*(last[-1].parts if last else ()), *playlist.parts)

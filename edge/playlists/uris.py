@@ -184,7 +184,8 @@ def _own_mpd_uris(body: bytes, hosts: Hosts, *, is_patch: bool) -> _Found:
 
 
 def _replace(body: bytes, uris: _Found, change: Change) -> bytes:
-    pieces, copied_to = [], 0
+    pieces = []
+    copied_to = 0
     for uri, _, _ in uris:
         pieces += [body[copied_to : uri.start(1)], change(uri[1])]
         copied_to = uri.end(1)
@@ -194,9 +195,11 @@ def _replace(body: bytes, uris: _Found, change: Change) -> bytes:
 def _read_mpd(body: bytes, hosts: Hosts, *, is_patch: bool) -> tuple[_Level, _Found]:
     """The root and the URIs of an MPD or a patch. Outside of whole periods, a patch does not tell the BaseURL."""
     level = _Level(None, has_base=not is_patch)
-    levels, uris = [level], _Found()
+    levels = [level]
+    uris = _Found()
     for tag in _MPD_TAG.finditer(body):
-        name, is_empty = tag["name"], tag[0].endswith(b"/>")
+        name = tag["name"]
+        is_empty = tag[0].endswith(b"/>")
         if tag["end"] or not name:
             level = (level.parent or level) if name in _LEVELS else level
         elif name == b"UTCTiming":

@@ -45,7 +45,8 @@ class Cooldown(Generic[Key]):
     """Lets something happen at most once in `pause_s` for each of the last `size_max` keys."""
 
     def __init__(self, pause_s: float, size_max: int) -> None:
-        self._pause_s, self._until = pause_s, BoundedDict[Key, float](size_max)
+        self._pause_s = pause_s
+        self._until = BoundedDict[Key, float](size_max)
 
     def begin(self, key: Key, now: float) -> bool:
         """Whether it may happen now. If so, the pause begins."""

@@ -75,7 +75,8 @@ class PrefixTable(Generic[Value]):
             self._edges[version] = sorted(
                 key + end << shift for shift, table in tables for end in (0, 1) for key in table
             )
-        edges, bits = self._edges[version], _BITS[version]
+        edges = self._edges[version]
+        bits = _BITS[version]
         index = bisect_right(edges, number)
         outside = [edge - 1 for edge in edges[index - 1 : index] if edge] + edges[index : index + 1]
         return max((bits + 1 - (number ^ other).bit_length() for other in outside), default=0)

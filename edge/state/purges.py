@@ -68,7 +68,8 @@ class PurgeStreams:
     def restore(self, saved: SavedPurges) -> None:
         """Take over what an earlier process has stored. The streams must be empty."""
         self.serial = saved.entries[-1].serial if saved.entries else saved.applied
-        self.oldest, self.trimmed_at = self.serial + 1 - len(saved.entries), saved.trimmed_at
+        self.oldest = self.serial + 1 - len(saved.entries)
+        self.trimmed_at = saved.trimmed_at
         for head in saved.heads:
             self._set_head(head)
         for entry in saved.entries[:-1]:

@@ -17,7 +17,9 @@ STALLED_ADDRESSES_MIN = 3
 QUARTILE = 0.25
 # Throughput is counted in bins, each 20% wider than the one before, so that a quantile needs only a fixed table. The
 # first and the last bin (1.1 Gb/s) also count what is beyond.
-_BINS_FROM_KBPS, _BIN_WIDTH, _BINS = 50, 1.2, 56
+_BINS_FROM_KBPS = 50
+_BIN_WIDTH = 1.2
+_BINS = 56
 _EDGES = tuple(round(_BINS_FROM_KBPS * _BIN_WIDTH**number) for number in range(_BINS))
 _STALL_STEP = 5  # per mille; rounds off noise, which would cause gossip
 
@@ -36,8 +38,10 @@ class PlaceMeter:
     """Decaying averages of one place."""
 
     def __init__(self) -> None:
-        self._requests = self._stalls = 0.0
-        self._kbps_sum = self._kbps_count = 0.0
+        self._requests = 0.0
+        self._stalls = 0.0
+        self._kbps_sum = 0.0
+        self._kbps_count = 0.0
         self._bins = [0.0] * _BINS
         self._sessions: dict[str, None] = {}
         self._previous_sessions: dict[str, None] = {}
@@ -107,7 +111,9 @@ class PlaceMeter:
             recent = now - self._window_start < 2 * SESSION_S
             self._previous_sessions = self._sessions if recent else {}
             self._previous_stalled = self._stalled if recent else {}
-            self._sessions, self._stalled, self._window_start = {}, {}, now
+            self._sessions = {}
+            self._stalled = {}
+            self._window_start = now
 
 
 class QualityMeter:

@@ -19,7 +19,8 @@ class RefusedViewers:
 
     def __init__(self) -> None:
         self._last = OrderedDict[str, _Refusal]()  # by viewer, the oldest first
-        self._by_address, self._by_reason = Counter[str](), Counter[str]()
+        self._by_address = Counter[str]()
+        self._by_reason = Counter[str]()
         self.overflowed = 0  # refusals beyond one of the limits
 
     def add(self, viewer: str, address: str, reason: str, now: float) -> None:

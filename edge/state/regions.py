@@ -11,7 +11,10 @@ _FACTOR_MAX = 4  # by which sums correct the viewers of a node; bounds what a fa
 
 def sum_loads(loads: Iterable[Load], lost: int = 0, top: tuple[HotSegment, ...] = ()) -> RegionSum:
     """Add up the loads of nodes that take viewers. `lost` and `top` are as in `RegionSum`."""
-    nodes = streams = kbps = capacity = 0
+    nodes = 0
+    streams = 0
+    kbps = 0
+    capacity = 0
     for load in loads:
         if load.health and load.capacity:
             nodes += 1

@@ -53,7 +53,8 @@ class ReportTable(Generic[Value]):
 
     def newer(self, rows: list[RowType]) -> list[RowType]:
         """Return the rows that are newer than the known reports. Most received rows are not."""
-        get, lowest_version = self._reports.get, self._lowest_version
+        get = self._reports.get
+        lowest_version = self._lowest_version
         return [
             row
             for row in rows

@@ -17,7 +17,8 @@ from edge.state.events import TICK_BITS
 
 ID_PATTERN = "[0-9a-f]{16}"
 REVOCATIONS_MAX = 250_000  # no node accepts more orders; from other nodes it takes twice as many
-REVOKED_FOR_S, REVOKED_FOR_MAX_S = 86_400, 366 * 86_400
+REVOKED_FOR_S = 86_400
+REVOKED_FOR_MAX_S = 366 * 86_400
 _IDS_PER_RECORD = 400
 _KEY = re.compile(f"{REVOCATION}{ID_PATTERN}(?: {ID_PATTERN})*")
 _UNTIL = re.compile("[0-9]{1,12}")
@@ -98,7 +99,8 @@ class Revocations:
         if record.is_gap:
             self.on_gap()
         if ids := ids_in(record):
-            until_s, ordered_s = int(record.body), (record.at >> TICK_BITS) // 1000
+            until_s = int(record.body)
+            ordered_s = (record.at >> TICK_BITS) // 1000
             order = Revocation(record.rank, until_s, until_s or ordered_s + REVOKED_FOR_S)
             for ident in ids:
                 self.merge(ident, order)

@@ -12,7 +12,8 @@ from typing import NamedTuple
 BUFFER_SEGMENTS = 3  # players begin so far behind the live edge (RFC 8216 §6.3.3)
 # Durations are means, so their errors would add up. A buffer below its usual size therefore gets a little more than a
 # segment, and a larger one less.
-_CREDIT_BELOW, _CREDIT_ABOVE = 1.05, 0.8
+_CREDIT_BELOW = 1.05
+_CREDIT_ABOVE = 0.8
 _BUFFER_MAX_S = 60.0
 _SKIPPED_MAX = 32  # segments that a session may have got from other nodes; after more, its track begins anew
 _PAUSE_S = 30.0  # a segment that is later than this ends a pause, not a stall
@@ -76,7 +77,8 @@ class SessionHealth:
         self._tracks: dict[str, _Track] = {}  # by `Segment.buffer`
         self._latest: _Track | None = None  # that has got the last segment
         self._failed_track: _Track | None = None
-        self._failed_at = self._late_until = -math.inf
+        self._failed_at = -math.inf
+        self._late_until = -math.inf
 
     def is_empty(self, segment: Segment | None, now: float) -> bool:
         """Whether the buffer for a segment has run out."""
@@ -111,9 +113,11 @@ class SessionHealth:
 
     def _add(self, segment: Segment, now: float, buffer_s: float) -> float:
         """Add a segment to its track. Return by how many seconds it was late; at most 0 if it was not."""
-        track, duration_s = self._tracks.get(segment.buffer), segment.duration_s
+        track = self._tracks.get(segment.buffer)
+        duration_s = segment.duration_s
         self.track = segment.track
-        usual_s, advance = BUFFER_SEGMENTS * duration_s, 1
+        usual_s = BUFFER_SEGMENTS * duration_s
+        advance = 1
         if track and track.number is not None and segment.number is not None:
             advance = round((segment.number - track.number) / segment.step)
         if track and not advance:
@@ -127,7 +131,8 @@ class SessionHealth:
         left_s = max(0.0, -late_s)
         left_s += duration_s * (_CREDIT_BELOW if left_s + duration_s < usual_s else _CREDIT_ABOVE)
         track.empty_at = now + min(left_s, usual_s if segment.number is None else _BUFFER_MAX_S)
-        track.number, self._latest = segment.number, track
+        track.number = segment.number
+        self._latest = track
         return late_s
 
     def _begin(self, name: str, track: _Track) -> None:

@@ -51,7 +51,8 @@ class TokenUse:
 
     def _turn(self, now: float) -> None:
         is_adjacent = now < self._turn_at + WINDOW_S / 2
-        self._previous, self._current = self._current if is_adjacent else {}, {}
+        self._previous = self._current if is_adjacent else {}
+        self._current = {}
         self._turn_at = (self._turn_at if is_adjacent else now) + WINDOW_S / 2
 
 

@@ -23,7 +23,8 @@ VIEWERS_MAX = 1 << 20  # each takes some 300 bytes, and a request every `VIEWER_
 UNPROVEN_MAX = 16
 VIEWER_MIN_KBPS = 100  # less than the lowest bitrate of usual video
 PER_ADDRESS_MAX = 4096  # viewers kept of an address that receives too little data for them
-SAMPLE_SIZE, HASHES = 1024, 2**32
+SAMPLE_SIZE = 1024
+HASHES = 2**32
 _UPDATE_EVERY_S = 0.25
 _KBIT_PER_BYTE = 0.008
 
@@ -103,7 +104,8 @@ class Viewers:
 
     def sample(self, sampling: Sampling, now: float) -> ViewerSample:
         """Count with a new share from now on, and return a sample of the active viewers."""
-        self._share, factor = sampling.share, sampling.secret | 1
+        self._share = sampling.share
+        factor = sampling.secret | 1
         self.count(now)
 
         def hashed(viewer: str) -> int:

@@ -113,7 +113,8 @@ class SpanSender:
     """
 
     def __init__(self, config: Config) -> None:
-        node, tracing = config.node, config.tracing
+        node = config.node
+        tracing = config.tracing
         attributes = {
             "service.name": tracing.service_name,
             "service.namespace": node.cluster,

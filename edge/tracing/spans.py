@@ -27,7 +27,9 @@ FILL_HOP = "edge.fill.hop"
 CACHE_STATUS = "edge.cache.status"  # hit, stale or miss
 CACHE_DETAIL = "edge.cache.detail"  # the Cache-Status header (RFC 9211)
 BY_PEER = "edge.by_peer"  # whether another node sent the request
-ROUTE_NODE, ROUTE_REASON, ROUTE_ZONE = "edge.route.node", "edge.route.reason", "edge.route.zone"
+ROUTE_NODE = "edge.route.node"
+ROUTE_REASON = "edge.route.reason"
+ROUTE_ZONE = "edge.route.zone"
 _METHODS = frozenset(("GET", "HEAD", "OPTIONS", "POST", "PUT", "DELETE", "PATCH", "TRACE", "CONNECT", PURGE))
 
 

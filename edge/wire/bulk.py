@@ -66,12 +66,14 @@ def decode_records(payload: bytes) -> list[BulkRecord]:
 
 def batch_payloads(encoded: Iterable[bytes]) -> Iterator[bytes]:
     """Join encoded messages, in order, into payloads of about `PAYLOAD_BYTES`. No message is larger than a datagram."""
-    batch, size = list[bytes](), 0
+    batch = list[bytes]()
+    size = 0
     for message in encoded:
         batch.append(message)
         size += len(message) + 1
         if size >= PAYLOAD_BYTES:
             yield join(batch)
-            batch, size = [], 0
+            batch = []
+            size = 0
     if batch:
         yield join(batch)

@@ -52,7 +52,8 @@ class KeyCommand(NamedTuple):
 
 def parse_command(name: str, body: str) -> KeyCommand | None:
     """Return the command in a durable event, or None if this version does not know it."""
-    subject, force = name.removeprefix(PREFIX), body.endswith(_FORCE)
+    subject = name.removeprefix(PREFIX)
+    force = body.endswith(_FORCE)
     try:
         if subject == _USE:
             return KeyCommand(_USE, _parse_id(body.removesuffix(_FORCE)), force)
@@ -85,7 +86,8 @@ def decrypt_key(command: KeyCommand, ring: KeyRing, cluster: str) -> bytes | Non
     """Return the key that a command adds, or None if no key of the ring decrypts it."""
     if (ring_key := ring.by_id().get(command.encrypted_with)) is None:
         return None
-    nonce, encrypted = command.encrypted_key[:NONCE_BYTES], command.encrypted_key[NONCE_BYTES:]
+    nonce = command.encrypted_key[:NONCE_BYTES]
+    encrypted = command.encrypted_key[NONCE_BYTES:]
     try:
         key = _cipher(ring_key, cluster).decrypt(nonce, encrypted, _associated_data(command.key, cluster))
     except (InvalidTag, ValueError):

@@ -26,7 +26,8 @@ def verify_header(value: str, ring: KeyRing, cluster: str, target: str, wall_s: 
     parts = value.split("; ") if len(value) <= _VALUE_MAX and value.isascii() else []
     if len(parts) != 3 or not (parts[1].isascii() and parts[1].isdigit()):
         return ""
-    source, at = parts[0], int(parts[1])
+    source = parts[0]
+    at = int(parts[1])
     if abs(wall_s - at) > VALID_S:
         return ""
     valid = (_create(key, cluster, source, target, at) for key in ring.keys)

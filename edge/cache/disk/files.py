@@ -87,7 +87,8 @@ class Files:
         Raises:
             OSError: a folder cannot be read.
         """
-        serials, others = [], 0
+        serials = []
+        others = 0
         for folder in filter(os.path.isdir, self._folders):
             for entry in os.scandir(folder):
                 serial = _parse_name(entry.name)

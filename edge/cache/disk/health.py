@@ -22,7 +22,8 @@ class DiskHealth:
         self._counters = counters
         self._clock = clock
         self._pause_s = pause_s
-        self._write_from = self._read_from = float("-inf")
+        self._write_from = float("-inf")
+        self._read_from = float("-inf")
         self._was_full = False
 
     @property

@@ -109,7 +109,9 @@ class Journal:
             os.close(fd)
             raise
         self.close()
-        self._fd, self._size, self._torn = fd, len(lines), False
+        self._fd = fd
+        self._size = len(lines)
+        self._torn = False
 
     def append(self, records: Iterable[Record]) -> None:
         """Append records and sync them.

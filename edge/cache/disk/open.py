@@ -91,7 +91,8 @@ def _lock(root: Path) -> int:
 def _read_contents(root: Path, serials: list[int], wall: float, away_max_s: float) -> Contents:
     """The purges for this start. If some may be missing, there is one purge that matches everything."""
     path = root / "journal"
-    past, problem = Contents(0, []), ""
+    past = Contents(0, [])
+    problem = ""
     try:
         if contents := read_journal(path):
             past = contents

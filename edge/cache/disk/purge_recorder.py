@@ -131,7 +131,8 @@ class PurgeRecorder:
 
     async def _record(self) -> None:
         while self._waiting:
-            batch, number = tuple(self._waiting), self.last_number
+            batch = tuple(self._waiting)
+            number = self.last_number
             try:
                 await self._thread.run(self._journal.append, batch)
             except OSError as error:
@@ -160,7 +161,8 @@ class PurgeRecorder:
 
     async def _compact(self) -> None:
         """Drop the older half of the journal once it is applied, or replace it by one purge of everything."""
-        older, kept = self._records[: -RECORDS_MAX // 2], self._records[-RECORDS_MAX // 2 :]
+        older = self._records[: -RECORDS_MAX // 2]
+        kept = self._records[-RECORDS_MAX // 2 :]
         try:
             if await self._disk_sync.flush():
                 await self._thread.run(self._disk_sync.sync)

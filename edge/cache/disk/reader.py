@@ -120,7 +120,8 @@ class Reader:
 
     async def _read_file(self, key: str, entry: Entry) -> tuple[ObjectHeader, bytes | FileBody] | None:
         """The contents of a file. Errors are counted, and the entry of a damaged file is removed."""
-        context, settings = self._context, self._context.settings
+        context = self._context
+        settings = self._context.settings
         try:
             async with asyncio.timeout(settings.disk_timeout_s + entry.body_bytes / _SLOWEST_BYTES_S):
                 arguments = (entry.serial, settings.disk_stream_bytes, not entry.verified)

@@ -165,7 +165,8 @@ class DiskTier:
         try:
             meta = b"" if reason else encode_meta(to_meta(response, self._clocks, self.recorder.last_number))
         except ValueError:
-            reason, meta = "unwritable", b""
+            reason = "unwritable"
+            meta = b""
         entry = Entry(self._serial + 1, response.tags, len(response.body), pending=response)
         if not reason and not self._index.put(
             response.key, entry, size_on_disk(len(meta), len(response.body))

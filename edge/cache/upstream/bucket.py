@@ -83,7 +83,8 @@ class Bucket:
     """
 
     def __init__(self, server: OriginServer, host: str, keys: BucketKeys) -> None:
-        self._server, self._keys = server, keys
+        self._server = server
+        self._keys = keys
         self._host = host or URL(server.url).host_port_subcomponent or ""
         is_in_host = self._host.lower().startswith((f"{server.bucket}.s3.", f"{server.bucket}.s3-"))
         self._prefix = "/" if is_in_host else f"/{server.bucket}/"
@@ -130,7 +131,8 @@ class Bucket:
         Raises:
             UpstreamError: see `check`.
         """
-        status, headers = response.status, response.headers
+        status = response.status
+        headers = response.headers
         self.check(status, response.body if isinstance(response.body, bytes) else b"")
         if status >= 400:
             kept = {name: headers[name] for name in _OF_ERRORS if name in headers}

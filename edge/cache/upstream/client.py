@@ -54,7 +54,9 @@ class UpstreamClient:
         clock: Callable[[], float],
         traces: Sequence[aiohttp.TraceConfig] = (),
     ) -> None:
-        self.name, self.settings, self.clock = name, settings, clock
+        self.name = name
+        self.settings = settings
+        self.clock = clock
         self._traces = list(traces)
         self._session: aiohttp.ClientSession | None = None
         self._resolver: CachingResolver | None = None
@@ -122,7 +124,8 @@ class UpstreamClient:
 
     async def _take_slot(self, fetch: Fetch, url: URL, release: ExitStack) -> None:
         """Wait until the service may use one more connection to a server, which it has until `release`."""
-        service, holder = fetch.key.service.name, object()
+        service = fetch.key.service.name
+        holder = object()
         if (slots := self._slots.get(place := (service, url.raw_authority))) is None:
             slots = self._slots[place] = SharedLimit(self.settings.connections_max, is_of_one_service=True)
         await slots.take(holder, fetch.claim or Claim(service))
@@ -132,7 +135,8 @@ class UpstreamClient:
         self, response: aiohttp.ClientResponse, fetch: Fetch, release: ExitStack
     ) -> bytes | ArrivingBody:
         """The body. If it is streamed, `release` is put off until it has ended."""
-        size, size_max = response.content_length, self.settings.object_max_bytes
+        size = response.content_length
+        size_max = self.settings.object_max_bytes
         size_max = max(size_max, SLICE_BYTES) if fetch.key.slice else size_max
         if response.content.is_eof() and response.content.total_bytes <= size_max:  # it came with the header
             return response.content.read_nowait()
@@ -266,7 +270,9 @@ def _is_gzip(headers: Mapping[str, str]) -> bool:
 
 def _as_whole(response: UpstreamResponse, fetch: Fetch, size_max: int) -> UpstreamResponse:
     """A range that has all of a new object as a 200, and a playlist without gzip, in which buckets may store it."""
-    status, headers, body = response.status, response.headers, response.body
+    status = response.status
+    headers = response.headers
+    body = response.body
     content_range = parse_content_range(headers) if status == 206 and "If-Range" not in fetch.fields else None
     if content_range and content_range[:2] == (0, content_range[2] - 1):
         status = 200

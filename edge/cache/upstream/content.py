@@ -26,7 +26,9 @@ def read_content(fetch: Fetch, response: UpstreamResponse, now: float) -> Upstre
     Raises:
         UpstreamError: it is a truncated playlist, or an error page in place of a playlist or of media.
     """
-    key, body, stale = fetch.key, response.body, fetch.stale
+    key = fetch.key
+    body = response.body
+    stale = fetch.stale
     if response.status == 304 and stale:
         return replace(response, playlist=stale.playlist)
     if (

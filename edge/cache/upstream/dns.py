@@ -134,7 +134,8 @@ class FollowingConnector(aiohttp.TCPConnector):
         """An idle or a new connection. Idle ones to former addresses are closed; those in use are not touched."""
         while True:
             connection = await super().connect(req, traces, timeout)
-            former, transport = self._former_addresses(req.url), connection.transport
+            former = self._former_addresses(req.url)
+            transport = connection.transport
             peer = transport.get_extra_info("peername") if former and transport else None
             if not peer or peer[0] not in former:
                 return connection

@@ -46,7 +46,8 @@ class OriginLinks:
     """
 
     def __init__(self, live: Playlists, dwell_s: float) -> None:
-        self._live, self._dwell_s = live, dwell_s
+        self._live = live
+        self._dwell_s = dwell_s
         self._links: dict[str, _Link] = {}  # by name of the service
         self._tasks: dict[asyncio.Task[None], None] = {}
         self.is_enabled = False
@@ -91,7 +92,8 @@ class OriginLinks:
         Raises:
             UpstreamError: the turn does not come in time, or it is a prefetch or a segment of a withdrawn rendition.
         """
-        service, target = fetch.key.service.name, fetch.key.target
+        service = fetch.key.service.name
+        target = fetch.key.target
         if not self.is_congested(service):
             return
         if fetch.is_prefetch:  # copies in other zones are behind the link, too
@@ -120,7 +122,8 @@ class OriginLinks:
             return
         if not (size := body.size if isinstance(body, ArrivingBody) else len(body)):
             return
-        name, now = fetch.key.service.name, time.monotonic()
+        name = fetch.key.service.name
+        now = time.monotonic()
         self.state_of(name).on_segment(size, now)
         link = self._links[name]
         segment = Segment(self._live.listed_by(fetch.key.target), size, fetch.expected.segment_s, now)
@@ -151,10 +154,13 @@ class OriginLinks:
         other_way: Callable[[], OtherWay | None],
     ) -> None:
         """Estimate again and again when a segment will be complete, until it is."""
-        body, duration_s = response.body, segment.duration_s
+        body = response.body
+        duration_s = segment.duration_s
         assert isinstance(body, ArrivingBody)
         await asyncio.wait((body.reading,), timeout=FAST * duration_s)
-        race, has_counted, received = None, False, body.received_bytes
+        race = None
+        has_counted = False
+        received = body.received_bytes
         while not body.reading.done() and body.is_kept and not body.was_paused:
             now = time.monotonic()
             elapsed = (now - segment.started_at) / duration_s
@@ -176,7 +182,8 @@ class OriginLinks:
 
     async def _race(self, state: OriginLink, fetch: Fetch, first: UpstreamResponse, way: OtherWay) -> None:
         """Complete a body with its copy, if that arrives sooner."""
-        body, won = first.body, False
+        body = first.body
+        won = False
         assert isinstance(body, ArrivingBody)
         copy = asyncio.create_task(_receive(way, fetch, first.headers.get("ETag", "")))
         try:

@@ -88,7 +88,8 @@ class Origin:
         Raises:
             UpstreamError: all attempts failed that the budgets and the deadline allow.
         """
-        (stream, wanted, is_exclusive), clock = fetch.source, self.clock
+        stream, wanted, is_exclusive = fetch.source
+        clock = self.clock
         path = stream or fetch.key.path
         self._retries[fetch.is_of_stream].add(self._shared.settings.retry_share)
         self._failovers[fetch.is_of_stream].add(self._shared.settings.retry_share)
@@ -123,7 +124,8 @@ class Origin:
                 )
                 if not (is_missing and is_live_media and has_other):
                     return response
-                missing, state = response, self.pool.choose(path, clock(), tried)
+                missing = response
+                state = self.pool.choose(path, clock(), tried)
 
     async def check(self, fetch: Fetch, name: str, *, even_if_paused: bool) -> UpstreamResponse:
         """Ask one origin once, and not for long.
@@ -131,7 +133,8 @@ class Origin:
         Raises:
             UpstreamError: it fails, is paused, or fails its health checks.
         """
-        pool, state = self.pool, self.pool.named(name)
+        pool = self.pool
+        state = self.pool.named(name)
         if not (
             state and (pool.passes_checks(state) if even_if_paused else pool.is_usable(state, self.clock()))
         ):
@@ -160,7 +163,8 @@ class Origin:
 
     def _may_retry(self, fetch: Fetch, failure: Failure, *, is_same: bool) -> bool:
         """Whether a failed request may be repeated, at the same origin or at another one."""
-        retries, failovers = self._retries[fetch.is_of_stream], self._failovers[fetch.is_of_stream]
+        retries = self._retries[fetch.is_of_stream]
+        failovers = self._failovers[fetch.is_of_stream]
         if failure.is_bad_content:  # a packager takes a moment to write a file
             return not is_same or (failure is Failure.TRUNCATED and retries.take(0.0))
         if is_same and failure is not Failure.SLOW:
@@ -185,7 +189,8 @@ class Origin:
 
     async def _request_file(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> UpstreamResponse:
         """Ask a web server, and follow its redirects if the service says so."""
-        service, shared = self.service, self._shared
+        service = self.service
+        shared = self._shared
         target = service.origin_path + fetch.key.target.removeprefix(service.scope)
         with self._attempt(fetch, state, has_other=has_other) as slow_at:
             url = asked = parse_url(state.server.url + target)
@@ -219,7 +224,8 @@ class Origin:
     @contextmanager
     def _attempt(self, fetch: Fetch, state: OriginState, *, has_other: bool) -> Iterator[float]:
         """Record a request, and its failure. Gives the event loop's time at which to give it up for another origin."""
-        started_at, failovers = asyncio.get_running_loop().time(), self._failovers[fetch.is_of_stream]
+        started_at = asyncio.get_running_loop().time()
+        failovers = self._failovers[fetch.is_of_stream]
         # Give up early only if the failover is possible: reserve its token.
         is_reserved = has_other and not fetch.key.is_blocking_reload and failovers.take(0.0)
         patience_s = self._shared.settings.failover_after_s + fetch.origin_hold_s if is_reserved else math.inf
@@ -352,12 +358,16 @@ class Origins:
         headers_of: Callable[[str], OriginHeaders] = lambda _: OriginHeaders(),
         keys_of: Callable[[str], BucketKeys] = lambda _: BucketKeys(),
     ) -> None:
-        self.client, self.services, self.rng = client, services, rng
-        settings, self.clock = client.settings, client.clock
+        self.client = client
+        self.services = services
+        self.rng = rng
+        settings = client.settings
+        self.clock = client.clock
         self.settings = settings
         self.probes: set[asyncio.Task[None]] = set()
         self.configured = settings.origins or (OriginServer(settings.origin.rstrip("/")),)
-        self._headers_of, self._keys_of = headers_of, keys_of
+        self._headers_of = headers_of
+        self._keys_of = keys_of
         pool = OriginPool(self.configured, settings.origin_rules, rng)
         self.by_service = {"": Origin(DEFAULT_SERVICE, pool, OriginHeaders(), keys_of(""), self)}  # by name
 
@@ -396,16 +406,19 @@ class Origins:
 
     def update(self, table: ServiceTable) -> None:
         """Use these services. Origins that stay keep their health and their counters."""
-        before, default = self.by_service, self.by_service[""]
+        before = self.by_service
+        default = self.by_service[""]
         default.pool.set_servers(table.default_origins or self.configured, default.pool.states)
         self.by_service = {"": default}
         for service in table.services:
-            pool, known = default.pool, before.get(service.name)
+            pool = default.pool
+            known = before.get(service.name)
             if service.origins:
                 servers = service_origins(service, ())
                 pool = OriginPool(servers, self.settings.origin_rules, self.rng)
                 pool.set_servers(servers, known.pool.states if known else ())
-            headers, keys = self._headers_of(service.name), self._keys_of(service.name)
+            headers = self._headers_of(service.name)
+            keys = self._keys_of(service.name)
             self.by_service[service.name] = Origin(service, pool, headers, keys, self)
 
 

@@ -35,7 +35,8 @@ class OwnRequests:
     """Sends one request at a time for each playlist and origin, however many viewers give a reason."""
 
     def __init__(self, streams: Streams, services: ServiceIndex) -> None:
-        self._streams, self._services = streams, services
+        self._streams = streams
+        self._services = services
         self._answers: dict[tuple[str, ...], asyncio.Task[Any]] = {}
         self._reopened = Cooldown[tuple[str, str]](REOPEN_EVERY_S, _ANSWERS_MAX)
 
@@ -54,7 +55,8 @@ class OwnRequests:
         Returns:
             Whether to ask that origin again.
         """
-        path, name = fetch.key.path, response.origin
+        path = fetch.key.path
+        name = response.origin
         if response.status not in GONE:
             return False
         is_playlist = self._streams.is_playlist(fetch.key)

@@ -49,7 +49,8 @@ UPCOMING_HEADER = "Edge-Soon"  # for versions before 0.3.0: the target duration,
 SIZE_MIN_HEADER = "Edge-Size-Min"  # see `Fetch.size_min`
 PRIVATE_HEADER = "Edge-Private"  # the node that asks can undo `hide_lifetime`
 # In both. In a response, the origin is the one that it is from.
-STREAM_HEADER, ORIGIN_HEADER = "Edge-Stream", "Edge-Origin"  # see `Source`
+STREAM_HEADER = "Edge-Stream"  # see `Source`
+ORIGIN_HEADER = "Edge-Origin"  # see `Source`
 # In responses.
 LISTED_HEADER = "Edge-Listed"  # the origin had listed the segment when it was fetched
 EARLY_HEADER = "Edge-Early"  # the encoder may still have been writing it
@@ -94,7 +95,9 @@ class Peers:
         header_for: Callable[[str], str],
         tls: ClientTls,
     ) -> None:
-        self._client, self._services, self._clock = origins.client, origins.services, origins.clock
+        self._client = origins.client
+        self._services = origins.services
+        self._clock = origins.clock
         self._settings = origins.settings
         self._counters = counters
         self._purges = purges
@@ -159,7 +162,8 @@ class Peers:
         Raises:
             UpstreamError: it is not that of a member for this object, is older than a purge, or is useless.
         """
-        key, headers = fetch.key, response.headers
+        key = fetch.key
+        headers = response.headers
         age_s = _parse_seconds(headers.get(HEADER, ""))
         held_s = min(_parse_seconds(headers.get(HELD_HEADER, "")) or 0.0, response.delay_s)
         if "?" in without_directives(key.target) and QUERY_HEADER not in headers:
@@ -185,7 +189,8 @@ class Peers:
 
     def _on_outage(self, source: FillSource, failure: Failure) -> None:
         """Log a warning if no connection to a node was possible for `WARN_AFTER_S`, although it is alive in gossip."""
-        now, outage = self._clock(), self._outages.get(source.node)
+        now = self._clock()
+        outage = self._outages.get(source.node)
         if outage is None or now - outage.last_at > _PAUSE_MAX_S:
             outage = _Outage(now, now, now + WARN_AFTER_S)
         is_due = now >= outage.warn_at
@@ -258,10 +263,8 @@ def _with_lifetime(received: CIMultiDict[str]) -> CIMultiDict[str]:
 def expected_by(headers: Mapping[str, str]) -> Expected | None:
     """What the request of another node says of its segment."""
     name, _, seconds = headers.get(LISTING_HEADER, f"next {headers.get(UPCOMING_HEADER, '')}").partition(" ")
-    listing, segment_s = (
-        next((known for known in Listing if known.value == name), None),
-        _parse_seconds(seconds),
-    )
+    listing = next((known for known in Listing if known.value == name), None)
+    segment_s = _parse_seconds(seconds)
     return Expected(listing, segment_s) if listing and segment_s and segment_s <= _SEGMENT_MAX_S else None
 
 

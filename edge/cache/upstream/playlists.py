@@ -33,7 +33,8 @@ _WAIT_MAX_S = 0.5  # for a check; viewers then get what the current origin has
 _POLL_MIN_S = 0.05
 _POLL_MAX_S = 0.25  # a blocking reload notices so soon that another node has moved its stream
 _CONFIRM_EVERY_S = 2.0
-_FOLLOW_EVERY_S, _FOLLOW_ROUNDS = 1.0, 15  # after a segment of an MPD without a timeline was missing
+_FOLLOW_EVERY_S = 1.0  # after a segment of an MPD without a timeline was missing
+_FOLLOW_ROUNDS = 15
 _CHECKS_MAX = 256  # in flight
 
 
@@ -41,7 +42,8 @@ class PlaylistFetcher:
     """Asks origins for playlists, and checks the other origins of those that are in trouble."""
 
     def __init__(self, streams: Streams, services: ServiceIndex) -> None:
-        self._streams, self.own = streams, OwnRequests(streams, services)
+        self._streams = streams
+        self.own = OwnRequests(streams, services)
         self._services = services
         self._following: dict[str, asyncio.Task[None]] = {}  # by path of an MPD
         self._confirming: dict[PlaylistWatch, asyncio.Task[None]] = {}
@@ -220,10 +222,13 @@ class _Run:
     """The requests for one fill of a playlist. Its watch learns from each."""
 
     def __init__(self, streams: Streams, own: OwnRequests, origin: Origin, fetch: Fetch) -> None:
-        self.fetch, self.clock = fetch, origin.clock
+        self.fetch = fetch
+        self.clock = origin.clock
         self.watch = streams.watch(fetch.key)
         self.failed: list[str] = []
-        self._streams, self._own, self._origin = streams, own, origin
+        self._streams = streams
+        self._own = own
+        self._origin = origin
         self._stream = streams.name_of(fetch.key.path)
         self.origins = origin.pool.ranked(self._stream)
 

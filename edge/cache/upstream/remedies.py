@@ -35,8 +35,10 @@ class Remedies:
 
     def set_policies(self, usual: DegradationPolicy, in_outage: DegradationPolicy) -> None:
         """Set the policy for all objects, and the one for those whose origin fails."""
-        self._usual, self._in_outage = usual, in_outage
-        self._usual_stale, self._stale_in_outage = _stale_policy(usual), _stale_policy(in_outage)
+        self._usual = usual
+        self._in_outage = in_outage
+        self._usual_stale = _stale_policy(usual)
+        self._stale_in_outage = _stale_policy(in_outage)
 
     def stale_policy(self, key: CacheKey) -> StalePolicy:
         """How long an object may be used."""

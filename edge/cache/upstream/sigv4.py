@@ -29,7 +29,8 @@ def sign(
     if keys.session_token:
         signed["X-Amz-Security-Token"] = keys.session_token
     canonical = sorted((name.lower(), " ".join(value.split())) for name, value in signed.items())
-    names, lines = ";".join(name for name, _ in canonical), [f"{name}:{value}" for name, value in canonical]
+    names = ";".join(name for name, _ in canonical)
+    lines = [f"{name}:{value}" for name, value in canonical]
     request = "\n".join(("GET", path, "", *lines, "", names, EMPTY_SHA256))
     scope = f"{timestamp[:8]}/{region}/{service}/aws4_request"
     text = "\n".join((_ALGORITHM, timestamp, scope, hashlib.sha256(request.encode()).hexdigest()))

@@ -145,7 +145,8 @@ class Sources:
     @contextmanager
     def _attempting(self, fetch: Fetch) -> Iterator[list[_Attempt]]:
         """The attempts of a fetch. At its end, those in flight are given up."""
-        target, attempts = fetch.key.target, list[_Attempt]()
+        target = fetch.key.target
+        attempts = list[_Attempt]()
         try:
             yield attempts
         except UpstreamError as error:
@@ -163,7 +164,9 @@ class Sources:
     def _ask_next(self, fetch: Fetch, origin: Origin, attempts: list[_Attempt]) -> Iterator[float]:
         """Ask one more source at each step, and yield for how long to wait for it."""
         assert self._peers
-        key, health, for_peers = fetch.key, self._health_of(fetch), fetch
+        key = fetch.key
+        health = self._health_of(fetch)
+        for_peers = fetch
         patience_s = health.patience_s + fetch.node_hold_s
         if self._remedies.links.is_congested(key.service.name):
             patience_s += _CONGESTED_PATIENCE_S
@@ -177,7 +180,8 @@ class Sources:
                 self._peers.fetch(for_peers, source) if source.node else self.playlists.fetch(origin, fetch)
             )
             health.on_request(source.node, self._clock())
-            task, is_held = asyncio.create_task(request), fetch.node_hold_s > 0
+            task = asyncio.create_task(request)
+            is_held = fetch.node_hold_s > 0
             attempt = _Attempt(source, self._clock(), task, health, origin.pool, asyncio.Future(), is_held)
             attempts.append(attempt)
             self._attempts.setdefault(key.target, []).append(attempt)
@@ -191,8 +195,10 @@ class Sources:
     def _choose(self, fetch: Fetch, health: SourceHealth) -> Iterator[FillSource]:
         """The sources in order. While the shield is paused, it is the last one."""
         assert self._cluster
-        target, order = without_directives(fetch.key.target), self._remedies.order(fetch.key)
-        failing, last = health.failing(self._clock()), []
+        target = without_directives(fetch.key.target)
+        order = self._remedies.order(fetch.key)
+        failing = health.failing(self._clock())
+        last = []
         for source in self._cluster.choose(target, fetch.cdn_loop.caches, failing, fetch.only_from, order):
             if source.is_shield and not health.shield.admit(self._clock(), is_held=fetch.shield_hold_s > 0):
                 last.append(dataclasses.replace(source, is_extra=True))
@@ -239,7 +245,8 @@ class Sources:
 
     def _record(self, fetch: Fetch, *, failed: bool, is_certain: bool = False) -> None:
         """Count a fill for outages. A failure that may be due to its URL counts only while no origin works."""
-        key, origin = fetch.key, self.origins.by_service.get(fetch.key.service.name)
+        key = fetch.key
+        origin = self.origins.by_service.get(fetch.key.service.name)
         if not failed or is_certain or (origin and origin.pool.is_down) or self._streams.is_evidence(fetch):
             self._remedies.outages.on_fill(key.service.name, key.path, fetch.source.stream, failed=failed)
 
@@ -247,7 +254,8 @@ class Sources:
         """What else could send the object that comes from a source. In the zone, its owner looks after that."""
         if not (self._cluster and self._peers) or fetch.only_from:
             return None
-        is_remote, failing = self._cluster.is_remote, self._health_of(fetch).failing(self._clock())
+        is_remote = self._cluster.is_remote
+        failing = self._health_of(fetch).failing(self._clock())
         if node != ORIGIN:
             return OtherWay(True, origin.fetch) if is_remote(node) and ORIGIN not in failing else None
         sources = self._cluster.choose(fetch.key.target, fetch.cdn_loop.caches, failing, (), Order.DETOUR)
@@ -277,7 +285,8 @@ class Sources:
         return ORIGIN in health.failing(self._clock())
 
     def _health_of(self, fetch: Fetch) -> SourceHealth:
-        name, settings = fetch.key.service.name, self.origins.settings
+        name = fetch.key.service.name
+        settings = self.origins.settings
         if name not in self._healths:
             self._healths[name] = SourceHealth(settings.origin_rules, settings.retry_share, self.origins.rng)
         return self._healths[name]
@@ -326,7 +335,8 @@ class Sources:
 
     def _on_response(self, attempt: _Attempt, attempts: Sequence[_Attempt], *, has_object: bool) -> None:
         """Compare a source with those that were asked before. Without an object, the URL may have made them fail."""
-        now, health = self._clock(), attempt.health
+        now = self._clock()
+        health = attempt.health
         worse = [other for other in attempts[: attempts.index(attempt)] if other.is_worse and has_object]
         for other in worse:
             if other.running and other.source.node:
@@ -344,7 +354,8 @@ class Sources:
     def _judge_shield(self, attempt: _Attempt, worse: Sequence[_Attempt]) -> None:
         """Count whether the shield has delivered, and pause it if another source has overtaken it."""
         assert self._cluster
-        now, shield = self._clock(), attempt.health.shield
+        now = self._clock()
+        shield = attempt.health.shield
         self._counters.shield_bypasses += self._cluster.is_shielded and attempt.source.node == ORIGIN
         if attempt.source.is_shield:
             self._counters.shield_fills += 1

@@ -38,7 +38,8 @@ class _Visit:
         while answer is Reason.FAILING and _POLL_S < self.origin.clock() - began < _STARTS_S:
             await asyncio.sleep(_POLL_S)
             answer = await self._get(stream)
-        self.state, targets = _state_of(answer), [stream]
+        self.state = _state_of(answer)
+        targets = [stream]
         if isinstance(answer, MultivariantPlaylist):
             uris = [
                 rendition.uri for rendition in answer.streams if rendition.uri and not rendition.is_auxiliary
@@ -60,7 +61,8 @@ class _Visit:
         """Request a playlist until it has advanced, or should have."""
         if self.state is not State.UNPROVEN:
             return
-        first, uris = self.timelines[path], set[str]()
+        first = self.timelines[path]
+        uris = set[str]()
         until = self.origin.clock() + first.lead_s + PAUSE_TARGETS * first.target_s
         while self.origin.clock() < until:
             if first.end is not None:

@@ -70,7 +70,8 @@ class Streams:
     def __init__(
         self, clock: Callable[[], float], wall: Callable[[], float], revalidate: Callable[[Purge], None]
     ) -> None:
-        self._clock, self.wall = clock, wall
+        self._clock = clock
+        self.wall = wall
         self.revalidate = revalidate
         self.names = TrackedDict[str, str](PATTERNS_MAX)  # by path of a playlist
         self._is_auxiliary = BoundedDict[str, bool](PATTERNS_MAX)  # by path or target of a playlist
@@ -171,7 +172,8 @@ class Streams:
 
     def is_auxiliary(self, target: str) -> bool | None:
         """Whether a playlist is neither video nor audio; None if only its multivariant playlist could tell."""
-        path, known = path_of(target), self._is_auxiliary
+        path = path_of(target)
+        known = self._is_auxiliary
         return known.get(target) or known.get(path, False if self.name_of(path) == path else None)
 
     def may_lack_timeline(self, stream: str) -> bool:
@@ -201,7 +203,8 @@ class Streams:
         """Whether to act on other numbers in a playlist. With a query: once, and if nobody watches it without one."""
         if without_directives(key.target) == key.path:
             return True
-        plain, now = self._watches.get(key.path), self._clock()
+        plain = self._watches.get(key.path)
+        now = self._clock()
         if plain and now - plain.used_at <= _IDLE_S and not is_moved:
             return False
         return self._restarts.begin(key.path, now)
@@ -213,11 +216,13 @@ class Streams:
 
     def watch(self, key: CacheKey, *, is_individual: bool = False) -> PlaylistWatch:
         """The watch of a playlist that is being filled; for `is_individual` see `Fetch`."""
-        target, now = without_directives(key.target), self._clock()
+        target = without_directives(key.target)
+        now = self._clock()
         watch = self._watches.get(target)
         if watch is None or now - watch.used_at > _IDLE_S:
             watch = PlaylistWatch(key.path)
-        watch.used_at, watch.is_auxiliary = now, self.is_auxiliary(target)
+        watch.used_at = now
+        watch.is_auxiliary = self.is_auxiliary(target)
         watch.is_alternative = self._listing_of(key.path).is_alternative
         watch.is_of_viewer |= is_individual or target != key.path
         self._watches.put(target, watch)
@@ -231,14 +236,16 @@ class Streams:
         if is_stale_copy(response):
             self._on_not_served(key, Reason.FAILING, self._clock())
         elif response.playlist and not (isinstance(response.playlist, Mpd) and response.playlist.is_patch):
-            timeline, watch = timeline_of(response.playlist), self.watch(key)
+            timeline = timeline_of(response.playlist)
+            watch = self.watch(key)
             watch.on_served(response.origin, timeline, at, from_peer=response.age_s is not None)
             if timeline.is_live and watch.served.advanced_at == at:
                 targets = (without_directives(key.target), *self._advanced.get(key.path, ()))
                 self._advanced.put(key.path, tuple(dict.fromkeys(targets))[:2])
         elif response.status in GONE:
             self._on_not_served(key, Reason.GONE, at)
-            stream, is_listed = self.name_of(key.path), key.target == self._listing_of(key.path).target
+            stream = self.name_of(key.path)
+            is_listed = key.target == self._listing_of(key.path).target
             is_about_viewer = response.status in (401, 403) and key.service.forward_headers
             if is_listed and stream != key.target and not (is_about_viewer or self.is_auxiliary(key.path)):
                 self.revalidate_entry(stream)
@@ -257,7 +264,8 @@ class Streams:
 
     def decide(self, watch: PlaylistWatch, origins: Sequence[str]) -> None:
         """Move the stream of a playlist or let it return, if its watch says so after a check; or renew its move."""
-        stream, now = self.name_of(watch.path), self._clock()
+        stream = self.name_of(watch.path)
+        now = self._clock()
         before = self.move_of(stream)
         is_own = before is not None and self.moved[stream].is_own
         move = watch.decide(origins, before, now, self.wall(), is_own=is_own)
@@ -327,7 +335,8 @@ class Streams:
 
     def _lead(self, table: BoundedDict[str, _Leader], names: Iterable[str], target: str, origin: str) -> None:
         """Let media come from the origin of a playlist, unless it is the video or audio of another one."""
-        new, path = _Leader(target, origin, self._clock()), path_of(target)
+        new = _Leader(target, origin, self._clock())
+        path = path_of(target)
         for name in names:
             old = table.get(name, new)
             before = path_of(old.target)

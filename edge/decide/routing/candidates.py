@@ -97,14 +97,16 @@ class Candidates:
         self._all_trusted = min(self.trust, default=1.0) == 1.0
 
     def _add_node(self, index: int, node: NodeView) -> None:
-        zone, load = self.layout.zone_of[index], node.load.value if node.load else None
+        zone = self.layout.zone_of[index]
+        load = node.load.value if node.load else None
         if node.link is not None:
             self.trust[index] = _rounded_trust(node)
         if load is None:  # it has not reported its load yet
             self.loads[index] = 0.0
             self._capacity[zone] += 1
             return
-        viewers, capacity = load.streams, load.capacity
+        viewers = load.streams
+        capacity = load.capacity
         self.loads[index] = viewers / capacity
         self._load_per_viewer[index] = 1 / capacity
         if load.level >= RESTRICTED_LEVEL:
@@ -143,7 +145,8 @@ class Candidates:
 
     def _tier_load(self, tier: Tier) -> float:
         """The mean load of a tier with one more viewer; 0 if it has no candidates."""
-        viewers, capacity = 1.0, 0.0
+        viewers = 1.0
+        capacity = 0.0
         for zone in tier.zones:
             viewers += self._viewers[zone]
             capacity += self._capacity[zone]
@@ -209,19 +212,23 @@ class Candidates:
     ) -> Choice | None:
         """In a busy tier: a first node of the path up to the mean load, or else the best of the viewer's few."""
         query, new = request
-        loads, path, busy_limit = self.loads, query.path, min(limit, mean_load + BUSY_MARGIN)
+        loads = self.loads
+        path = query.path
+        busy_limit = min(limit, mean_load + BUSY_MARGIN)
         viewer_hash = crc32(query.viewer.encode(errors="replace"))
         part = group.slices[viewer_hash * len(group.slices) >> 32] if group.slices else group
         order = part.orders.get(path) or self.layout.order(part, path)
         for rank, node in enumerate(order[:BUSY_RANKS], 1):
             if loads[node] < busy_limit and self._accepts(node, path, new):
                 return Choice(self, tier, part, node, rank, limit, busy_limit=busy_limit)
-        node, lowest = -1, limit
+        node = -1
+        lowest = limit
         for pick in range(BUSY_PICKS):
             viewer_hash = (viewer_hash + 1) * _REHASH & MASK
             other = group.node_at(viewer_hash / _HASH_RANGE)
             if loads[other] < lowest and self._accepts(other, path, new):
-                node, lowest = other, loads[other]
+                node = other
+                lowest = loads[other]
             if pick and lowest < mean_load:
                 break
         if node < 0:
@@ -257,10 +264,14 @@ class Candidates:
     ) -> Choice | None:
         """The first usable node by hash, or the second if that is clearly less loaded."""
         query, new = request
-        loads, new_limits, trust = self.loads, self.new_viewer_limits, self.trust
+        loads = self.loads
+        new_limits = self.new_viewer_limits
+        trust = self.trust
         mean_load = self._mean_load(limit) if allow_offloading and query.viewer else math.inf
         ignore_trust = self._all_trusted or not allow_offloading
-        first, first_rank, path = -1, 0, query.path
+        first = -1
+        first_rank = 0
+        path = query.path
         for rank, node in enumerate(group.orders.get(path) or self.layout.order(group, path), 1):
             load = loads[node]
             if load >= limit or (new and load >= new_limits[node]):
@@ -269,7 +280,8 @@ class Candidates:
             if may_offload and self.offload_reason(node, query, limit):
                 continue
             if first < 0:
-                first, first_rank = node, rank
+                first = node
+                first_rank = rank
             elif load < loads[first] - self.policy.hysteresis:
                 return Choice(self, tier, group, node, rank, limit, f"; choice {first_rank} is busier")
             else:

@@ -91,7 +91,8 @@ class RoutingTable:
 
     def scope(self, query: RouteQuery, choice: Choice) -> str:
         """Which nodes the choice was made from, and why not from nearer ones."""
-        label, zone = choice.group.label, query.zone
+        label = choice.group.label
+        zone = query.zone
         if not choice.tier.far:
             return label
         if not zone:
@@ -101,7 +102,8 @@ class RoutingTable:
 
     def _prefer_asked_node(self, query: RouteQuery, best: Choice) -> Choice:
         """This node, if it is as near as the best one and below the load limit. Its viewers need no redirects."""
-        candidates, asked = best.candidates, self._layout.index.get(self.view.self_name)
+        candidates = best.candidates
+        asked = self._layout.index.get(self.view.self_name)
         if asked is None or asked == best.node:
             return best
         group = next(group for group in best.tier.groups if best.node in group.nodes)
@@ -114,11 +116,14 @@ class RoutingTable:
     def _prefer_current_node(self, query: RouteQuery, best: Choice, new: bool) -> Choice:
         """The viewer's current node, unless the best one is nearer and not nearly full, or clearly less loaded."""
         candidates = best.candidates
-        layout, loads, hysteresis = candidates.layout, candidates.loads, self.policy.hysteresis
+        layout = candidates.layout
+        loads = candidates.loads
+        hysteresis = self.policy.hysteresis
         current = layout.index.get(query.previous)
         if current is None or current == best.node:
             return best
-        load, best_load = loads[current], loads[best.node]
+        load = loads[current]
+        best_load = loads[best.node]
         if load >= (candidates.new_viewer_limits[current] if new else math.inf):
             return best
         tiers = layout.tiers(query)

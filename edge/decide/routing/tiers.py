@@ -48,7 +48,9 @@ class Group:
 
     def order(self, path: str) -> tuple[int, ...]:
         """The nodes by score for a path, highest first."""
-        path_hash, mask, shift = hash64(path), MASK, MIDDLE_SHIFT  # local variables are faster in the loops
+        path_hash = hash64(path)
+        mask = MASK  # local variables are faster in the loops
+        shift = MIDDLE_SHIFT
         if self.equal_weights:
             scores = [path_hash * factor >> shift & mask for factor, _ in self.hash_params]
             by_score = sorted(range(len(scores)), key=scores.__getitem__, reverse=True)
@@ -116,7 +118,8 @@ class Layout:
         self._groups: dict[tuple[tuple[int, ...], str], Group] = {}
         self._cached_ranks: int = 0
         if previous and previous._placements == placements:
-            self._groups, self._cached_ranks = previous._groups, previous._cached_ranks
+            self._groups = previous._groups
+            self._cached_ranks = previous._cached_ranks
 
     def tiers(self, query: RouteQuery) -> Tiers:
         """The tiers for the place in a query, nearest first."""

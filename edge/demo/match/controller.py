@@ -54,7 +54,9 @@ class MatchController:
 
     def to_json(self) -> dict[str, Any]:
         """The moments, as the buttons of the live page need them, and how many viewers want to watch."""
-        now, audience, story = time.monotonic(), self._audience, _INTRODUCTION
+        now = time.monotonic()
+        audience = self._audience
+        story = _INTRODUCTION
         if latest := audience.latest:
             story = describe(latest, now - audience.latest_at, self._before, self._figures())
         return {
@@ -102,10 +104,8 @@ class MatchController:
                 for name in ("prewarm", "monsoon")
             )
         )
-        prewarm, monsoon = (
-            [answer.json() for answer in answers[::2]],
-            [answer.json() for answer in answers[1::2]],
-        )
+        prewarm = [answer.json() for answer in answers[::2]]
+        monsoon = [answer.json() for answer in answers[1::2]]
         self._prefetched = sum(status["counters"]["fetched"] for status in prewarm if status)
         self._degraded = tuple(status["self"] for status in monsoon if status and status["level"])
 

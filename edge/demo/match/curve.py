@@ -19,7 +19,8 @@ class _Break(NamedTuple):
 
     def remaining(self, at_s: float) -> float:
         """Share of the viewers who watch at a time."""
-        since_s, left_s = at_s - self.at_s, self.at_s + self.for_s - at_s
+        since_s = at_s - self.at_s
+        left_s = self.at_s + self.for_s - at_s
         edge_s = min(_BREAK_EDGE_S, self.for_s / 2)
         return 1 - self.drop * max(0.0, min(1.0, since_s / edge_s, left_s / edge_s))
 
@@ -63,8 +64,10 @@ class Curve:
         index = bisect_right(self._times, at_s) - 1
         if index + 1 >= len(self._times):
             return self._shares[-1]
-        start_s, end_s = self._times[index], self._times[index + 1]
-        before, after = self._shares[index], self._shares[index + 1]
+        start_s = self._times[index]
+        end_s = self._times[index + 1]
+        before = self._shares[index]
+        after = self._shares[index + 1]
         return before + (after - before) * (at_s - start_s) / (end_s - start_s)
 
     def _add(self, event: Event) -> None:

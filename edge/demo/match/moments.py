@@ -70,5 +70,6 @@ class MatchAudience:
             )
         share = self._curve.share(SPEED * (now - self.latest_at))
         self._curve = Curve(share, moment.events(share))
-        self.latest, self.latest_at = moment, now
+        self.latest = moment
+        self.latest_at = now
         return moment

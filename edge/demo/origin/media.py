@@ -109,7 +109,8 @@ def load(directory: Path = SHIPPED) -> Library:
     listing = directory / "tracks.json"
     try:
         description = json.loads(_read(listing))
-        segment_s, segments = int(description["segment_s"]), int(description["segments"])
+        segment_s = int(description["segment_s"])
+        segments = int(description["segments"])
         entries: list[dict[str, Any]] = list(description["tracks"])
         names = [str(entry["name"]) for entry in entries]
         if {str(entry["kind"]) for entry in entries} - {"audio"} != {"video"} or len(set(names)) < len(names):
@@ -225,7 +226,8 @@ def _fragment(data: bytes) -> Fragment:
 
 def _duration(data: bytes, moof: Box) -> int:
     """Sum of the samples' durations: each its own, or the fragment's default."""
-    tfhd, trun = _child(data, moof, b"traf", b"tfhd"), _child(data, moof, b"traf", b"trun")
+    tfhd = _child(data, moof, b"traf", b"tfhd")
+    trun = _child(data, moof, b"traf", b"trun")
     flags = int.from_bytes(data[tfhd.body + 1 : tfhd.body + 4], "big")
     at = tfhd.body + 8 + 8 * bool(flags & 0x01) + 4 * bool(flags & 0x02)
     default = struct.unpack_from(">I", data, at)[0] if flags & 0x08 else 0

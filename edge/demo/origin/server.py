@@ -128,7 +128,8 @@ class Origin:
         )
 
     async def _segment(self, request: web.Request) -> web.Response:
-        track, number = self._track(request), int(request.match_info["number"])
+        track = self._track(request)
+        number = int(request.match_info["number"])
         newest = playlist.newest_segment(self._library, self._encoder_time_s())
         if number > newest:
             raise web.HTTPNotFound(headers={"Cache-Control": "max-age=1"}, text="not published yet\n")
@@ -169,15 +170,18 @@ class Origin:
             raise web.HTTPUnsupportedMediaType(text="Content-Type must be application/json\n")
         try:
             fault = json.loads(await request.text())
-            mode, for_s = str(fault["mode"]), float(fault["for_s"])
+            mode = str(fault["mode"])
+            for_s = float(fault["for_s"])
         except (ValueError, KeyError, TypeError):
-            mode, for_s = "", 0.0
+            mode = ""
+            for_s = 0.0
         if mode not in _MODES or not 0 <= for_s <= FAULT_MAX_S:
             modes = " | ".join(f'"{known}"' for known in _MODES)
             text = f'the body must be {{"mode": {modes}, "for_s": 0 to {FAULT_MAX_S:.0f}}}\n'
             raise web.HTTPBadRequest(text=text)
         self._frozen_at_s = self._encoder_time_s()  # a repeated `frozen` only extends the fault
-        self._fault, self._fault_until = mode, self._clock() + for_s
+        self._fault = mode
+        self._fault_until = self._clock() + for_s
         return web.json_response({"mode": mode, "for_s": for_s})
 
 

@@ -15,7 +15,8 @@ from edge.wire.messages import Ping, PingReq, encode
 _SILENT_PERIODS = 2  # of probes, in which about five datagrams are expected
 _ROUND_S = 0.2
 _ROUNDS = 3  # without an answer, after which the region is cut off; as many with one end that
-_PINGS, _INDIRECT_PINGS = 8, 3  # in a round
+_PINGS = 8  # in a round
+_INDIRECT_PINGS = 3  # in a round
 _IDLE_S = 1.0  # between two looks at the size of the cluster while it is not large
 
 
@@ -38,7 +39,8 @@ class RegionIsolation:
         core.timers.at(now + _IDLE_S, self._check)
 
     def _check(self, now: float) -> None:
-        core, regions = self._core, self._core.regions
+        core = self._core
+        regions = self._core.regions
         if not regions.are_summed:
             regions.heard_at = now
             self._silent_rounds = 0
@@ -48,7 +50,8 @@ class RegionIsolation:
             self._silent_rounds = min(_ROUNDS, self._silent_rounds + 1)
         self._checked_at = now
         if self._silent_rounds in (0, _ROUNDS) and self.is_cut_off != bool(self._silent_rounds):
-            self.is_cut_off, self.changed_at = bool(self._silent_rounds), now
+            self.is_cut_off = bool(self._silent_rounds)
+            self.changed_at = now
             self._on_change(now)
         if 0 < self._silent_rounds < _ROUNDS:
             self._ping_others()
@@ -62,7 +65,8 @@ class RegionIsolation:
 
     def _ping_others(self) -> None:
         core = self._core
-        near, far = list[Member](), list[Member]()
+        near = list[Member]()
+        far = list[Member]()
         for member in core.others(Status.ALIVE, Status.SUSPECT):
             (near if member.region == core.me.region else far).append(member)
         for member in core.rng.sample(far, min(_PINGS, len(far))):

@@ -60,7 +60,8 @@ class PartitionDetector:
 
     def on_change(self, change: Change, now: float) -> None:
         """Note a new member record. A member that was already missing when we first heard of it is not a loss."""
-        before, member = change.before, change.after
+        before = change.before
+        member = change.after
         if member.status not in _MISSING:
             self._missing.pop(member.name, None)
             if member.status is Status.ALIVE and self._core.members.is_partitioned(member.name):
@@ -73,7 +74,8 @@ class PartitionDetector:
 
     def defers_unreachable(self, name: str, now: float) -> bool:
         """Whether a suspect must stay suspect for now, because others were lost at the same time."""
-        since, peer = self._missing.get(name), self._core.members.get(name)
+        since = self._missing.get(name)
+        peer = self._core.members.get(name)
         if since is None or peer is None or peer.port_closed:
             return False
         near = self._score >= _NEAR
@@ -96,7 +98,8 @@ class PartitionDetector:
 
     def _check(self, now: float) -> None:
         """Detect a partition, or update or end the current one."""
-        self._due, self._timer = math.inf, None
+        self._due = math.inf
+        self._timer = None
         core = self._core
         lost = self._find_lost(now)
         self._mark(lost)  # members that are back count again
@@ -156,7 +159,8 @@ class PartitionDetector:
 
     def _find_cut_off(self) -> list[Member]:
         """The members of other regions that no probe has found missing."""
-        region, others = self._core.me.region, self._core.others(*_PRESENT)
+        region = self._core.me.region
+        others = self._core.others(*_PRESENT)
         return [member for member in others if member.region != region and member.name not in self._missing]
 
     def _is_settled(self, now: float) -> bool:

@@ -20,7 +20,8 @@ class RttEstimator:
         if rtt_s is None:
             return
         if self.srtt_s is None:
-            self.srtt_s, self.rttvar_s = rtt_s, rtt_s / 2
+            self.srtt_s = rtt_s
+            self.rttvar_s = rtt_s / 2
             return
         self.rttvar_s += (abs(self.srtt_s - rtt_s) - self.rttvar_s) / 4
         self.srtt_s += (rtt_s - self.srtt_s) / 8

@@ -15,7 +15,8 @@ from edge.state.reports import Report
 
 CHECK_EVERY_S = 0.5
 _VIEWER_S = 8.0  # a viewer counts at least this long; less than ten seconds because reports arrive late
-_DROP_SHARE, _DROP_MIN = 0.5, 10  # a drop is large below this share of the viewers, less this many
+_DROP_SHARE = 0.5  # a drop is large below this share of the viewers,
+_DROP_MIN = 10  # less this many
 # A capacity is false if it exceeds both its own maximum and the median of all nodes by the first factor, or the median
 # alone by the second one.
 CAPACITY_GROWTH_MAX = 4
@@ -65,7 +66,8 @@ class LoadHistory:
             report: newer than all before.
             cluster_median: median capacity of all nodes; 0 if it is not known.
         """
-        load, swings = report.value, self._swings(report)
+        load = report.value
+        swings = self._swings(report)
         self.floor = self._find_floor(report)
         self.version = report.version
         self._reports.append((report.at, report.version, load.streams))
@@ -98,13 +100,15 @@ class LoadHistory:
         """Whether viewers are missing that were gained less than `_VIEWER_S` ago."""
         streams = report.value.streams
         if report.at - self._window_start >= _VIEWER_S:
-            self._maxima, self._window_start = (streams, self._maxima[0]), report.at
+            self._maxima = (streams, self._maxima[0])
+            self._window_start = report.at
         elif streams > self._maxima[0]:
             self._maxima = streams, self._maxima[1]
         # Most reports show no drop: do not search the history for them.
         if streams >= _DROP_SHARE * max(self._maxima) or not self._reports or streams >= self._reports[-1][2]:
             return False
-        lowest, gained = math.inf, 0.0
+        lowest = math.inf
+        gained = 0.0
         for at, version, earlier in self._reports:
             if report.at - at < _VIEWER_S and report.version - version < _VIEWER_S * REPORT_STEPS_PER_S:
                 gained = max(gained, earlier - lowest)

@@ -24,7 +24,8 @@ _REDIRECTED_MIN = 3  # fewer redirected viewers prove nothing
 VISITS = 8  # requests as a viewer; if none of so many is reported, it is no accident
 _VISIT_EVERY_S = KEPT_S + SHOWN_S
 # Share of redirected viewers or visits that an honest node reports, and a false one.
-_SHOWN_MIN, _MISSING_MAX = 0.5, 0.4
+_SHOWN_MIN = 0.5
+_MISSING_MAX = 0.4
 _ANSWERED_MIN = 0.7  # share of this node's own probes
 _EVENTS_WINDOW_S = 10.0
 _EVENTS_MIN = 256  # limit per node and window, or a quarter of the event log if that is more
@@ -150,7 +151,8 @@ class PeerMonitor:
 
     def _accept(self, message: AnyMessage, sender: str) -> AnyMessage | None:
         """Return what may be used of a message. An untrusted sender may only report about itself and this node."""
-        is_trusted, me = self._core.reputation.is_trusted, self._core.name
+        is_trusted = self._core.reputation.is_trusted
+        me = self._core.name
         match message:
             case Claim():
                 own = message.name in (sender, me)
@@ -171,7 +173,8 @@ class PeerMonitor:
 
     def _check_loads(self, now: float) -> None:
         """Check new load reports, and correct what the view shows of false ones."""
-        core, reports = self._core, self._core.loads
+        core = self._core
+        reports = self._core.loads
         names = reports.nodes()
         if self._next_report >= len(names):
             self._next_report = 0
@@ -182,7 +185,8 @@ class PeerMonitor:
         names = names[self._next_report : self._next_report + _REPORTS_PER_CHECK]
         self._next_report += _REPORTS_PER_CHECK
         for name in names:
-            report, history = reports.get(name), self._loads.get(name)
+            report = reports.get(name)
+            history = self._loads.get(name)
             if report is None or (history is not None and history.version == report.version):
                 continue
             if (peer := core.members.get(name)) is None or name == core.name:
@@ -215,7 +219,8 @@ class PeerMonitor:
         core = self._core
         if not nodes or core.interval.partitioned or core.probe_success.worst(now) < _ANSWERED_MIN:
             return
-        honest, missing = 0, list[tuple[str, int]]()  # with the viewers that each one reported
+        honest = 0
+        missing = list[tuple[str, int]]()  # with the viewers that each one reported
         for name in nodes:
             sent = self._redirected.count_max(name, now)
             if sent < _REDIRECTED_MIN or (reported := self._reported_viewers(name, now)) is None:
@@ -242,7 +247,8 @@ class PeerMonitor:
 
     def _reported_viewers(self, name: str, now: float) -> int | None:
         """Return the most viewers that a node reported lately; None if it is too new or its report too old."""
-        peer, report = self._core.members.get(name), self._core.loads.get(name)
+        peer = self._core.members.get(name)
+        report = self._core.loads.get(name)
         history = self._loads.get(name)
         if peer is None or report is None or history is None or peer.member.status is not Status.ALIVE:
             return None

@@ -50,7 +50,8 @@ class RedirectedViewers:
         return len(distinct)
 
     def _due(self, node: str, now: float) -> list[dict[int, None]]:
-        first, last = now - KEPT_S, now - SHOWN_S
+        first = now - KEPT_S
+        last = now - SHOWN_S
         return [
             viewers for second, viewers in self._sent.get(node, ()) if first <= second and second + 1 <= last
         ]

@@ -168,7 +168,8 @@ class Reputation:
         Returns:
             Each peer whose quarantine began (True) or ended (False).
         """
-        passed_s, self._updated_at = now - self._updated_at, now
+        passed_s = now - self._updated_at
+        self._updated_at = now
         self._peer_scores = {
             name: entry for name, entry in self._peer_scores.items() if now - entry[0] < PEER_SCORES_S
         }
@@ -203,7 +204,8 @@ class Reputation:
             record.relapses += 1
         elif not distrusted or not self._may_quarantine(present):
             return None
-        record.quarantined, record.changed_at = not record.quarantined, now
+        record.quarantined = not record.quarantined
+        record.changed_at = now
         self.version += 1
         return name, record.quarantined
 

@@ -28,7 +28,8 @@ PIN_S = 60.0
 # Invalid signatures of one sender within a second, after which its records are refused unchecked.
 FAILURES_MAX = 8
 _SENDERS_MAX = 1024  # counted within a second
-_PROVEN, _LIKELY = 1.0, 0.3  # probability that the sender forged the record itself
+_PROVEN = 1.0  # probability that the sender forged the record itself
+_LIKELY = 0.3
 _MISTAKES_MAX = 3  # seconds with faults of one sender, after which further ones are proof of forgery
 _EVENT_EVERY_S = 10.0
 _SHARED_NAME_EVERY_S = 60.0
@@ -98,15 +99,20 @@ class Signatures:
         self._second = 0
         self._failures: dict[Address | None, int] = {}  # invalid signatures in the current second, by sender
         self._blamed: dict[str, Blame] = {}
-        self._event_at = self._name_taken_at = self._shared_name_at = float("-inf")
+        self._event_at = float("-inf")
+        self._name_taken_at = float("-inf")
+        self._shared_name_at = float("-inf")
         self._address_taken = False  # whether the process that owns this node's name also had its address
 
     def attach(
         self, name: str, members: MemberTable, outbox: Outbox, reputation: Reputation, emit: Emit
     ) -> None:
         """Set the state of the node called `name`, which is created after this object."""
-        self._name, self._members, self._outbox = name, members, outbox
-        self._reputation, self._emit = reputation, emit
+        self._name = name
+        self._members = members
+        self._outbox = outbox
+        self._reputation = reputation
+        self._emit = emit
 
     @property
     def enabled(self) -> bool:
@@ -172,7 +178,8 @@ class Signatures:
 
         A record with a valid signature of another key tells a new process that its name is taken.
         """
-        member, me = message.member, self._me
+        member = message.member
+        me = self._me
         earlier = member.key == me.key and member.incarnation < me.incarnation
         if not self.enabled or earlier or _is_same_record(member, me):
             return True
@@ -216,7 +223,8 @@ class Signatures:
         """Announce this node again later, since another key owns its name."""
         if now - self._name_taken_at < RETRY_S:
             return
-        self._name_taken_at, self._address_taken = now, owner.address == self._me.address
+        self._name_taken_at = now
+        self._address_taken = owner.address == self._me.address
         self.on_name_taken(now)
         text = f"the name {self._name} belongs to a node with another key, at {owner.address}; this node can"
         text += (

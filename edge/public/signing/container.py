@@ -16,7 +16,8 @@ from dataclasses import dataclass
 
 URI_MAX = 2048  # characters; longer URIs match no expression
 PATTERN_MAX = 1024
-_REGEX, _HASH = "regex:", "hash:sha-256;"
+_REGEX = "regex:"
+_HASH = "hash:sha-256;"
 _BITS_MAX = 24
 _UNBOUNDED_BITS = 11  # log2(URI_MAX)
 _INTERVAL = re.compile(r"\{(\d{1,3})(,(\d{0,3}))?\}")
@@ -251,12 +252,14 @@ class _Translator:
             raise ContainerError(f"has {character} without anything to repeat")
         if self._last == "group" and character != "?":
             raise ContainerError(f"has {character} after a group; groups can be optional, but not repeated")
-        text, bits = character, 1.0
+        text = character
+        bits = 1.0
         if character == "{":
             found = _INTERVAL.match(self._source, self._position)
             if not found:
                 raise ContainerError("has { without a count; write \\{")
-            text, least = found[0], int(found[1])
+            text = found[0]
+            least = int(found[1])
             if found[2] is None:
                 bits = 0.0
             else:
@@ -275,4 +278,5 @@ class _Translator:
     def _add(self, text: str, repeatable: str, width: int = 1) -> None:
         self._parts.append(text)
         self._position += width
-        self._last, self._excluded = repeatable, ""
+        self._last = repeatable
+        self._excluded = ""

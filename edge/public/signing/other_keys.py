@@ -33,12 +33,14 @@ def parse_keys_for(file: KeysFile, content: bytes, field: str) -> tuple[Key, ...
     if file.format == "cat" and text.lstrip().startswith("{"):
         return parse_keys(content, file.path, field)
     if file.format == "cloudfront" or (file.format == "cat" and _PEM_START in text):
-        blocks, form = enumerate(text.split(_PEM_START)[1:], 1), "public keys in PEM"
+        blocks = enumerate(text.split(_PEM_START)[1:], 1)
+        form = "public keys in PEM"
         keys = [
             _public_key(_PEM_START + block, f"{file.path}, key {number}", field) for number, block in blocks
         ]
     else:
-        lines, form = enumerate(map(str.strip, text.split("\n")), 1), "keys in hexadecimal digits"
+        lines = enumerate(map(str.strip, text.split("\n")), 1)
+        form = "keys in hexadecimal digits"
         keys = [
             _secret(line, _DIGITS_MIN[file.format], f"{file.path}, line {number}", field)
             for number, line in lines

@@ -25,7 +25,8 @@ from edge.public.signing.token import Grant
 from edge.public.signing.verifier import Verifiers
 from edge.wire.keys import KeyRing
 
-_NO_SECRET_ID, _NO_SEAL = "0" * 16, "0" * 22
+_NO_SECRET_ID = "0" * 16
+_NO_SEAL = "0" * 22
 
 
 class Secret(NamedTuple):
@@ -49,7 +50,9 @@ class Seals:
     def __init__(
         self, verifiers: Verifiers, protection: Callable[[], Protection], ring: Callable[[], KeyRing]
     ) -> None:
-        self._verifiers, self._protection, self._ring = verifiers, protection, ring
+        self._verifiers = verifiers
+        self._protection = protection
+        self._ring = ring
         self._sources: object = None
         self._secrets: dict[str, Secret] = {}
         self._for_new: dict[tuple[str, bytes], Secret] = {}  # by service and key
@@ -59,10 +62,8 @@ class Seals:
         """All that are valid now, by id. It is the same object until they change."""
         sources = (self._protection(), self._ring(), self._verifiers.generation)
         if sources != self._sources:
-            self._sources, self._secrets = (
-                sources,
-                {secret.ident: secret for secret in self._derive(*sources[:2])},
-            )
+            self._secrets = {secret.ident: secret for secret in self._derive(*sources[:2])}
+            self._sources = sources
             self._for_new = {
                 (secret.service, secret.key): secret for secret in reversed(self._secrets.values())
             }

@@ -53,7 +53,8 @@ class TokenError(ValueError):
 
     def __init__(self, reason: str, holder: Holder | None = None) -> None:
         super().__init__(REASONS[reason])
-        self.reason, self.holder = reason, holder
+        self.reason = reason
+        self.holder = holder
 
 
 Time = Annotated[float, Meta(ge=0, le=FOREVER)]
@@ -108,7 +109,8 @@ class Grant:
 
     def for_session(self, session_s: int) -> "Grant":
         """The same for some more seconds. It begins no further session."""
-        valid_until, expires = self.valid_until + session_s, self.expires + session_s
+        valid_until = self.valid_until + session_s
+        expires = self.expires + session_s
         return replace(self, valid_until=valid_until, expires=expires, session_s=0)
 
 
@@ -121,7 +123,8 @@ class Summary(NamedTuple):
 
     def grant(self, scope: Scope, key: Key, config: SigningConfig, renewal: Renewal | None = None) -> Grant:
         """The grant of the token, once a key has verified it."""
-        valid_from, valid_until = self.begins - config.leeway_s, self.expires + config.leeway_s
+        valid_from = self.begins - config.leeway_s
+        valid_until = self.expires + config.leeway_s
         return Grant(scope, valid_from, valid_until, self.expires, renewal, key.material, self.holder)
 
 

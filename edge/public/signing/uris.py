@@ -38,7 +38,8 @@ class SignedUris:
     ) -> None:
         self._authority = normal_authority(config.authority)
         self._scheme = scheme
-        self._public_url, self._prefix = public_url, split_url(public_url)[1]
+        self._public_url = public_url
+        self._prefix = split_url(public_url)[1]
         self._node_urls = node_urls
         self._services = services
 

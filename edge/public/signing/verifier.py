@@ -54,8 +54,11 @@ class TokenVerifier:
 
     def use_keys(self, content: bytes) -> None:
         """As `read_keys`, with the contents of the file."""
-        self.keys, self.content = parse_keys_for(self.file, content, self._field), content
-        self._valid, self._invalid, self._renewed = {}, {}, {}
+        self.keys = parse_keys_for(self.file, content, self._field)
+        self.content = content
+        self._valid = {}
+        self._invalid = {}
+        self._renewed = {}
         self.generation += 1
 
     def verify(self, token: str, uri: str = "") -> Grant:
@@ -87,7 +90,8 @@ class TokenVerifier:
         renewal = grant.renewal
         if renewal is None or self.unchanged_for_s(grant) > 0:
             return ""
-        valid, renewed = self._valid, self._renewed.get(token, "")
+        valid = self._valid
+        renewed = self._renewed.get(token, "")
         if (later := self._valid.get(renewed)) and self.unchanged_for_s(later) > 0:
             return renewed
         key = next((key for key in self.keys if key.sign_key is not None), None)
@@ -111,7 +115,8 @@ class TokenVerifier:
         if reason := self._invalid.get(name):
             raise TokenError(reason)
         self.verified += 1
-        valid, invalid = self._valid, self._invalid  # if the keys change meanwhile, the result is forgotten
+        valid = self._valid  # if the keys change meanwhile, the result is forgotten
+        invalid = self._invalid
         try:
             grant = verify_as(self.file.format, token, self.keys, self.config, uri, options=self.file.options)
         except TokenError as error:

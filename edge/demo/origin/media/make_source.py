@@ -14,7 +14,10 @@ import tempfile
 from collections.abc import Iterator
 from typing import NamedTuple
 
-LOOP_S, SEGMENT_S, FPS, SAMPLE_RATE = 16, 2, 25, 48_000
+LOOP_S = 16
+SEGMENT_S = 2
+FPS = 25
+SAMPLE_RATE = 48_000
 SEGMENTS = LOOP_S // SEGMENT_S
 FONT = "/usr/share/fonts/truetype/dejavu/DejaVuSans-Bold.ttf"
 QUIET = ["ffmpeg", "-nostdin", "-y", "-loglevel", "error", "-fflags", "+bitexact"]
@@ -63,12 +66,14 @@ LANGUAGES = (
 
 def video_filter(rendition: Rendition) -> str:
     """An ffmpeg filter graph that draws a cricket field, a moving ball, a counter and the resolution."""
-    w, h = rendition.width, rendition.height
+    w = rendition.width
+    h = rendition.height
     turn = f"2*PI*t/{LOOP_S}"
     stripes = "".join(
         f"drawbox=x={i * w // 8}:y=0:w={w // 16}:h={h}:color=0x2f7d3b:t=fill," for i in range(8)
     )
-    ball_x, ball_y = f"(W-w)/2+(W*0.36)*sin(4*{turn})", f"(H-h)/2-(H*0.28)*abs(cos(8*{turn}))+H*0.12"
+    ball_x = f"(W-w)/2+(W*0.36)*sin(4*{turn})"
+    ball_y = f"(H-h)/2-(H*0.28)*abs(cos(8*{turn}))+H*0.12"
     text = f"drawtext=fontfile={FONT}:fontcolor=white:borderw=2:bordercolor=0x10331a"
     gop = FPS * SEGMENT_S  # one over of six balls a segment
     over = f"%{{eif\\:floor(n/{gop})\\:d}}.%{{eif\\:floor(mod(n\\,{gop})*6/{gop})+1\\:d}}"
@@ -111,7 +116,8 @@ def encode_video(rendition: Rendition, work: pathlib.Path) -> list[pathlib.Path]
 
 def encode_audio(language: Language, work: pathlib.Path) -> list[pathlib.Path]:
     """Encode one language. Uses the second of three loops, so that the encoder has no start-up gap."""
-    speech, loop = work / "speech.wav", work / "loop.wav"
+    speech = work / "speech.wav"
+    loop = work / "loop.wav"
     subprocess.run(["espeak-ng", "-v", language.voice, "-s", "150", "-w", speech, language.text], check=True)
     crowd = f"aevalsrc='0.05*(2*random(0)-1)*(0.55-0.45*cos(2*PI*t/{LOOP_S}))':s={SAMPLE_RATE}:d={LOOP_S}"
     mix = (

@@ -17,10 +17,16 @@ from edge.public.signing.keys import Key
 from edge.public.signing.token import FOREVER, Grant, Summary, Time, TokenError, check_parties
 from edge.state.revocations import holder_of
 
-_MAC0, _SIGN1 = 17, 18
+_MAC0 = 17
+_SIGN1 = 18
 _TAGS = (_MAC0, _SIGN1, 61, 64, 259)  # also CWT, and those with which JavaScript marks bytes and maps
 _ITEMS_MAX = 200
-_ALG, _CRIT, _KID = 1, 2, 4  # header parameters
+
+# Header parameters
+_ALG = 1
+_CRIT = 2
+_KID = 4
+
 _ALGORITHMS = {"HS256": 5, "ES256": -7, "EdDSA": -8, "PS256": -37}
 _CLAIMS = {
     1: "iss",
@@ -99,10 +105,12 @@ def _message(fields: str) -> _Message:
 
 def _load(data: bytes) -> Any:
     """Decode a little CBOR. Other tags are refused first: with references, a few bytes could take the decoder hours."""
-    at = items = 0
+    at = 0
+    items = 0
     while at < len(data):
         major, argument = divmod(data[at], 32)
-        at, items = at + 1, items + 1
+        at = at + 1
+        items = items + 1
         if argument >= 24:
             size = 1 << argument - 24 if argument < 28 else 0
             at, argument = at + size, int.from_bytes(data[at : at + size])
@@ -121,10 +129,12 @@ def _has_signed(key: Key, message: _Message, kid: Any) -> bool:
 
     try:
         if key.algorithm == "HS256":
-            tag, own = _MAC0, COSEKey.from_symmetric_key(key.verify_key, key.algorithm, kid)
+            tag = _MAC0
+            own = COSEKey.from_symmetric_key(key.verify_key, key.algorithm, kid)
         else:
             pem = key.verify_key.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo)
-            tag, own = _SIGN1, COSEKey.from_pem(pem, key.algorithm, kid)
+            tag = _SIGN1
+            own = COSEKey.from_pem(pem, key.algorithm, kid)
         COSE.new().decode(cbor2.CBORTag(tag, list(message._replace(unprotected={}))), own)
     except (CWTError, ValueError, TypeError):
         return False

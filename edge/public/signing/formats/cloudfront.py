@@ -22,7 +22,8 @@ from edge.public.signing.keys import Key
 from edge.public.signing.token import Grant, Summary, Time, TokenError
 from edge.state.revocations import holder_of
 
-_TO_BASE64, _FROM_BASE64 = str.maketrans("-_~", "+=/"), str.maketrans("+=/", "-_~")
+_TO_BASE64 = str.maketrans("-_~", "+=/")
+_FROM_BASE64 = str.maketrans("+=/", "-_~")
 _HASHES: dict[str, type[hashes.HashAlgorithm]] = {"SHA1": hashes.SHA1, "SHA256": hashes.SHA256}
 _RESOURCE = re.compile(r"(?:([a-z*?]+)://|(?=\*))([^/\\]+)(/.*?)?(?:\\\?(.*))?")
 _WITH_PLAIN_QUERY = re.compile(r"([^\\]*?(?<!://))\?([^/?=\\]+=[^\\]*|\*)")
@@ -122,7 +123,8 @@ def _statement(policy: bytes) -> _Statement:
 
 
 def _summarize(statement: _Statement, signature: bytes) -> Summary:
-    number, condition = int.from_bytes(signature), statement.condition
+    number = int.from_bytes(signature)
+    condition = statement.condition
     with suppress(ValueError):
         number, _ = utils.decode_dss_signature(signature)  # with ECDSA, a viewer could change the second one
     holder = holder_of(b"%x" % number, "")
@@ -142,7 +144,10 @@ def _resource(resource: str) -> Conditions:
     """A wildcard stays within scheme, host, path or query. One at the very end also stands for the later parts."""
     if not (found := _RESOURCE.fullmatch(resource)):
         raise TokenError("container")
-    scheme, host, path, query = found[1] or "*", found[2].lower(), found[3], found[4]
+    scheme = found[1] or "*"
+    host = found[2].lower()
+    path = found[3]
+    query = found[4]
     path = path or ("*" if host.endswith("*") else "/")
     query = ("*" if path.endswith("*") else "") if query is None else query
     patterns = {Part.SCHEME: scheme, Part.HOST_AND_PORT: host, Part.PATH: path, Part.QUERY: query}
