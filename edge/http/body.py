@@ -115,7 +115,7 @@ class ArrivingBody(Body):
         self.on_readers: Callable[[ArrivingBody], None] = lambda _: None
         # Whether there is memory for more of a body without a Content-Length; checked again after `resume`.
         self.may_grow: Callable[[ArrivingBody], bool] = lambda _: True
-        self._changed = asyncio.Event()  # set and replaced at every change
+        self._changed = asyncio.Event()  # set and cleared at every change
         self.reading = asyncio.create_task(self._receive(read)) if read else asyncio.Future[None]()
         if read:
             self.reading.add_done_callback(lambda _: self._notify())
@@ -284,4 +284,4 @@ class ArrivingBody(Body):
 
     def _notify(self) -> None:
         self._changed.set()
-        self._changed = asyncio.Event()
+        self._changed.clear()

@@ -158,9 +158,8 @@ class UpstreamClient:
         body.add(bytes(content))
         later = release.pop_all()
         body.reading.add_done_callback(lambda _: later.close())  # it may be cancelled before it begins
-        if (
-            size or 0
-        ) > LARGE_BYTES:  # nothing is read before the caller has decided whether to request slices
+        # Nothing is read before the caller has decided whether to request slices.
+        if (size or 0) > LARGE_BYTES:
             return body
         try:
             await asyncio.wait((body.reading,), timeout=self.settings.stream_after_s)
@@ -181,11 +180,15 @@ class UpstreamClient:
 
     async def _read_piece(self, response: aiohttp.ClientResponse, pause_s: float) -> bytes:
         """The next bytes of a body; empty at its end. The server may pause for `pause_s`."""
+        content = response.content
         try:
-            if (piece := response.content.read_nowait()) or response.content.at_eof():
+            if content.at_eof():
+                return content.read_nowait()  # it raises if the body was cut off
+            async with asyncio.timeout(None if content.is_eof() else pause_s):
+                if response.content_length is None:  # chunks may be tiny, so they are joined
+                    return await content.readany()
+                piece, _ = await content.readchunk()  # as it has arrived, without a copy
                 return piece
-            async with asyncio.timeout(pause_s):
-                return await response.content.readany()
         except TimeoutError:
             raise UpstreamError(Failure.TIMEOUT) from None
         except aiohttp.ClientError:
