@@ -13,6 +13,8 @@ from typing import NamedTuple
 DEAD_TARGETS = 1.5  # without a new segment for so long, an encoder breaks RFC 8216 §6.2.1
 PAUSE_TARGETS = 2.0  # less may be due to when a node happens to look
 BREAK_MAX_S = 600.0  # of ads
+SEGMENT_MIN_S = 0.5  # so that no origin is checked all the time
+SEGMENT_DEFAULT_S = 2.0
 _LATE_SEGMENTS = 1.15
 _LATE_PARTS = 2.0  # players hold back three
 _LAG_MAX_S = 60.0  # of one origin behind another

@@ -7,10 +7,14 @@ The parser is tolerant: it skips tags and attributes that are unknown or malform
 import math
 import re
 from collections.abc import Callable
+from functools import cached_property
+from itertools import takewhile
 from typing import Any
 
 from msgspec import Struct
 from msgspec.structs import asdict
+
+from edge.decide.timelines import SEGMENT_DEFAULT_S, SEGMENT_MIN_S, Timeline
 
 # Possessive, and only from the beginning of a name: else junk would take quadratic time.
 _ATTRIBUTE = re.compile(r'(?<![A-Z0-9-])([A-Z0-9-]++)\s*+=\s*+("[^"]*"|[^",]*)')
@@ -26,6 +30,8 @@ _NUMBER_MAX_DIGITS = 18
 _SEGMENT_TAG = b"\n#EXTINF:"
 _FIRST_SEGMENTS = 3  # with which a recording begins
 _LAST_SEGMENTS = 128  # a minute of the shortest ones
+_TIMELINE_SEGMENTS = 8
+_PART_MIN_S = 0.2
 
 
 class Attributes(dict[str, str]):
@@ -76,7 +82,7 @@ class InitSection(Struct, frozen=True, gc=False):
     byte_range: ByteRange | None = None
 
 
-class MediaPlaylist(Struct, frozen=True, gc=False):
+class MediaPlaylist(Struct, frozen=True, dict=True):
     """A playlist of segments."""
 
     target_duration_s: float = 0.0  # 0: not given
@@ -95,6 +101,11 @@ class MediaPlaylist(Struct, frozen=True, gc=False):
     def end(self) -> tuple[int, int]:
         """The number of the segment that is being produced, and how many parts of it exist."""
         return self.media_sequence + self.skipped_segments + len(self.segments), len(self.parts)
+
+    @cached_property
+    def timeline(self) -> Timeline:
+        """How far it has come."""
+        return _timeline(self)
 
     @property
     def is_auxiliary(self) -> bool:
@@ -212,6 +223,34 @@ def parse_media(text: str) -> MediaPlaylist:
         if isinstance(value, list):
             fields[name] = tuple(value)
     return MediaPlaylist(**fields)
+
+
+def _timeline(playlist: MediaPlaylist) -> Timeline:
+    last = playlist.segments[-_TIMELINE_SEGMENTS:]
+    number, parts = playlist.end
+    longest_s = max((segment.duration_s for segment in last), default=0.0) or playlist.target_duration_s
+    segment_s = max(SEGMENT_MIN_S, longest_s or SEGMENT_DEFAULT_S)
+    last_parts = (*(last[-1].parts if last else ()), *playlist.parts)
+    return Timeline(
+        end=number + parts / (parts + 1),
+        target_s=max(segment_s, playlist.target_duration_s),
+        segment_s=segment_s,
+        part_s=max((max(_PART_MIN_S, part.duration_s) for part in last_parts), default=0.0),
+        segments=number - playlist.media_sequence,
+        names=tuple(
+            "" if segment.is_gap else segment.uri.partition("?")[0].rpartition("/")[2] for segment in last
+        ),
+        gaps=_last_gaps(playlist),
+        ends_at=playlist.ends_at,
+        is_live=not playlist.ended,
+        is_empty=not (last or parts or playlist.skipped_segments or playlist.ended),
+    )
+
+
+def _last_gaps(playlist: MediaPlaylist) -> int:
+    if playlist.ended or not all(part.is_gap for part in playlist.parts):
+        return 0
+    return sum(1 for _ in takewhile(lambda segment: segment.is_gap, reversed(playlist.segments)))
 
 
 def _read_part(fields: _Fields, text: str) -> None:
