@@ -66,6 +66,9 @@ class _Broadcast:
     def remember(self, uris: Iterable[str]) -> None:
         for uri in (path for path in map(path_of, uris) if len(path) <= _URI_MAX):
             known = self.uris.get(form := _DIGITS.sub("0", uri), uri)
+            if known.endswith(_ANY) and uri.startswith(known[:-1]):  # as for nearly every segment
+                self.uris.put(form, known)
+                continue
             common = commonprefix((known, uri))  # noqa: RUF071
             self.uris.put(form, uri if known == uri else common.rstrip(digits) + _ANY)
 

@@ -109,8 +109,8 @@ class LiveStreams:
         if playlist.ended:
             self.durations.end((*decided, *map(folder_of, before.expected if before else ())))
             return []
-        for uri in _latest_uris(playlist):
-            self._live_folders.put(folder_of(linked_target(path, uri)), None)
+        for folder in dict.fromkeys(folder_of(linked_target(path, uri)) for uri in _latest_uris(playlist)):
+            self._live_folders.put(folder, None)
         return self._learn_edge(path, playlist) if playlist.segments and not playlist.is_trick_play else []
 
     def _learn_mpd(self, path: str, mpd: Mpd) -> list[str]:

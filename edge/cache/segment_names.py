@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Container, Iterator, Mapping
+from functools import lru_cache
 from itertools import islice
 from typing import TypeVar
 
@@ -12,6 +13,7 @@ from edge.playlists.representations import NUMBER
 Value = TypeVar("Value")
 
 PATTERNS_MAX = 4096
+_CACHED_LENGTH_MAX = 512
 _NUMBERS_MAX = 8  # in a target
 _DIGITS = re.compile(r"[0-9]+")
 _NAME_MAX = 128  # characters; a longer name is not split
@@ -63,10 +65,18 @@ def following(target: str) -> tuple[str, ...]:
 
 def split_number(target: str) -> tuple[str, int]:
     """Pattern and number of a segment, e.g. /live/v240/#.m4s and 7; its path and 0 if it has no number."""
+    return (_split_number_cached if len(target) <= _CACHED_LENGTH_MAX else _split_number)(target)
+
+
+def _split_number(target: str) -> tuple[str, int]:
     before, digits, after = _find_number(target)
     if not digits:
         return path_of(target), 0
     return f"{before}#{after.partition('?')[0]}", int(digits)
+
+
+# Each version of a live playlist repeats most segments of the one before.
+_split_number_cached = lru_cache(2 * PATTERNS_MAX)(_split_number)
 
 
 def _find_number(target: str) -> tuple[str, str, str]:

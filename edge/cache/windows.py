@@ -49,7 +49,7 @@ class Windows(TrackedDict[str, Window]):
             numbers[target] = 0 if may_be_live else math.inf
         earlier = Content.VOD if playlist.ended else Content.DVR
         self.merge({pattern: Window(number, earlier, target, now) for pattern, number in numbers.items()})
-        return [number for number in numbers if number in self and self[number].playlist == target]
+        return [pattern for pattern in numbers if pattern in self and self[pattern].playlist == target]
 
     def merge(self, windows: Mapping[str, Window]) -> None:
         """Take over what playlists have said, here or in another process."""

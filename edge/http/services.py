@@ -47,6 +47,7 @@ class ServiceIndex:
         self._rules: dict[str, QueryRule] = {}
         self._locate_cached = lru_cache(_CACHED_MAX)(self._locate)
         self._inside_cached = lru_cache(_CACHED_MAX)(self._inside)
+        self._key_of_cached = lru_cache(_CACHED_MAX)(self._key_of)
 
     def update(self, table: ServiceTable) -> list[str]:
         """Use these services from now on; return the prefixes of paths that belong to another service than before."""
@@ -58,6 +59,7 @@ class ServiceIndex:
         self._rules = {service.name: QueryRule.parse(service.query_rule) for service in table.services}
         self._locate_cached.cache_clear()
         self._inside_cached.cache_clear()
+        self._key_of_cached.cache_clear()
         return sorted({prefix for _, prefix in changed})
 
     def locate(self, host: str, path: str, query: str) -> Located:
@@ -82,6 +84,9 @@ class ServiceIndex:
         Raises:
             BadTargetError: no object can have this target.
         """
+        return (self._key_of_cached if len(target) <= _CACHED_LENGTH_MAX else self._key_of)(target)
+
+    def _key_of(self, target: str) -> CacheKey:
         path, _, query = target.partition("?")
         path = normal_path(path)
         service = self.table.of_path(path) or DEFAULT_SERVICE
@@ -102,7 +107,7 @@ class ServiceIndex:
 
     def _locate(self, host: str, path: str, query: str) -> Located:
         path = self._inside(host, path)
-        key = self.key_of(f"{path}?{query}")
+        key = self._key_of(f"{path}?{query}")
         return Located(path, key, not key.path.startswith(SCOPE) or self.table.publishes(key.path))
 
     def _inside(self, host: str, path: str) -> str:
