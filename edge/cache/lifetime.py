@@ -3,6 +3,7 @@
 import math
 import re
 from collections.abc import Mapping
+from functools import lru_cache
 
 from edge.cache.settings import CacheSettings
 from edge.http.fields import joined_field, parse_http_date, unmodified_s
@@ -13,6 +14,7 @@ from edge.playlists.hls import MediaPlaylist, MultivariantPlaylist
 from edge.playlists.parse import Playlist
 
 PLAYLIST_TYPES = ("mpegurl", "dash+xml")  # in content types
+_PLAYLIST_TYPE = re.compile("|".join(map(re.escape, PLAYLIST_TYPES)))
 PLAYLIST_MIN_S = 0.5
 PLAYLIST_MAX_S = 5.0
 PLAYLIST_DEFAULT_S = 1.0  # for playlists without a target duration, or that cannot be parsed
@@ -66,12 +68,11 @@ def lifetime(
         playlist: the parsed body; None for media and for playlists that cannot be parsed.
         settings: defaults of stale-if-error.
     """
-    targeted = _targeted_directives(headers)
-    control = targeted or parse_directives(joined_field(headers, "Cache-Control"))
-    if is_personal(status, headers) or status not in _STORABLE | _REDIRECTS:
+    control, is_targeted = _control(headers)
+    if is_personal(status, headers) or not (status in _STORABLE or status in _REDIRECTS):
         return None
     kind = Kind.PLAYLIST if playlist or is_playlist(target, headers) else kind_of(target)
-    fresh_s = _explicit_lifetime_s(control, {} if targeted else headers)
+    fresh_s = _explicit_lifetime_s(control, {} if is_targeted else headers)
     if fresh_s is None:
         fresh_s = _default_lifetime_s(target, kind, status, headers, playlist)
     if control.keys() & _NEEDS_VALIDATION:
@@ -92,7 +93,7 @@ def lifetime(
 
 def is_personal(status: int, headers: Mapping[str, str], *, with_credentials: bool = False) -> bool:
     """Whether only the request that caused a response may get it, although others wait for the same URL."""
-    control = _targeted_directives(headers) or parse_directives(joined_field(headers, "Cache-Control"))
+    control, _ = _control(headers)
     if with_credentials and not control.keys() & _FOR_ALL:
         return True
     if "Set-Cookie" in headers or control.keys() & _PERSONAL or "*" in joined_field(headers, "Vary"):
@@ -103,12 +104,12 @@ def is_personal(status: int, headers: Mapping[str, str], *, with_credentials: bo
 def is_playlist(path: str, headers: Mapping[str, str]) -> bool:
     """Whether a response is a playlist by its name or its type."""
     content_type = headers.get("Content-Type", "").lower()
-    return kind_of(path) is Kind.PLAYLIST or any(name in content_type for name in PLAYLIST_TYPES)
+    return kind_of(path) is Kind.PLAYLIST or _PLAYLIST_TYPE.search(content_type) is not None
 
 
 def has_lifetime(headers: Mapping[str, str]) -> bool:
     """Whether a response has fields for its lifetime. A 304 without them leaves the stored lifetime as it is."""
-    return any(name in headers for name in ("CDN-Cache-Control", "Cache-Control", "Expires"))
+    return "Cache-Control" in headers or "CDN-Cache-Control" in headers or "Expires" in headers
 
 
 def parse_age(headers: Mapping[str, str]) -> float:
@@ -200,11 +201,16 @@ def _default_lifetime_s(
     return min(HEURISTIC_MAX_S, max(HEURISTIC_MIN_S, age_s / 10))
 
 
-def _targeted_directives(headers: Mapping[str, str]) -> dict[str, str]:
-    """The directives for CDNs; none if the field is malformed (RFC 9213 §2.1)."""
-    field = joined_field(headers, "CDN-Cache-Control").strip()
-    members = _MEMBER.findall(field) if _DICTIONARY.fullmatch(field) else []
-    return {name: value.strip('"') for name, value in members}
+def _control(headers: Mapping[str, str]) -> tuple[Mapping[str, str], bool]:
+    """The directives that count for this cache, and whether they are targeted at CDNs."""
+    return _parse_control(joined_field(headers, "CDN-Cache-Control"), joined_field(headers, "Cache-Control"))
+
+
+@lru_cache(maxsize=8)  # a fill asks several times, and origins send few different values
+def _parse_control(for_cdns: str, for_all: str) -> tuple[Mapping[str, str], bool]:
+    if _DICTIONARY.fullmatch(for_cdns.strip()):  # a malformed field is ignored (RFC 9213 §2.1)
+        return {name: value.strip('"') for name, value in _MEMBER.findall(for_cdns)}, True
+    return parse_directives(for_all), False
 
 
 def _parse_seconds(text: str | None) -> float | None:

@@ -3,15 +3,20 @@
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
+from functools import lru_cache
 
-from multidict import MultiMapping
+from multidict import MultiDict, MultiDictProxy
 
 
 def field_lines(headers: Mapping[str, str], name: str) -> list[str]:
     """The values of all lines of a field, without empty ones."""
     if name not in headers:
         return []
-    lines = headers.getall(name, ()) if isinstance(headers, MultiMapping) else [headers.get(name, "")]
+    lines = (
+        headers.getall(name, ())
+        if isinstance(headers, (MultiDict, MultiDictProxy))
+        else [headers.get(name, "")]
+    )
     return list(filter(None, lines))
 
 
@@ -20,6 +25,7 @@ def joined_field(headers: Mapping[str, str], name: str) -> str:
     return ", ".join(field_lines(headers, name)) if name in headers else ""
 
 
+@lru_cache(maxsize=64)  # all responses of one second have the same Date
 def parse_http_date(text: str | None) -> datetime | None:
     """The time of a date field, with its time zone; None if it is absent or malformed."""
     try:
@@ -33,5 +39,5 @@ def parse_http_date(text: str | None) -> datetime | None:
 def unmodified_s(headers: Mapping[str, str]) -> float | None:
     """Seconds from the Last-Modified of a response to its Date; None if one of them is missing."""
     modified = parse_http_date(headers.get("Last-Modified"))
-    date = parse_http_date(headers.get("Date"))
+    date = parse_http_date(headers.get("Date")) if modified else None
     return (date - modified).total_seconds() if modified and date else None
