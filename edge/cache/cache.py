@@ -4,7 +4,7 @@ import asyncio
 import math
 import time
 from collections.abc import Callable, Container
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 from msgspec.structs import replace
 
@@ -151,7 +151,7 @@ class EdgeCache(NodeCache):
         # The fill continues after this time, and later requests get its response.
         patience_s = policy.patience_s if stored and is_usable_on_error(stored, policy, now) else None
         try:
-            async with asyncio.timeout(patience_s):
+            async with nullcontext() if patience_s is None else asyncio.timeout(patience_s):
                 outcome = await self.fills.outcome(fetch, stored)
         except TimeoutError:
             return await self._on_failure(request, key, Failure.SLOW, status, now)

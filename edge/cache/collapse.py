@@ -122,12 +122,7 @@ class Fills:
             fill = self.start(fetch, stale, is_alone=is_alone)
             if isinstance(fill, Failure):
                 return fill
-            await asyncio.wait((fill.ended, fill.streamed), return_when=asyncio.FIRST_COMPLETED)
-            body = None if fill.ended.done() else fill.streamed.result().response.body
-            if isinstance(body, ArrivingBody) and body.size is None:
-                await _wait_for_bytes(body, fetch.needed)
-            is_arriving = isinstance(body, ArrivingBody) and body.is_incomplete
-            outcome = fill.streamed.result() if is_arriving else await asyncio.shield(fill.ended)
+            outcome = await _wait_for_outcome(fill, fetch.needed)
             step = Step.USE if is_alone else next_step(fetch, fill, outcome, purges, is_first=joins == 0)
             if step is Step.USE:
                 return outcome
@@ -213,6 +208,7 @@ class Fills:
         self._reloads.release(fill)
         if self._shared.get(key.text) is fill:
             del self._shared[key.text]
+        fill.answered.set()
         if not task.cancelled() and (bug := task.exception()):
             fill.ended.set_exception(bug)
             return
@@ -322,8 +318,17 @@ def _applies_to(outcome: Outcome, cause: Fetch, other: Fetch) -> bool:
     return is_shared and not cause.only_from and len(cause.cdn_loop.caches) <= len(other.cdn_loop.caches)
 
 
-async def _wait_for_bytes(body: ArrivingBody, size: float) -> None:
-    await body.wait_until(lambda: body.received_bytes >= size or not body.is_kept)
+async def _wait_for_outcome(fill: Fill, needed_bytes: float) -> Outcome:
+    """The outcome, as soon as it can be sent. A body without a size must have `needed_bytes` for that."""
+    await fill.answered.wait()
+    if fill.ended.done():
+        return fill.ended.result()
+    if fill.streamed and isinstance(body := fill.streamed.response.body, ArrivingBody):
+        if body.size is None:
+            await body.wait_until(lambda: body.received_bytes >= needed_bytes or not body.is_kept)
+        if body.is_incomplete:
+            return fill.streamed
+    return await asyncio.shield(fill.ended)
 
 
 def _personal_key(fetch: Fetch) -> tuple[str, bool]:

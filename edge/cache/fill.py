@@ -73,7 +73,8 @@ class Fill:
     tags: Collection[str] = ()  # of the response, once its header has arrived
     listing: Fetch | None = None  # a request for the object as a listed one, if that came while it was held
     listed: asyncio.Event = field(default_factory=asyncio.Event)  # set when a playlist lists the object
-    streamed: asyncio.Future[FillResult] = field(default_factory=asyncio.Future)  # done in `RECEIVING`
+    streamed: FillResult | None = None  # from `RECEIVING` on
+    answered: asyncio.Event = field(default_factory=asyncio.Event)  # set with `streamed` or `ended`
     ended: asyncio.Future[Outcome] = field(default_factory=asyncio.Future)
 
     @property
@@ -244,9 +245,8 @@ class Filler:
             new, storable = self._create(replace(fetch, stale=None), response)
             fill.state = State.RECEIVING
             fill.tags = new.tags
-            fill.streamed.set_result(
-                FillResult(new, response.status, storable and fill.is_current, _via(response))
-            )
+            fill.streamed = FillResult(new, response.status, storable and fill.is_current, _via(response))
+            fill.answered.set()
             await body.wait_until(lambda: body.reading.done() or not body.is_kept)
             while not body.reading.done():
                 fill.state = State.PASSING
