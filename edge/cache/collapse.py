@@ -228,7 +228,8 @@ class Fills:
             if is_for_all and fill.is_current and outcome not in (Failure.NOT_CACHED, Failure.CIRCULAR):
                 self._remember_failure(fetch, outcome, started_at)
         elif not outcome.response.personal:
-            self._personal_until.pop(_personal_key(fetch), None)
+            if self._personal_until:
+                self._personal_until.pop(_personal_key(fetch), None)
             if outcome.stored and outcome.response.playlist:
                 self._prefetch_newest(fetch)
             if outcome.response.format is Format.PATCH and not fetch.cdn_loop.from_peer:
@@ -287,7 +288,7 @@ def priority_of(fetch: Fetch, live: LiveStreams) -> Priority:
 
 def next_step(fetch: Fetch, fill: Fill, outcome: Outcome, purges: int, *, is_first: bool) -> Step:
     """What a request does with the outcome of a fill. `purges` is the number of purges before the request came."""
-    if any(fill.purged_tags.get(tag, purges + 1) <= purges for tag in fill.tags):
+    if fill.purged_tags and any(fill.purged_tags.get(tag, purges + 1) <= purges for tag in fill.tags):
         return Step.JOIN_AGAIN
     if outcome is Failure.CIRCULAR and is_first and not fetch.cdn_loop.from_peer:
         return Step.JOIN_AGAIN  # this fill and another node waited for each other; the other one has gone on

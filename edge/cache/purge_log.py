@@ -22,6 +22,7 @@ class PurgeLog:
         self._issued_at: OrderedDict[Name, float] = OrderedDict()
         self._names = PurgeNames()
         self._dropped_at = -math.inf  # the same for the purges that are no longer in the log
+        self._latest_at = -math.inf  # of all purges
 
     def add(self, purge: Purge, now: float, issued_s: float = 0.0) -> None:
         """Note a purge that is applied now.
@@ -35,6 +36,7 @@ class PurgeLog:
         name = (purge.what, purge.value)
         issued_at = min(now, now - issued_s + _AGE_ERROR_S)
         self._issued_at[name] = max(issued_at, self._issued_at.pop(name, -math.inf))
+        self._latest_at = max(self._latest_at, issued_at)
         self._names.add(name)
         if len(self._issued_at) > LOG_MAX:
             name, issued_at = self._issued_at.popitem(last=False)
@@ -47,6 +49,8 @@ class PurgeLog:
 
     def purged_since(self, key: str, tags: Iterable[str], generated_at: float) -> bool:
         """Whether a response was purged after it was generated. If the log does not reach back so far, it was."""
+        if generated_at > self._latest_at:
+            return False
         return generated_at <= self._dropped_at or any(
             generated_at <= self._issued_at.get(name, -math.inf) for name in self._names.matching(key, tags)
         )

@@ -83,6 +83,8 @@ class GuardedPaths(ABC):
         """Why a raw path inside the cluster is guarded; None if it is not."""
         service = self._service_of(path)
         rules = self.rules[service.name]
+        if not any(rules.values()):
+            return None
         path = path.removeprefix(service.scope)
         return _find(rules, plain_path(path)) or _find(rules, path)
 

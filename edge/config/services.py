@@ -401,10 +401,10 @@ class ServiceTable:
             service = self._by_name.get(path[len(SCOPE) :].partition("/")[0])
             if service and service.hosts:
                 return service
-        return next(
-            (service for prefix, service in self._by_prefix if not service.hosts and path.startswith(prefix)),
-            None,
-        )
+        for prefix, service in self._by_prefix:
+            if not service.hosts and path.startswith(prefix):
+                return service
+        return None
 
 
 def answers_host(service: Service, host: str) -> bool:

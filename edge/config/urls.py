@@ -5,6 +5,8 @@ from edge.model import is_http_url
 
 def without_password(url: str) -> str:
     """A URL, valid or not, without user and password, for logs, metrics and messages."""
+    if "@" not in url:
+        return url
     scheme, separator, rest = url.partition("://")
     return scheme + separator + rest.rpartition("@")[2] if separator else url.rpartition("@")[2]
 

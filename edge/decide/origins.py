@@ -171,11 +171,16 @@ class OriginPool:
     def ranked(self, path: str) -> list[str]:
         """The names of the origins that are not drained, or else of all, in their order for a path."""
         states = [state for state in self.states if not state.is_drained] or self.states
-        return [state.server.name for state in sorted(states, key=lambda state: self._rank(path, state))]
+        if len(states) > 1:
+            states = sorted(states, key=lambda state: self._rank(path, state))
+        return [state.server.name for state in states]
 
     def named(self, name: str) -> OriginState | None:
         """The origin with a name."""
-        return next((state for state in self.states if state.server.name == name), None)
+        for state in self.states:
+            if state.server.name == name:
+                return state
+        return None
 
     def has_alternative(self, tried: Sequence[OriginState], now: float) -> bool:
         """Whether an origin that is not in `tried` is usable."""

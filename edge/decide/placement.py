@@ -81,7 +81,7 @@ def fill_sources(
     """
     me = view.node(view.self_name)
     zone = me.member.zone if me else ""
-    if me is None or not _all_in_zone(zone, hops, view):
+    if me is None or (hops and not _all_in_zone(zone, hops, view)):
         yield ORIGIN
         return
     is_in_shield = shield_zone != "" and zone == shield_zone
@@ -93,7 +93,7 @@ def fill_sources(
     near = _shield_nodes(view, hops, zone) if is_in_shield else _candidates(view, hops, zone, near=True)
     in_zone = rank_nodes(path, near)
     owners = _owners_to_ask(me, in_zone, replicas if not hops else 1)
-    yield from (_source(node) for node in owners)
+    yield from map(_source, owners)
     others = [node for node in in_zone if node is not me and node not in owners]
     if order is Order.COPIES_FIRST:
         yield from (_source(node, cached_only=True) for node in others[:_CACHED_SOURCES_MAX])

@@ -84,8 +84,11 @@ def _text(argument: str, fields: Iterable[str]) -> str:
 
 def _number(value: str) -> int | None:
     """A number. Of a list, that for video counts, or else the first one."""
-    is_list = value.startswith("(") and value.endswith(")")
-    texts = value[1:-1].replace("+", " ").split() if is_list else [value]  # + is a space in some queries
+    if plain := _ITEM.fullmatch(value):
+        return int(plain[1])
+    if not (value.startswith("(") and value.endswith(")")):
+        return None
+    texts = value[1:-1].replace("+", " ").split()  # + is a space in some queries
     items = [item for text in texts if (item := _ITEM.fullmatch(text))]
     video = [item for item in items if item[2] in ("v", "av")]
     return int((video or items)[0][1]) if items else None

@@ -101,7 +101,7 @@ class UpstreamClient:
         headers = {"Accept-Encoding": "identity", "User-Agent": "edge", "Via": f"1.1 {self.name}"}
         headers |= {**fetch.fields, **fields, "CDN-Loop": fetch.cdn_loop.after(self.name).field}
         timeout = asyncio.timeout_at(min(slow_at, fetch.deadline))
-        with self._look_up_after_failure(url), _failures(timeout, fetch), ExitStack() as release:
+        with self._failures(url, timeout, fetch), ExitStack() as release:
             async with timeout:
                 if not (fetch.origin_hold_s or fetch.is_probe):
                     await self._take_slot(fetch, url, release)
@@ -172,11 +172,14 @@ class UpstreamClient:
         return body.finish()
 
     async def _read(self, response: aiohttp.ClientResponse, body: ArrivingBody) -> None:
-        with self._look_up_after_failure(response.url):
+        try:
             while piece := await self._read_piece(response, self.settings.read_timeout_s):
                 body.add(piece)
                 del piece  # the traceback of an error would keep it
                 await body.wait_until_needed()
+        except UpstreamError as error:
+            self._on_failure(response.url, error.failure)
+            raise
 
     async def _read_piece(self, response: aiohttp.ClientResponse, pause_s: float) -> bytes:
         """The next bytes of a body; empty at its end. The server may pause for `pause_s`."""
@@ -195,26 +198,24 @@ class UpstreamClient:
             raise UpstreamError(Failure.BROKEN) from None
 
     @contextmanager
-    def _look_up_after_failure(self, url: URL) -> Iterator[None]:
-        """If the server fails in any way, look up its name again: it may have moved."""
+    def _failures(self, url: URL, timeout: asyncio.Timeout, fetch: Fetch) -> Iterator[None]:
+        """Convert errors to `UpstreamError`, and act on them."""
         try:
             yield
         except UpstreamError as error:
-            if error.failure.is_servers_fault:
-                self.look_up_again(url)
+            self._on_failure(url, error.failure)
             raise
+        except (aiohttp.ClientError, TimeoutError) as error:
+            failure = next(failure for kind, failure in _FAILURES if isinstance(error, kind))
+            if timeout.expired() and timeout.when() != fetch.deadline:
+                failure = Failure.SLOW
+            self._on_failure(url, failure)
+            raise UpstreamError(failure) from None
 
-
-@contextmanager
-def _failures(timeout: asyncio.Timeout, fetch: Fetch) -> Iterator[None]:
-    """Convert errors to `UpstreamError`."""
-    try:
-        yield
-    except (aiohttp.ClientError, TimeoutError) as error:
-        failure = next(failure for kind, failure in _FAILURES if isinstance(error, kind))
-        if timeout.expired() and timeout.when() != fetch.deadline:
-            failure = Failure.SLOW
-        raise UpstreamError(failure) from None
+    def _on_failure(self, url: URL, failure: Failure) -> None:
+        """If the server fails in any way, look up its name again: it may have moved."""
+        if failure.is_servers_fault:
+            self.look_up_again(url)
 
 
 _FAILURES = (  # subclasses first

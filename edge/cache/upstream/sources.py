@@ -172,7 +172,7 @@ class Sources:
             patience_s += _CONGESTED_PATIENCE_S
         is_hedge = False  # whether the next source is asked because the last one is slow
         for source in self._choose(fetch, health):
-            if fetch.left_s <= 0 or _is_not_yet(attempts):
+            if fetch.left_s <= 0 or (attempts and _is_not_yet(attempts)):
                 return
             if source.is_extra and not (is_hedge or self._is_cut_off(health) or health.may_hedge()):
                 return
@@ -344,7 +344,7 @@ class Sources:
         self._judge_shield(attempt, worse)
         names = {other.source.node for other in worse}
         health.on_answer(attempt.source.node, now - attempt.started_at, names, now)
-        if failing := names & health.failing(now):  # nobody waits for these any longer
+        if names and (failing := names & health.failing(now)):  # nobody waits for these any longer
             for other in [
                 other for fill in self._attempts.values() for other in fill if other not in attempts
             ]:
