@@ -19,6 +19,7 @@ from loadtest.checks.bench import (
     flash_crowd,
     gossip,
     gossip_cost,
+    kickoff,
     match,
     metrics,
     misses,
@@ -33,7 +34,7 @@ from loadtest.checks.bench import (
     trust,
 )
 from loadtest.checks.bench.page import benchmarks_page
-from loadtest.checks.bench.rows import Row, format_row
+from loadtest.checks.bench.rows import NotMeasuredError, Row, format_row
 from loadtest.checks.bench.sizing import SIZING_IDS, with_sizing
 from loadtest.checks.bench.summary import SUMMARY, summary_ids
 from loadtest.checks.bench.viewers import count, kinds, most, overload, paid
@@ -72,6 +73,7 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
     "serve.embedded": serving.embedded,
     "serve.hits": match.hits,
     "serve.misses.cost": misses.cost,
+    "serve.misses.live": misses.live,
     "serve.misses.renditions": misses.renditions,
     "serve.nginx": serving.nginx,
     "serve.origin": flash_crowd.origin_requests,
@@ -89,6 +91,9 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
     "serve.viewers.parts": kinds.parts,
     "serve.viewers.ranges": kinds.ranges,
     "serve.viewers.sessions": kinds.sessions,
+    # These come last, because their load follows from the stored costs.
+    "serve.kickoff.channels": kickoff.channels,
+    "serve.kickoff.sessions": kickoff.sessions,
 }
 
 
@@ -109,9 +114,13 @@ def bench_command(rows: tuple[str, ...], out: Path) -> None:
     for name, measure in ROWS.items():
         if not rows or name.startswith(rows):
             results = []
-            for row in measure():
-                print(format_row(row), flush=True)
-                results.append(row)
+            try:
+                for row in measure():
+                    print(format_row(row), flush=True)
+                    results.append(row)
+            except NotMeasuredError as error:
+                print(f"{name:<30} not measured: {error}", flush=True)
+                continue
             _save(name, results, out)  # after each, because some take minutes
 
 

@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import os
+import random
 import re
 import statistics
 import tempfile
@@ -19,8 +20,8 @@ from loadtest.checks.bench.http_load import run_wrk
 from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.checks.bench.servers.nginx import cache_for_misses, same_file_everywhere
 from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
-from loadtest.checks.bench.viewers.costs import Server, processes_of, used_us
-from loadtest.checks.bench.viewers.nodes import NODE, metric, paced_origin, server_of
+from loadtest.checks.bench.viewers.costs import Audience, Server, measure, processes_of, used_us
+from loadtest.checks.bench.viewers.nodes import NODE, metric, node_server, paced_origin, server_of
 from loadtest.checks.bench.viewers.players import Players
 from loadtest.load.nodes.client import fetch, wait_until_served
 from loadtest.load.nodes.cluster import Node, run_nodes
@@ -31,7 +32,10 @@ _ROUNDS, _ROUND_S, _FOLDERS = 7, 3, 500
 _NEW_OBJECTS = """n = 0
 request = function() n = n + 1; return wrk.format("GET", "/vod/" .. n %% %d .. "/%d-" .. n .. ".m4s") end
 """
-_RENDITIONS, _KBPS, _VIEWERS_EACH = 300, 500, 2
+RENDITION_KBPS = 500
+VIEWERS_EACH = 2
+_RENDITIONS = 300
+_RENDITIONS_FOR_COST = 60  # few enough for any machine: a node that is late skips work, and so seems cheaper
 _MINUTES, _WARM_MINUTES = 10, 2
 _SUSPICIONS = "edge_gossip_refutations_total"  # a node that runs refutes each
 
@@ -52,16 +56,38 @@ def cost() -> Iterator[Row]:
         )
 
 
+def live() -> Iterator[Row]:
+    """`serve.misses.live`: the cost of a watched rendition."""
+    # `measure` takes the first URL for its few viewers.
+    names = itertools.chain(["match"], rendition_numbers(_RENDITIONS_FOR_COST))
+    viewers = VIEWERS_EACH * _RENDITIONS_FOR_COST
+    audience = Audience(lambda server: f"{server}/live/{next(names)}/main.m3u8", viewers, tracks="v")
+    with paced_origin(RENDITION_KBPS) as origin, node_server(origin, {"node.workers": "1"}) as server:
+        each = measure(server, audience)
+    yield from rows_about(
+        f"{_RENDITIONS_FOR_COST} watched renditions of {RENDITION_KBPS} kb/s",
+        "serve.misses.live",
+        ("main", "time of the main process for each", each.main_us, "µs/s"),
+        ("workers", "time of the worker for each", each.workers_us, "µs/s"),
+        ("time", "time of all processes for each", each.all_us, "µs/s"),
+    )
+
+
+def rendition_numbers(count: int) -> list[int]:
+    """The rendition of each arriving viewer. The order is random: viewers who reload in step would share all misses."""
+    return random.Random(1).sample(range(count), VIEWERS_EACH * count, counts=[VIEWERS_EACH] * count)
+
+
 def renditions() -> Iterator[Row]:
     """`serve.misses.renditions`: ten minutes of many live renditions, and then the death of a worker."""
     allow_open_files()
     witness = {"node.name": "witness", "node.zone": "elsewhere", "node.capacity": "0"}
     # The node waits for cores that origin and players use. If it then refused viewers, fewer renditions would play.
     measured = NODE | _SETTINGS | {"admission.enabled": "false"}
-    with paced_origin(_KBPS) as origin, run_nodes(origin, [measured, witness]) as nodes:
+    with paced_origin(RENDITION_KBPS) as origin, run_nodes(origin, [measured, witness]) as nodes:
         wait_until_served(f"{nodes[0].public_url}/live/ready/main.m3u8")
         figures = uvloop.run(_watch(*nodes))
-    subject = f"{_RENDITIONS} watched renditions of {_KBPS} kb/s for {_MINUTES} minutes"
+    subject = f"{_RENDITIONS} watched renditions of {RENDITION_KBPS} kb/s for {_MINUTES} minutes"
     yield from rows_about(subject, "serve.misses.renditions", *figures)
 
 
@@ -102,7 +128,7 @@ async def _watch(node: Node, witness: Node) -> list[tuple[Any, ...]]:
     players = Players(lambda: f"{server.url}/live/{next(numbers)}/main.m3u8", tracks="v")
     results, memory = players.results, []
     async with aclosing(players):
-        await players.add(_VIEWERS_EACH * _RENDITIONS, 10.5 * SEGMENT_S)
+        await players.add(VIEWERS_EACH * _RENDITIONS, 10.5 * SEGMENT_S)
         before, began = _used_us(server), time.monotonic()
         for _ in range(_MINUTES):
             await asyncio.sleep(60)

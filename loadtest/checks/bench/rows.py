@@ -13,6 +13,10 @@ _TIMES_AND_RATES = {"s", "ms", "/s", "datagrams/s", "packets/s", "kB/s"}
 _SIMULATED = re.compile(r", sim\b")
 
 
+class NotMeasuredError(Exception):
+    """A measurement is not possible here; the message says what it needs."""
+
+
 @dataclass(frozen=True, slots=True)
 class Row:
     """One measured figure; without a target it is for information.

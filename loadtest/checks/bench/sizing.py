@@ -1,10 +1,13 @@
 """The figures of capacity in docs/sizing.md and the README, extrapolated from the benchmarks."""
 
+import json
 import re
 from collections.abc import Callable, Mapping
+from pathlib import Path
 
 from loadtest.simulations.match.capacity import USABLE_SHARE, plain_kbps, two_digits, viewers_of_node
 
+_STORE = Path(__file__).resolve().parents[3] / "docs/benchmarks.json"
 _CORES = 16
 _BITRATES_KBPS = (1000, 2000, 4000, 8000)
 _README_KBPS = 2000
@@ -23,6 +26,11 @@ SIZING_IDS = [_LIVE, _PAID, _PARTS, _TLS, _MOST, "serve.nginx.rate", *(id_ for _
 _BLOCK = re.compile(r"(<!-- make bench: ([\w-]+) -->\n).*?(<!-- end -->)", re.DOTALL)
 
 Values = Mapping[str, float]
+
+
+def stored_values() -> Values:
+    """The figures that docs/sizing.md is made of, by id."""
+    return {entry["id"]: entry["value"] for entry in json.loads(_STORE.read_text("utf-8"))}
 
 
 def with_sizing(page: str, values: Values) -> str:

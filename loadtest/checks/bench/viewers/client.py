@@ -105,6 +105,7 @@ class Client:
             str, list[tuple[float, _Connection]]
         ] = {}  # by host and port; with the time since when
         self.requests = 0
+        self.first_answer: tuple[int, float] | None = None  # its status and monotonic time
 
     async def get(self, url: str, fields: str = "", *, keeps_body: bool = True) -> tuple[str, bytes]:
         """The last URL after redirects, and its body; `fields` are more lines of the header.
@@ -118,6 +119,7 @@ class Client:
             request = f"GET /{target} HTTP/1.1\r\nHost: {host}\r\n{_BROWSER}{fields}\r\n"
             self.requests += 1
             reply = await connection.exchange(request, keeps_body=keeps_body)
+            self.first_answer = self.first_answer or (reply.status, time.monotonic())
             self._idle[host].append((time.monotonic(), connection))
             if reply.status < 300:
                 return url, reply.body

@@ -39,6 +39,7 @@ class Audience:
     seconds: int = 12
     sends_cmcd: bool = True
     joins: bool = False  # viewers leave after their first segments
+    tracks: str = "va"  # see `Players`; with a single track, costs are those of two viewers
 
 
 class Cost(NamedTuple):
@@ -92,7 +93,10 @@ async def _measure(server: Server, audience: Audience) -> Cost:
     first_url = audience.url(server.url)
     few = Players(lambda: first_url, sends_cmcd=audience.sends_cmcd)
     many = Players(
-        lambda: audience.url(server.url), sends_cmcd=audience.sends_cmcd, leave_at_once=audience.joins
+        lambda: audience.url(server.url),
+        sends_cmcd=audience.sends_cmcd,
+        leave_at_once=audience.joins,
+        tracks=audience.tracks,
     )
     async with aclosing(few), aclosing(many), asyncio.TaskGroup() as tasks:
         await few.add(_FEW, SEGMENT_S)

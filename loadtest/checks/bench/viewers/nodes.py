@@ -24,6 +24,7 @@ LIVE = "/live/match/main.m3u8"
 NODE = {"node.name": "bench", "cache.backend": "nginx", "node.capacity": "100000"}
 # All kinds of viewers are to be served in full, however busy the machine is that also runs the players.
 _ALWAYS_SERVING = {"monsoon.enabled": "false"}
+PROTECTED = {"monsoon.enabled": "true"}  # gives `node_server` the default again
 _ORIGIN_DELAY_S = 0.1
 _RELOAD_S = 10.0
 _TOKEN_S = 4 * 3600

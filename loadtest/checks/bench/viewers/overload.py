@@ -1,26 +1,22 @@
 """`serve.viewers.overload`: one of three nodes has a small quota of processor time, and far too high a capacity."""
 
 import asyncio
-import os
 from collections.abc import Iterator, Sequence
-from contextlib import aclosing, contextmanager, suppress
-from pathlib import Path
+from contextlib import aclosing
 
-import psutil
 import uvloop
 
-from edge.model import ConfigError
 from edge.net.machine import allow_open_files
 from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
 from loadtest.checks.bench.viewers.costs import processes_of
+from loadtest.checks.bench.viewers.cpu_limit import cpu_limit
 from loadtest.checks.bench.viewers.nodes import LIVE, NODE, metric, paced_origin
 from loadtest.checks.bench.viewers.players import Players
 from loadtest.load.nodes.client import wait_until_joined
 from loadtest.load.nodes.cluster import Node, run_nodes, zoned_settings
 
 _CORES = {"nginx": 0.1, "node": 0.25}
-_PERIOD_US = 100_000  # the default of control groups
 _PRESENT, _OFFERED = 400, 3000
 _ARRIVAL_S, _STAY_S = 20, 30
 
@@ -39,7 +35,9 @@ async def _overload(nodes: Sequence[Node]) -> Iterator[Row]:
     nginx, node = (processes_of(program.pid) for program in nodes[0].programs)
     async with aclosing(Players(lambda: url)) as present, aclosing(Players(lambda: url)) as later:
         await present.add(_PRESENT, 2 * SEGMENT_S)
-        with _quota("nginx", nginx), _quota("node", node):
+        with cpu_limit() as nginx_limit, cpu_limit() as node_limit:
+            nginx_limit.apply(nginx, _CORES["nginx"])
+            node_limit.apply(node, _CORES["node"])
             await asyncio.sleep(3 * SEGMENT_S)
             suspicions, before_s = _suspicions(nodes), present.results.played_s
             await later.add(_OFFERED - _PRESENT, _ARRIVAL_S)
@@ -60,27 +58,3 @@ async def _overload(nodes: Sequence[Node]) -> Iterator[Row]:
 def _suspicions(nodes: Sequence[Node]) -> float:
     """A node that lives refutes each one."""
     return sum(metric(node, "edge_gossip_refutations_total") for node in nodes)
-
-
-@contextmanager
-def _quota(name: str, processes: list[psutil.Process]) -> Iterator[None]:
-    """Limit the processor time of some processes, as a container's limit does."""
-    top, quota_us = Path("/sys/fs/cgroup"), round(_CORES[name] * _PERIOD_US)
-    is_unified = (top / "cgroup.controllers").exists()
-    group = (top if is_unified else top / "cpu") / f"edge-bench-{os.getpid()}-{name}"
-    try:
-        group.mkdir()
-    except OSError as error:
-        raise ConfigError(
-            str(group), f"cannot be created: {error.strerror}", "run this row as root"
-        ) from None
-    try:
-        (group / ("cpu.max" if is_unified else "cpu.cfs_quota_us")).write_text(str(quota_us))
-        for one in processes:
-            (group / "cgroup.procs").write_text(str(one.pid))
-        yield
-    finally:
-        for pid in (group / "cgroup.procs").read_text().split():
-            with suppress(ProcessLookupError):
-                (group.parent / "cgroup.procs").write_text(pid)
-        group.rmdir()

@@ -2,11 +2,12 @@
 
 import asyncio
 import itertools
+import math
 import random
 import re
 import time
 import uuid
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from urllib.parse import quote, urljoin
@@ -17,6 +18,8 @@ from loadtest.checks.bench.servers.paced_origin import FILM_SEGMENTS, PART_S, PA
 from loadtest.checks.bench.viewers.client import Client
 
 _BUFFER_S = 3 * SEGMENT_S  # a segment that arrives so long after it was published stalls its player
+_HOLD_BACK_S = 3 * PART_S  # the same for a part
+_RESPONSES_MAX = 100_000
 _RETRY_S = 1.0
 _AUDIO, _VIDEO = re.compile(rb'TYPE=AUDIO.*URI="(.+?)"'), re.compile(rb"STREAM-INF.*\n(.+)")
 _STEERING, _INIT = re.compile(rb'SERVER-URI="(.+?)"'), re.compile(rb'MAP:URI="(.+?)"')
@@ -31,13 +34,24 @@ _numbers = itertools.count(1)
 class Results:
     """What a group of players has done since it began."""
 
+    arrivals: int = 0
     sessions: int = 0  # that were admitted
     played_s: float = 0.0  # of media that arrived in time
-    stalls: int = 0  # segments that came too late or never
+    stalls: int = 0  # segments or parts that came too late or never
     refused: Counter[str] = field(default_factory=Counter)  # sessions, by reason
     failures: Counter[str] = field(default_factory=Counter)  # requests during a session, by reason
     part_delays_s: list[float] = field(default_factory=list)  # from publication to arrival
     hosts: Counter[str] = field(default_factory=Counter)  # sessions by where their playlist came from
+    responses_s: deque[float] = field(default_factory=lambda: deque(maxlen=_RESPONSES_MAX))  # with retries
+    # Viewers are added to the rest when they leave.
+    smooth: int = 0  # viewers who have played all their live tracks without a stall
+    answers_s: list[float] = field(default_factory=list)  # waits for a first answer: 200, a redirect or 503
+    unanswered_s: list[float] = field(default_factory=list)  # waits that ended in any other way
+
+    @property
+    def smooth_percent(self) -> float:
+        """The share of all who arrived that were admitted and played without a stall."""
+        return 100 * self.smooth / self.arrivals
 
 
 class Players:
@@ -104,8 +118,28 @@ class _Session:
             kind: f"CMCD={quote(('' if kind == 'm' else 'bl=5900,br=800,d=2000,') + common.format(kind))}"
             for kind in ("mva" if sends_cmcd else "")
         }
+        self._due_at: dict[str, float] = {}  # by tracks, when their next segment or part is late
+        self._played_tracks: set[str] = set()
+        self._has_stalled = False
 
     async def watch(self, url: str, tracks: str) -> None:
+        began = time.monotonic()
+        self._results.arrivals += 1
+        try:
+            await self._watch(url, tracks)
+        finally:
+            status, answered_at = self._client.first_answer or (0, time.monotonic())
+            is_answer = 200 <= status < 400 or status == 503
+            (self._results.answers_s if is_answer else self._results.unanswered_s).append(answered_at - began)
+            for due_at in self._due_at.values():
+                self._count_stalls(max(0, math.ceil((time.time() - due_at) / SEGMENT_S)))
+            self._results.smooth += self._played_tracks == set(tracks) and not self._has_stalled
+
+    def _count_stalls(self, count: int) -> None:
+        self._results.stalls += count
+        self._has_stalled |= count > 0
+
+    async def _watch(self, url: str, tracks: str) -> None:
         try:
             url, body = await self._get(url)
         except OSError as error:
@@ -130,11 +164,15 @@ class _Session:
 
     async def _load(self, url: str, kind: str = "m", fields: str = "") -> bytes:
         """The body at a URL, after any number of attempts."""
+        began = time.monotonic()
         while True:
             try:
-                return (await self._get(url, kind, fields))[1]
+                _, body = await self._get(url, kind, fields)
             except OSError as error:
                 self._results.failures[str(error)] += 1
+            else:
+                self._results.responses_s.append(time.monotonic() - began)
+                return body
             await asyncio.sleep(_RETRY_S)
 
     async def _steer(self, url: str) -> None:
@@ -157,16 +195,21 @@ class _Session:
     async def _play_segments(self, url: str, kinds: str, playlist: bytes) -> None:
         last, reload_at = max(_segments(playlist, kinds)) - 1, time.monotonic()
         late_s = max(0.0, time.time() - (last + 2) * SEGMENT_S)  # a player begins at the edge that it sees
+        self._due_at[kinds] = (last + 1) * SEGMENT_S + late_s + _BUFFER_S
         while True:
             new = {number: uris for number, uris in _segments(playlist, kinds).items() if number > last}
             for number, uris in new.items():
                 for kind, uri in zip(kinds, uris, strict=True):
                     await self._load(_resolve(url, uri), kind)
-                is_in_time = time.time() < (number + 1) * SEGMENT_S + late_s + _BUFFER_S - SEGMENT_S
-                self._results.stalls += number - last - is_in_time
+                due_at = number * SEGMENT_S + late_s + _BUFFER_S
+                is_in_time = time.time() < due_at
+                self._count_stalls(number - last - is_in_time)
+                self._due_at[kinds] = due_at + SEGMENT_S
+                self._played_tracks.update(kinds)
                 self._results.played_s += is_in_time * SEGMENT_S * len(kinds) / 2  # of two tracks
                 last = number
             if self._leaves:
+                del self._due_at[kinds]
                 return
             reload_at = max(time.monotonic(), reload_at + (SEGMENT_S if new else SEGMENT_S / 2))
             await asyncio.sleep(reload_at - time.monotonic())
@@ -180,6 +223,11 @@ class _Session:
             for uri, number in _PART.findall(playlist):
                 if int(number) > last:
                     await self._load(_resolve(url, uri), kind)
+                    due_at = (int(number) + 1) * PART_S + _HOLD_BACK_S
+                    if kind in self._played_tracks:
+                        self._count_stalls(int(number) - last - (time.time() < due_at))
+                    self._due_at[kind] = due_at + PART_S
+                    self._played_tracks.add(kind)
                     last = int(number)
                     self._results.part_delays_s.append(time.time() - (last + 1) * PART_S)
                     self._results.played_s += PART_S / 2
