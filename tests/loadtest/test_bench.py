@@ -15,7 +15,7 @@ from loadtest.checks.bench.records import compression_ratio, record_size
 from loadtest.checks.bench.rows import Row, format_row
 from loadtest.checks.bench.servers import run_server
 from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
-from loadtest.checks.bench.sizing import SIZING_IDS, with_sizing
+from loadtest.checks.bench.sizing import COLUMNS, SIZING_IDS, scaled_limit, scaled_viewers, with_sizing
 from loadtest.checks.bench.summary import summary_ids
 from loadtest.checks.bench.viewers.players import Players
 from loadtest.simulations.match.measured import measured
@@ -165,9 +165,11 @@ def test_sizing_adds_the_time_for_requests_and_for_bytes():
         f"<!-- make bench: {name} -->\nold\n<!-- end -->\n" for name in ("viewers", "limits", "example")
     )
     page = with_sizing(page, values)
-    assert "| 2 Mb/s | 64,000 | 21,000 | 42 Gb/s | 16,000 | 8,000 |" in page  # of 12.8 cores
-    assert "about 21,000 live viewers at 2 Mb/s with TLS,\nand 64,000 without" in page
-    assert "| watched renditions for each worker process | 2,000 |" in page
+    assert "| 2 Mb/s | 48,000 | 16,000 | 32 Gb/s | 12,000 | 6,000 |" in page  # of 9.6 cores
+    assert "about 16,000 live viewers at 2 Mb/s with TLS,\nand 48,000 without" in page
+    assert "| watched renditions for each worker process | 1,500 |" in page
+    assert scaled_limit(values, "renditions.worker", 0.5) == 750
+    assert [scaled_viewers(values, column, 2000, 0.5) for column in COLUMNS] == [1500, 500, 375, 188]
 
 
 async def test_paced_players_count_media_and_refusals():

@@ -1,11 +1,12 @@
 import time
+from collections import Counter
 from contextlib import aclosing
 from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
 
-from loadtest.checks.bench import command, kickoff
+from loadtest.checks.bench import command, kickoff, limits
 from loadtest.checks.bench.rows import rows_about
 from loadtest.checks.bench.servers import run_server
 from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
@@ -45,6 +46,15 @@ def test_each_fault_in_a_rush_misses_its_target(change, expected):
 @pytest.mark.parametrize(("after_s", "ratio"), [([0.05], 1), ([0] * 49 + [10], 4), ([], 80)])
 def test_slowdown_counts_slow_and_missing_responses(after_s, ratio):
     assert kickoff.slowdown([0.001], after_s) == pytest.approx(ratio)
+
+
+def test_limit_holds_only_if_all_of_the_load_is_served_in_time():
+    assert missed(limits.judge(Results(arrivals=9, smooth=9))) == []
+    assert missed(limits.judge(Results(arrivals=9, smooth=8, stalls=1))) == ["late", "served"]
+    assert missed(limits.judge(Results(arrivals=9, refused=Counter({"status 503": 9})))) == [
+        "failed",
+        "served",
+    ]
 
 
 @pytest.mark.parametrize("is_unified", [False, True])

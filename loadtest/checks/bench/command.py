@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import asdict
 from datetime import UTC, datetime
+from functools import partial
 from operator import itemgetter
 from pathlib import Path
 
@@ -20,6 +21,7 @@ from loadtest.checks.bench import (
     gossip,
     gossip_cost,
     kickoff,
+    limits,
     match,
     metrics,
     misses,
@@ -35,7 +37,7 @@ from loadtest.checks.bench import (
 )
 from loadtest.checks.bench.page import benchmarks_page
 from loadtest.checks.bench.rows import NotMeasuredError, Row, format_row
-from loadtest.checks.bench.sizing import SIZING_IDS, with_sizing
+from loadtest.checks.bench.sizing import COLUMNS, SIZING_IDS, with_sizing
 from loadtest.checks.bench.summary import SUMMARY, summary_ids
 from loadtest.checks.bench.viewers import count, kinds, most, overload, paid
 from loadtest.simulations.match.measured import MEASURED_FILE, measured
@@ -94,6 +96,10 @@ ROWS: dict[str, Callable[[], Iterator[Row]]] = {
     # These come last, because their load follows from the stored costs.
     "serve.kickoff.channels": kickoff.channels,
     "serve.kickoff.sessions": kickoff.sessions,
+    "serve.limits.misses": limits.misses,
+    **{f"serve.limits.renditions.{name}": partial(limits.renditions, name) for name in ("main", "worker")},
+    **{f"serve.limits.sessions.{kind}": partial(limits.sessions, kind) for kind in ("paid", "unsigned")},
+    **{f"serve.limits.viewers.{column}": partial(limits.viewers, column) for column in COLUMNS},
 }
 
 

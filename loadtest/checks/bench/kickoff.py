@@ -15,7 +15,7 @@ from loadtest.checks.bench.misses import RENDITION_KBPS, VIEWERS_EACH, rendition
 from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
 from loadtest.checks.bench.sizing import stored_values
-from loadtest.checks.bench.viewers.costs import Server, processes_of
+from loadtest.checks.bench.viewers.costs import Server
 from loadtest.checks.bench.viewers.cpu_limit import CpuLimit, Usage, cpu_limit
 from loadtest.checks.bench.viewers.nodes import PROTECTED, node_server, paced_origin, signing
 from loadtest.checks.bench.viewers.players import Players, Results
@@ -119,7 +119,7 @@ def _capacity(cost_id: str) -> int:
 
 async def _run(server: Server, limit: CpuLimit, rush: _Rush) -> list[tuple[Any, ...]]:
     allow_open_files()
-    processes = [*processes_of(server.node_pid), *processes_of(server.cache_pid)]
+    processes = server.processes()
     running, newcomers, later = (Players(rush.url, tracks=rush.tracks) for _ in range(3))
     async with aclosing(running), aclosing(later):
         await running.add(rush.running, 3 * SEGMENT_S)

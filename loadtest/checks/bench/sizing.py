@@ -1,13 +1,17 @@
 """The figures of capacity in docs/sizing.md and the README, extrapolated from the benchmarks."""
 
 import json
+import math
 import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from loadtest.simulations.match.capacity import USABLE_SHARE, plain_kbps, two_digits, viewers_of_node
+from loadtest.simulations.match.capacity import plain_kbps, two_digits, viewers_of_node
 
 _STORE = Path(__file__).resolve().parents[3] / "docs/benchmarks.json"
+# Of the cores. A node refuses viewers from 80% on, and its load varies from second to second, so a load that needs
+# 80% on average is not served in full. `serve.limits` checks this share.
+_PLANNED_SHARE = 0.6
 _CORES = 16
 _BITRATES_KBPS = (1000, 2000, 4000, 8000)
 _README_KBPS = 2000
@@ -15,14 +19,23 @@ _PARTS_KBPS = 2000  # of `serve.viewers.parts`
 _LIVE, _PAID, _PARTS = (f"serve.viewers.{kind}.time" for kind in ("live.cmcd", "paid.live", "parts"))
 _TLS, _MOST = "serve.tls.http2.core", "serve.viewers.most.viewers"
 # What is limited, and the row with the microseconds that one takes in each second.
-_LIMITS = (
-    ("watched renditions for each worker process", "serve.misses.renditions.workers"),
-    ("watched renditions for each node, by its main process", "serve.misses.renditions.main"),
-    ("misses of 1 MiB a second for each worker process", "serve.misses.cost.large.workers"),
-    ("new sessions a second for each core", "serve.viewers.sessions.unsigned.time"),
-    ("the same in a [paid match](paid-match.md)", "serve.viewers.paid.sessions.time"),
-)
-SIZING_IDS = [_LIVE, _PAID, _PARTS, _TLS, _MOST, "serve.nginx.rate", *(id_ for _, id_ in _LIMITS)]
+_LIMITS = {
+    "renditions.worker": ("watched renditions for each worker process", "serve.misses.live.workers"),
+    "renditions.main": (
+        "watched renditions for each node, by its main process",
+        "serve.misses.renditions.main",
+    ),
+    "misses": ("misses of 1 MiB a second for each worker process", "serve.misses.cost.large.workers"),
+    "sessions.unsigned": ("new sessions a second for each core", "serve.viewers.sessions.unsigned.time"),
+    "sessions.paid": ("the same in a [paid match](paid-match.md)", "serve.viewers.paid.sessions.time"),
+}
+COLUMNS = {
+    "plain": "without TLS",
+    "tls": "with TLS",
+    "paid": "TLS, paid match",
+    "parts": "TLS, low-latency HLS",
+}
+SIZING_IDS = [_LIVE, _PAID, _PARTS, _TLS, _MOST, "serve.nginx.rate", *(id_ for _, id_ in _LIMITS.values())]
 _BLOCK = re.compile(r"(<!-- make bench: ([\w-]+) -->\n).*?(<!-- end -->)", re.DOTALL)
 
 Values = Mapping[str, float]
@@ -39,12 +52,25 @@ def with_sizing(page: str, values: Values) -> str:
     return _BLOCK.sub(lambda match: f"{match[1]}{blocks[match[2]](values)}\n{match[3]}", page)
 
 
+def scaled_limit(values: Values, name: str, cores: float) -> int:
+    """A figure of the table of limits, which is for a whole core, scaled to so many cores."""
+    return math.ceil(cores * two_digits(1e6 * _PLANNED_SHARE / values[_LIMITS[name][1]]))
+
+
+def scaled_viewers(values: Values, column: str, kbps: int, cores: float) -> int:
+    """A figure of the table of viewers, scaled to so many cores."""
+    return math.ceil(cores / _CORES * _columns(values, kbps)[list(COLUMNS).index(column)])
+
+
 def _columns(values: Values, kbps: int) -> list[int]:
     """Viewers without TLS, with it, in a paid match, and with low latency."""
     plain, tls = plain_kbps(values), 1e6 * values[_TLS]
     parts_us = values[_PARTS] - 1e6 * _PARTS_KBPS / plain  # that measurement includes the bytes
     kinds = ((values[_LIVE], plain), (values[_LIVE], tls), (values[_PAID], tls), (parts_us, tls))
-    return [viewers_of_node(_CORES, requests_us, kbps / core_kbps) for requests_us, core_kbps in kinds]
+    return [
+        viewers_of_node(_CORES, requests_us, kbps / core_kbps, _PLANNED_SHARE)
+        for requests_us, core_kbps in kinds
+    ]
 
 
 def _viewers(values: Values) -> str:
@@ -63,7 +89,7 @@ def _viewers(values: Values) -> str:
 
 
 def _limits(values: Values) -> str:
-    rows = (f"| {what} | {two_digits(1e6 * USABLE_SHARE / values[id_]):,} |" for what, id_ in _LIMITS)
+    rows = (f"| {what} | {scaled_limit(values, name, 1):,} |" for name, (what, _) in _LIMITS.items())
     return "\n".join(["| limit | reached at about |", "| --- | ---: |", *rows])
 
 

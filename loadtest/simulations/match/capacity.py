@@ -23,9 +23,9 @@ def plain_kbps(values: Mapping[str, float]) -> float:
     return values["serve.nginx.rate"] * _HIT_KBIT
 
 
-def viewers_of_node(cores: int, requests_us: float, sending_s: float) -> int:
+def viewers_of_node(cores: int, requests_us: float, sending_s: float, share: float = USABLE_SHARE) -> int:
     """Viewers of a node, from the processor time in each second for one viewer's requests and for sending its bytes."""
-    return two_digits(USABLE_SHARE * cores / (requests_us / 1e6 + sending_s))
+    return two_digits(share * cores / (requests_us / 1e6 + sending_s))
 
 
 def measured_capacity(scenario: Scenario) -> int:

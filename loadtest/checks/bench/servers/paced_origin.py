@@ -21,7 +21,7 @@ SEGMENT_S, PARTS = 2, 4
 PART_S = SEGMENT_S / PARTS
 FILM_SEGMENTS = 40
 _WINDOW = 6  # segments
-_AUDIO_SHARE = 1 / 16  # of the video's bitrate
+AUDIO_SHARE = 1 / 16  # of the video's bitrate
 _MULTIVARIANT = """#EXTM3U
 #EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="audio",NAME="Hindi",DEFAULT=YES,URI="audio/index.m3u8"
 #EXT-X-STREAM-INF:BANDWIDTH={bandwidth},CODECS="avc1.64001f,mp4a.40.2",AUDIO="audio"
@@ -83,7 +83,7 @@ class PacedOrigin:
     def __init__(self, kbps: int, delay_s: float) -> None:
         self._kbps, self._delay_s = kbps, delay_s
         video_bytes = kbps * 1000 // 8 * SEGMENT_S
-        self._segment_bytes = {"video": video_bytes, "audio": int(video_bytes * _AUDIO_SHARE)}
+        self._segment_bytes = {"video": video_bytes, "audio": int(video_bytes * AUDIO_SHARE)}
         self._zeros = memoryview(bytes(video_bytes * FILM_SEGMENTS))
 
     async def answer(self, request: web.Request) -> web.Response:

@@ -2,6 +2,7 @@
 
 import asyncio
 import gzip
+import ssl
 import time
 from typing import NamedTuple, cast
 from urllib.parse import urljoin
@@ -96,9 +97,10 @@ def _without_chunks(data: bytes) -> bytes:
 
 
 class Client:
-    """A browser with a loopback address of its own."""
+    """A browser with a loopback address of its own. With `tls`, all its connections use TLS."""
 
-    def __init__(self, address: str) -> None:
+    def __init__(self, address: str, tls: ssl.SSLContext | None = None) -> None:
+        self._tls = tls
         self._address = address
         self._all: list[_Connection] = []
         self._idle: dict[
@@ -114,7 +116,7 @@ class Client:
             OSError: there is no response, or one with an error status.
         """
         for _ in range(_REDIRECTS_MAX):
-            host, _, target = url.removeprefix("http://").partition("/")
+            host, _, target = url.partition("://")[2].partition("/")
             connection = await self._connect(host)
             request = f"GET /{target} HTTP/1.1\r\nHost: {host}\r\n{_BROWSER}{fields}\r\n"
             self.requests += 1
@@ -142,7 +144,7 @@ class Client:
                 return connection
         address, _, port = host.partition(":")
         _, connection = await asyncio.get_running_loop().create_connection(
-            _Connection, address, int(port), local_addr=(self._address, 0)
+            _Connection, address, int(port), local_addr=(self._address, 0), ssl=self._tls
         )
         self._all = [*(one for one in self._all if one.transport), connection]
         return connection

@@ -29,6 +29,10 @@ class Server(NamedTuple):
     forwarded: Callable[[], float] = lambda: 0.0  # requests that have reached Python so far
     admin_url: str = ""
 
+    def processes(self) -> list[psutil.Process]:
+        """Those of the node and of the cache."""
+        return [*processes_of(self.node_pid), *processes_of(self.cache_pid)]
+
 
 @dataclass(frozen=True, slots=True)
 class Audience:
@@ -110,9 +114,7 @@ async def _measure(server: Server, audience: Audience) -> Cost:
         await asyncio.sleep(_SETTLE_S)
         many.results.part_delays_s.clear()
         during = await _rates(server, many, audience.seconds)
-        processes = (
-            [*processes_of(server.node_pid), *processes_of(server.cache_pid)] if server.node_pid else []
-        )
+        processes = server.processes() if server.node_pid else []
         memory_bytes = sum(one.memory_full_info().pss for one in processes)
     units = during.sessions if audience.joins else during.played_s
     main, workers, cache = (

@@ -38,10 +38,13 @@ def paced_origin(kbps: int) -> Iterator[str]:
 
 
 @contextmanager
-def node_server(origin: str, settings: Mapping[str, str] | None = None) -> Iterator[Server]:
+def node_server(
+    origin: str, settings: Mapping[str, str] | None = None, ready_path: str = "/live/ready/main.m3u8"
+) -> Iterator[Server]:
     """Run one node, and wait until it serves."""
     with run_nodes(origin, [NODE | _ALWAYS_SERVING | dict(settings or {})]) as (node,):
-        wait_until_served(f"{node.public_url}/live/ready/main.m3u8")
+        ca_file = (settings or {}).get("public.tls_ca_file")
+        wait_until_served(node.public_url + ready_path, Path(ca_file) if ca_file else None)
         reload_nginx(node)
         yield server_of(node)
 

@@ -8,6 +8,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urljoin
@@ -16,7 +17,7 @@ import aiohttp
 import uvloop
 
 from loadtest.checks.bench.rows import Row, rows_about
-from loadtest.checks.bench.viewers.costs import Audience, Cost, measure
+from loadtest.checks.bench.viewers.costs import Audience, Cost, Server, measure
 from loadtest.checks.bench.viewers.nodes import LIVE, NODE, node_server, paced_origin, reload_nginx, signing
 from loadtest.load.nodes.client import http_client, post, wait_until_joined
 from loadtest.load.nodes.cluster import Node, run_nodes
@@ -36,7 +37,7 @@ def paid() -> Iterator[Row]:
     """Viewers at /v1/route, signed and steered; without and with all that a paid match needs."""
     with paced_origin(_KBPS) as origin, signing() as (keys, signed_url):
         # Long enough for the work that nodes repeat once a minute.
-        live = Audience(lambda server: signed_url(server).replace(LIVE, f"/v1/route{LIVE}"), 2000, 60)
+        live = Audience(lambda server: routed(signed_url(server)), 2000, 60)
         for name, who, audience, unit in (
             ("live", "2,000 signed viewers", live, "µs/s"),
             ("sessions", "100 new signed sessions a second", replace(live, viewers=100, joins=True), "µs"),
@@ -71,6 +72,25 @@ def revocation() -> Iterator[Row]:
     yield Row("serve.revocation.refused", text, slowest_s, "s")
 
 
+def routed(url: str) -> str:
+    """The URL of `LIVE` at /v1/route."""
+    return url.replace(LIVE, f"/v1/route{LIVE}")
+
+
+@contextmanager
+def paid_server(origin: str, keys_file: str, folder: Path, settings: dict[str, str]) -> Iterator[Server]:
+    """Run a node with all that a paid match needs. Its access log is `log` in the folder."""
+    files = {"routing.geoip_files": _database(folder), "log.access_path": str(folder / "log")}
+    with node_server(origin, _settings(keys_file, folder, _SERVICE + _RULES) | files | settings) as server:
+        _revoke_many(server.admin_url, folder)
+        yield server
+
+
+def _settings(keys_file: str, folder: Path, service: str) -> dict[str, str]:
+    (file := folder / "services.toml").write_text(service)
+    return {"signing.keys_file": keys_file, "steering.enabled": "true", "cache.services_file": str(file)}
+
+
 async def _refused_after_s(nodes: Sequence[Node], signed_url: Callable[[str], str]) -> float:
     """Seconds from an order until all nodes refuse a viewer who requests a stored segment."""
     url = first = signed_url(nodes[0].public_url)
@@ -99,18 +119,9 @@ def _without_and_with(origin: str, keys_file: str, audience: Audience) -> tuple[
     """The two costs, and the players' lines in the log."""
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        (services := folder / "services.toml").write_text(_SERVICE)
-        settings = {
-            "signing.keys_file": keys_file,
-            "steering.enabled": "true",
-            "cache.services_file": str(services),
-        }
-        with node_server(origin, settings) as server:
+        with node_server(origin, _settings(keys_file, folder, _SERVICE)) as server:
             before = measure(server, audience)
-        services.write_text(_SERVICE + _RULES)
-        settings |= {"routing.geoip_files": _database(folder), "log.access_path": str(folder / "log")}
-        with node_server(origin, settings) as server:
-            _revoke_many(server.admin_url, folder)
+        with paid_server(origin, keys_file, folder, {}) as server:
             after = measure(server, audience)
             time.sleep(1)  # for the last lines
         with (folder / "log").open() as log:

@@ -5,6 +5,7 @@ import itertools
 import math
 import random
 import re
+import ssl
 import time
 import uuid
 from collections import Counter, deque
@@ -63,6 +64,7 @@ class Players:
         leave_at_once: they leave after their first segments.
         network: selects their addresses; groups in different processes need different ones.
         tracks: that they play; v for video, a for audio.
+        tls: for URLs with https.
     """
 
     def __init__(
@@ -73,7 +75,9 @@ class Players:
         leave_at_once: bool = False,
         network: int = 0,
         tracks: str = "va",
+        tls: ssl.SSLContext | None = None,
     ) -> None:
+        self._tls = tls
         self.results = Results()
         self._url, self._sends_cmcd, self._leave_at_once = url, sends_cmcd, leave_at_once
         self._sessions: dict[asyncio.Task[None], Client] = {}
@@ -90,7 +94,7 @@ class Players:
         for started in range(count):
             await asyncio.sleep(max(0.0, began + within_s * started / count - time.monotonic()))
             number = next(_numbers)
-            client = Client(f"127.{1 + self._network}.{number // 254 % 256}.{1 + number % 254}")
+            client = Client(f"127.{1 + self._network}.{number // 254 % 256}.{1 + number % 254}", self._tls)
             session = _Session(client, self.results, self._sends_cmcd, self._leave_at_once)
             task = asyncio.create_task(session.watch(self._url(), self._tracks))
             self._sessions[task] = client
@@ -217,15 +221,15 @@ class _Session:
 
     async def _play_parts(self, url: str, kind: str, playlist: bytes) -> None:
         last = int(_PART.findall(playlist)[-1][1])
+        late_s = max(0.0, time.time() - (last + 2) * PART_S)  # as for segments
         while True:
             directives = "_HLS_msn={}&_HLS_part={}".format(*divmod(last + 1, PARTS))
             playlist = await self._load(f"{url}{'&' if '?' in url else '?'}{directives}")
             for uri, number in _PART.findall(playlist):
                 if int(number) > last:
                     await self._load(_resolve(url, uri), kind)
-                    due_at = (int(number) + 1) * PART_S + _HOLD_BACK_S
-                    if kind in self._played_tracks:
-                        self._count_stalls(int(number) - last - (time.time() < due_at))
+                    due_at = (int(number) + 1) * PART_S + late_s + _HOLD_BACK_S
+                    self._count_stalls(int(number) - last - (time.time() < due_at))
                     self._due_at[kind] = due_at + PART_S
                     self._played_tracks.add(kind)
                     last = int(number)
