@@ -19,7 +19,7 @@ from edge.http.response import Response
 from edge.http.services import ServiceIndex
 from edge.http.wrapped_tokens import unwrap
 from edge.nginx import protocol
-from edge.nginx.headers import last_fresh_second
+from edge.nginx.headers import holder_fields, last_fresh_second
 from edge.nginx.keys import encode_path, is_unambiguous
 from edge.public.authorization import Authorizer
 from edge.public.signing.accepted import AcceptedToken, folder_of
@@ -118,5 +118,4 @@ def _holds_for_folder(guard: "TokenGuard", token: AcceptedToken, request: Reques
 
 
 def _response(status: int, fields: dict[str, str], holder: Holder | None = None) -> Response:
-    ids = zip((protocol.TOKEN_ID, protocol.SUBSCRIBER_ID), holder or (), strict=False)
-    return Response(status, protocol.NO_STORE | fields | {name: ident for name, ident in ids if ident})
+    return Response(status, protocol.NO_STORE | fields | holder_fields(holder))

@@ -21,13 +21,16 @@ from edge.nginx.protocol import (
     NO_CACHE_CONTROL,
     NO_STORE,
     RESPONSE_ID,
+    SUBSCRIBER_ID,
     TAGS,
+    TOKEN_ID,
     VIEWER_ADDRESS,
     VIEWER_CACHE_CONTROL,
 )
 from edge.playlists.parse import PARSED, Format
 from edge.public.front import Forwarding
 from edge.public.steering import STEERING_HEADER
+from edge.state.revocations import Holder
 
 # Newer versions of nginx take these responses for failures while they may serve a stale object
 # (ngx_http_upstream_next_errors).
@@ -161,3 +164,9 @@ def forbid_storing(request: Request, response: Response, reason: str) -> None:
     """Let nginx only pass a response on."""
     explain_not_stored(request, response.headers, BY_NGINX + reason)
     response.headers |= NO_STORE
+
+
+def holder_fields(holder: Holder | None) -> dict[str, str]:
+    """The ids of a token, for nginx's log."""
+    ids = zip((TOKEN_ID, SUBSCRIBER_ID), holder or (), strict=False)
+    return {name: ident for name, ident in ids if ident}

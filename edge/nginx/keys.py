@@ -18,11 +18,15 @@ from edge.config.services import QueryRule
 from edge.http.keys import IGNORED_FIELD, BadTargetError, Kind, normal_path, normal_target, target_of
 from edge.http.marks import Marks
 from edge.http.request import Request
+from edge.nginx.protocol import CACHE_FILL
 
 CHECKED = "!"  # in a `Fill`: nginx checks the tokens of requests for the path
 PLAYLIST_NAMES = r"\.(m3u8|mpd)$"
 # What nginx wants, if it is not the whole object: a slice, or the node of the shard whose number follows.
 SLICE, SHARD = "slice", "shard="
+PERSONAL = (
+    "personal"  # a playlist with a token in its query: nginx has checked nothing, and will not store it
+)
 WITHOUT_QUERY = "|||"
 _WITHOUT_QUERY = WITHOUT_QUERY.encode()
 _EARLIER_FILL = "||"  # from nginx as earlier versions configured it, for an object without a query
@@ -89,6 +93,11 @@ class Fill(NamedTuple):
             entry = "node" if marks.node else "route" if marks.route else ""
             variant = f"{entry}:{marks.folder and normal_path(marks.folder)}"
         return cls(services, key, value.startswith(CHECKED), variant, part, restricted_by)
+
+    @staticmethod
+    def is_personal(request: Request) -> bool:
+        """Whether nginx asks for `PERSONAL`."""
+        return request.headers.get(CACHE_FILL, "").endswith(f" {PERSONAL}")
 
     @staticmethod
     def shard_in(value: str) -> int | None:

@@ -34,9 +34,9 @@ ADDRESS_FILE = "Edge-Address-File"  # the file to create if the address is allow
 ANSWER_CACHED_S = 60  # nginx stores it for at most so long
 REFUSAL = "Edge-Refusal"  # the reason for a 403
 REFUSAL_TEXT = "Edge-Refusal-Text"  # for the viewer; without it, the node must answer the request itself
-COOKIE_ATTRIBUTES = "Edge-Cookie"  # with which a playlist returns the token of its query as a cookie
+COOKIE_ATTRIBUTES = "Edge-Cookie"  # with which earlier configurations return the token of a query as a cookie
 RENEWED_COOKIE = "Edge-Renewed"  # a whole cookie with a new token
-TOKEN_ID, SUBSCRIBER_ID = "Edge-Token-Id", "Edge-Subscriber-Id"  # for the log
+TOKEN_ID, SUBSCRIBER_ID = "Edge-Token-Id", "Edge-Subscriber-Id"  # for the log; also of `keys.PERSONAL`
 
 # Fields of nginx's status.
 STATUS_PATH = "/status"

@@ -11,7 +11,7 @@ from edge.http.request import STEERING_PREFIX, Client, Request
 from edge.http.response import Response
 from edge.nginx.cache_state import NginxCacheState, Write
 from edge.nginx.headers import REPLACED_BY_STALE, forbid_storing
-from edge.nginx.keys import SLICE, Fill, with_variant
+from edge.nginx.keys import PERSONAL, SLICE, Fill, with_variant
 from edge.nginx.large_files import LargeFiles
 from edge.nginx.protocol import ASK_NODE, CACHE_FILL, FOR_NODE
 from edge.nginx.revoked import RevokedFiles
@@ -135,7 +135,7 @@ class Coordinator:
     def _would_be_replaced(self, request: Request, refusal: Response) -> bool:
         """Whether nginx might serve a stale object in place of a refusal."""
         fill = Fill.parse(request.headers[CACHE_FILL], request)
-        if refusal.status not in REPLACED_BY_STALE or fill.part == SLICE:
+        if refusal.status not in REPLACED_BY_STALE or fill.part in (SLICE, PERSONAL):
             return False
         self.caches.workers.read_writes()
         return self.nginx.may_be_stale(with_variant(request.key.target, fill.variant))

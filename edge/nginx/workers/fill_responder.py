@@ -15,7 +15,7 @@ from edge.nginx import large_files, pacing
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_state import HEADER_BYTES, Write, next_serial
 from edge.nginx.headers import REPLACED_BY_STALE, Now, forbid_storing, reason_not_storable, storable_headers
-from edge.nginx.keys import SLICE, Fill, with_variant
+from edge.nginx.keys import PERSONAL, SLICE, Fill, with_variant
 from edge.nginx.prefetch import Demand, Prefetcher, as_local
 from edge.nginx.protocol import ASK_NODE, CACHE_FILL, IS_LARGE, NO_STORE, PACE
 from edge.nginx.workers.barrier import WriteLog
@@ -81,7 +81,8 @@ class FillResponder:
         if fill.part == SLICE:
             return await self._prepare_slice(request, response, fill)
         key = with_variant(request.key.target, fill.variant)
-        if response.status in REPLACED_BY_STALE and await self._may_be_stale(key, is_deleted=bool(stored)):
+        may_be_replaced = response.status in REPLACED_BY_STALE and fill.part != PERSONAL
+        if may_be_replaced and await self._may_be_stale(key, is_deleted=bool(stored)):
             # Some versions serve stale objects only if there is no valid response. If this node or the origin
             # refuses the viewer, nginx must not do so, and asks again without its cache.
             return None if response.is_failure else Response(200, dict(ASK_NODE)), None
@@ -192,8 +193,8 @@ class FillResponder:
         reason = reason_not_storable(response, stored, fill.key, time.monotonic())
         if reason in ("", "key") and fill.services != rules.services_version:
             return "services"  # nginx knows former ones, with which other requests may lead to the same key
-        if reason:
-            return reason
+        if reason or fill.part == PERSONAL:
+            return reason or "personal"
         if not fill.checked and rules.protection.requirement(path_of(fill.key)):
             return "unchecked"  # nginx would serve it without a token, e.g. with an outdated configuration
         restricted = rules.protection.restricted.requirement(path_of(fill.key))

@@ -7,6 +7,8 @@ from msgspec.structs import replace
 from edge.http.request import Client
 from edge.http.response import Response
 from edge.http.services import ServiceIndex
+from edge.nginx.headers import holder_fields
+from edge.nginx.keys import Fill
 from edge.nginx.workers.replies import Reply
 from edge.nginx.workers.transaction import Transaction
 from edge.public.compression import choose_encoding, compressed
@@ -20,7 +22,8 @@ async def personalize(
     request = transaction.request
     token = transaction.decision.token
     lease = reply.response.lease
-    needs_cookie = token is not None and request.client is Client.VIEWER  # else nginx sets it
+    is_personal = Fill.is_personal(request)
+    needs_cookie = is_personal or (token and request.client is Client.VIEWER)  # else nginx sets it
     if not (needs_cookie or reply.response.has_token or (lease and (lease.node_url or lease.retry_after_s))):
         return reply
     response = replace(reply.response, headers=dict(reply.response.headers))
@@ -33,6 +36,8 @@ async def personalize(
     if token and needs_cookie:
         token.add_cookie(request, response)
         response.holder = token.grant.holder
+    if is_personal:
+        response.headers |= holder_fields(response.holder)
     return Reply(response, on_sent=reply.on_sent)
 
 
