@@ -215,6 +215,11 @@ class LiveStreams:
         """Whether viewers have requested media from the folder of a target lately."""
         return self._clock() < self._watched_at.get(folder_of(target), -math.inf) + _WATCHED_S
 
+    def watched_folders(self) -> int:
+        """The number of folders for which `is_watched` holds. Most renditions have one each."""
+        since = self._clock() - _WATCHED_S
+        return sum(watched_at > since for watched_at in self._watched_at.values())
+
     def content(self, target: str) -> Content:
         """See `Windows.content`."""
         return self._windows.content(target)

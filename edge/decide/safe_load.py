@@ -13,6 +13,7 @@ PROCESSOR_SAFE = 0.8  # share of its time up to which the busiest process, or al
 # Lag and processor time have other causes than viewers, too. Neither lowers the capacity below so many,
 FEW_VIEWERS = 100
 _LAG_CAPACITY_MIN = 0.1  # or, in the case of lag, this share of the configured viewers if that is less.
+_RENDITION_VIEWERS = 4  # filling a rendition costs at least as much as so many viewers
 # Share of the time; below, what a node does anyway outweighs its viewers.
 _ESTIMATE_FROM, _ESTIMATE_UNTIL = 0.3, 0.15
 _SMOOTHING_S = 3.0
@@ -45,10 +46,15 @@ class Strain(NamedTuple):
     lacks_connections: bool = False
 
 
+def work_in_viewers(viewers: int, renditions: int) -> int:
+    """What running sessions cost. A node can be full with few viewers, if each watches another channel."""
+    return viewers + _RENDITION_VIEWERS * renditions
+
+
 class MeasuredCapacity:
     """Estimates from the strain with the present viewers how many a node can serve.
 
-    A viewer who arrives costs as much as twenty who watch. So the cost of a viewer is measured only while their number
+    A viewer who arrives costs as much as ten who watch. So the cost of a viewer is measured only while their number
     is steady, and a burst of new ones fills the node only if it keeps it busy for some seconds.
 
     Args:
@@ -62,30 +68,36 @@ class MeasuredCapacity:
         self._last_viewers, self._last_at, self._was_steady = 0, -math.inf, False
         self._estimate = 0  # 0: there is none
 
-    def update(self, strain: Strain, viewers: int, now: float) -> SafeLoad | None:
+    def update(self, strain: Strain, viewers: int, now: float, renditions: int = 0) -> SafeLoad | None:
         """Add the strain of the last second, and return the limit that it sets, if any."""
         weight = 1 - math.exp((self._last_at - now) / _SMOOTHING_S)
         self._processor += (strain.processor - self._processor) * weight
-        is_steady, has_few = abs(viewers - self._last_viewers) <= _STEADY * viewers, 2 * viewers < FEW_VIEWERS
+        work = work_in_viewers(viewers, renditions)
+        viewers_min = max(1, viewers + FEW_VIEWERS - work)
+        is_steady = abs(viewers - self._last_viewers) <= _STEADY * viewers
+        has_few = 2 * work < FEW_VIEWERS
         if has_few:
             self._cost = 0.0
         elif is_steady and self._was_steady:  # the strain may be a second older than the count
-            self._cost += (strain.processor / viewers - self._cost) * (weight if self._cost else 1.0)
-        self._last_viewers, self._last_at, self._was_steady = viewers, now, is_steady
+            self._cost += (strain.processor / work - self._cost) * (weight if self._cost else 1.0)
+        self._last_viewers = viewers
+        self._last_at = now
+        self._was_steady = is_steady
         cost = max(
-            self._cost, self._processor / viewers if not has_few and self._processor >= PROCESSOR_SAFE else 0
+            self._cost, self._processor / work if not has_few and self._processor >= PROCESSOR_SAFE else 0
         )
         if not cost or self._processor < (_ESTIMATE_UNTIL if self._estimate else _ESTIMATE_FROM):
             self._estimate = 0
-        elif (
-            abs((estimate := max(FEW_VIEWERS, PROCESSOR_SAFE / cost)) - self._estimate)
-            > _CHANGE_MIN * estimate
-        ):
-            self._estimate = _round_to_two_digits(estimate)
+        else:
+            # Further viewers may watch the present renditions. If viewers left, so would their share of these.
+            work_max = PROCESSOR_SAFE / cost
+            estimate = max(viewers_min, viewers + work_max - work, viewers * work_max / work)
+            if abs(estimate - self._estimate) > _CHANGE_MIN * estimate:
+                self._estimate = _round_to_two_digits(estimate)
         limits = [SafeLoad(self._estimate, "processor")] if self._estimate else []
         if strain.lacks_connections or strain.queue_s >= self._queue_max_s:
             limits.append(
-                SafeLoad(max(FEW_VIEWERS, viewers), "connections" if strain.lacks_connections else "queue")
+                SafeLoad(max(viewers_min, viewers), "connections" if strain.lacks_connections else "queue")
             )
         return min(limits, key=lambda one: one.capacity, default=None)
 

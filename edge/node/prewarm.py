@@ -50,7 +50,7 @@ class PrewarmCounters:
     used: int = 0  # fetched segments that a viewer of this node requested later
     unused: int = 0  # fetched segments that left the cache without a request
     # Prefetches that were not started, by the limit that was reached.
-    refused: dict[str, int] = field(default_factory=lambda: {"budget": 0, "store": 0, "queue": 0})
+    refused: dict[str, int] = field(default_factory=lambda: {"budget": 0, "store": 0, "queue": 0, "busy": 0})
 
 
 class Prewarmer:
@@ -74,6 +74,7 @@ class Prewarmer:
         traffic: Traffic,
         policy: Callable[[], DegradationPolicy],
         events: DurableEvents,
+        is_behind: Callable[[], bool] = bool,  # see `SessionRate`
         schedule: Schedule | None = None,
         wall: Callable[[], float] = time.time,  # this node's clock, seconds since 1970
     ) -> None:
@@ -83,6 +84,7 @@ class Prewarmer:
         self._backend = backend
         self._traffic = traffic
         self._policy = policy
+        self._is_behind = is_behind
         self._schedule = schedule
         self._config = config.prewarm
         self._peer_fill = config.cache.peer_fill
@@ -247,6 +249,8 @@ class Prewarmer:
             return False
 
     def _reached_limit(self, now: float) -> str:
+        if self._is_behind():
+            return "busy"
         if not self._budget.has_bytes(now):
             return "budget"
         return "store" if self.unused_bytes >= self._unused_max_bytes else ""

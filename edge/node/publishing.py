@@ -5,6 +5,7 @@ import os
 import time
 from collections.abc import Callable
 
+from edge.cache.live import LiveStreams
 from edge.decide.safe_load import Strain
 from edge.gossip import GossipNode
 from edge.net.lag import LagMeter
@@ -32,6 +33,7 @@ class LoadPublisher:
         *,
         node: GossipNode,
         traffic: Traffic,
+        live: LiveStreams,
         lag: LagMeter,
         front: FrontCache | None,
         monsoon: MonsoonRunner,
@@ -41,6 +43,7 @@ class LoadPublisher:
     ) -> None:
         self._node = node
         self._traffic = traffic
+        self._live = live
         self._lag = lag
         self._front = front
         self._monsoon = monsoon
@@ -61,7 +64,8 @@ class LoadPublisher:
         """Measure the strain every `MEASURE_EVERY_S` until cancelled."""
         while True:
             strain = self._front.strain() if self._front else self._own_strain()
-            self._audience.on_strain(strain, self._traffic.viewer_count(time.monotonic()))
+            viewers = self._traffic.viewer_count(time.monotonic())
+            self._audience.on_strain(strain, viewers, self._live.watched_folders())
             await asyncio.sleep(MEASURE_EVERY_S)
 
     def _own_strain(self) -> Strain:

@@ -10,7 +10,15 @@ from msgspec.structs import replace
 from edge.config import Config
 from edge.decide.capacity_cap import CapacityCap, Usage
 from edge.decide.degradation import REFUSALS, DegradationPolicy
-from edge.decide.safe_load import MeasuredCapacity, NodeLimits, SafeLoad, Strain, compute_safe_load
+from edge.decide.new_sessions import SessionQueue, SessionRate
+from edge.decide.safe_load import (
+    MeasuredCapacity,
+    NodeLimits,
+    SafeLoad,
+    Strain,
+    compute_safe_load,
+    work_in_viewers,
+)
 from edge.http.request import Request
 from edge.model import Load
 from edge.public.quality import QualityMonitor
@@ -51,10 +59,26 @@ class Audience:
         self._capacity = MeasuredCapacity(config.admission.lag_s)
         self._measured: SafeLoad | None = None
         self._warn_at = 0.0
+        self._has_admission = config.admission.enabled
+        self.session_rate = SessionRate(config.admission.lag_s)
+        self.session_queue = SessionQueue()  # of this process; it also counts for the workers
 
-    def on_strain(self, strain: Strain, viewers: int) -> None:
+    def on_strain(self, strain: Strain, viewers: int, renditions: int = 0) -> None:
         """Take the strain of the last second into account."""
-        self._measured = self._capacity.update(strain, viewers, time.monotonic())
+        now = time.monotonic()
+        self._measured = self._capacity.update(strain, viewers, now, renditions)
+        if not self._has_admission:
+            return
+        arrivals = self.session_queue.take_arrivals()
+        self.session_rate.update(strain, work_in_viewers(viewers, renditions), arrivals, now)
+        self.session_queue.set_rate(self.session_rate.per_s, now)
+        if arrivals.turned_away and now >= self._warn_at:
+            self._warn_at = now + _WARN_EVERY_S
+            log.warning(
+                "more sessions arrive than this node has processor time to begin beside its %d viewers: "
+                "it redirects or refuses the others; add nodes or cores",
+                viewers,
+            )
 
     def with_safe_capacity(self, load: Load, lag_s: float) -> Load:
         """Update the safe load, and return `load` with it as the capacity.

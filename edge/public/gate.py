@@ -2,6 +2,9 @@
 
 It knows a few facts about its node. What depends on the cluster is a `Question` for the main process, which
 `PublicServer.ask` answers. No request of a running live session at a healthy node leads to one.
+
+The gate also sets priorities. Running sessions never wait here. New ones begin at the rate that these leave time for,
+and recordings wait while the node is behind.
 """
 
 from collections.abc import Callable
@@ -13,6 +16,7 @@ from msgspec import Struct
 
 from edge.cache.base import NodeCache
 from edge.cache.segment_names import PATTERNS_MAX
+from edge.decide.new_sessions import SessionQueue
 from edge.http.keys import CacheKey, Kind, without_directives
 from edge.http.marks import ROUTE_PATH
 from edge.http.request import QUESTION_PREFIX, READ_METHODS, READY_PATH, STEERING_PREFIX, Client, Request
@@ -21,6 +25,7 @@ from edge.public.authorization import Authorizer
 from edge.public.caps import CapEnforcer
 from edge.public.echo import ECHO_PATH
 from edge.public.service_headers import set_cors
+from edge.public.shards import is_reload
 from edge.public.sticky import keeps_viewers
 from edge.state.bounded import BoundedDict
 from edge.state.view import ClusterView
@@ -28,6 +33,7 @@ from edge.state.view import ClusterView
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.public.signing.accepted import AcceptedToken
 
+RECORDING_WAIT_S = 1.0  # its player has a long buffer, and takes this for a reason to lower the bitrate
 _ENDPOINTS = frozenset({ROUTE_PATH, READY_PATH, ECHO_PATH})
 
 
@@ -51,6 +57,8 @@ class Question(Enum):
     """Which node serves this viewer's media at `/v1/route/<path>`."""
     DRAIN = auto()
     """Whether another node can take a viewer of this draining one."""
+    ELSEWHERE = auto()
+    """Where a session can begin that this node has no time for."""
     ACCESS = auto()
     """Whether the viewer's token is still valid, because a worker may have missed its revocation."""
     SHED = auto()
@@ -64,6 +72,7 @@ class Decision(Struct, frozen=True, gc=False):
     token: "AcceptedToken | None" = None  # None: the path needs none, or the request is refused
     refusal: Response | None = None
     questions: tuple[Question, ...] = ()  # the first one that has a response counts
+    wait_s: float = 0.0  # before it goes on, because others come first
 
 
 class GateSnapshot(Struct, frozen=True, gc=False):
@@ -71,6 +80,7 @@ class GateSnapshot(Struct, frozen=True, gc=False):
 
     is_draining: bool = False
     is_degraded: bool = False  # monsoon mode refuses some requests
+    is_behind: bool = False  # see `SessionRate`
     may_be_outdated: bool = False  # this process may lack a purge or a revocation
 
 
@@ -91,6 +101,7 @@ class Gate:
     authorizer: Authorizer | None
     caps: CapEnforcer | None
     is_watching: Callable[[Request], bool]  # whether the viewer has a session on this node
+    sessions: SessionQueue
     _roles: BoundedDict[str, PlaylistRole] = field(default_factory=lambda: BoundedDict(PATTERNS_MAX))
 
     def decide(self, request: Request, snapshot: GateSnapshot) -> Decision:
@@ -110,9 +121,12 @@ class Gate:
             questions += (Question.DRAIN,)
         if not request.is_published:
             return _without_object(request, *questions)
+        is_for_viewer = request.client is not Client.PEER
+        is_new = is_for_viewer and self._begins_session(request)
+        if is_new and self.sessions.turns_away(request.received_at):
+            return _without_object(request, Question.ELSEWHERE)
 
         # Phase `authorize`
-        is_for_viewer = request.client is not Client.PEER
         token = self.authorizer.authorize(request) if self.authorizer and is_for_viewer else None
         if isinstance(token, Response):
             return _refused(request, token, questions)
@@ -122,7 +136,12 @@ class Gate:
         # Phase `shed`
         if is_for_viewer and self._may_be_shed(request, snapshot):
             questions += (Question.SHED,)
-        return Decision(Outcome.ASK if questions else Outcome.SERVE, token, None, questions)
+        wait_s = 0.0
+        if is_new:  # only now, so that invalid tokens take no turns
+            wait_s = self.sessions.enter(request.received_at)
+        elif snapshot.is_behind and is_for_viewer and self._is_recorded_media(request.key):
+            wait_s = RECORDING_WAIT_S
+        return Decision(Outcome.ASK if questions else Outcome.SERVE, token, None, questions, wait_s)
 
     def learn(self, key: CacheKey, role: PlaylistRole) -> None:
         """Note what a playlist has turned out to be."""
@@ -133,6 +152,20 @@ class Gate:
         if not request.is_routed or request.key.kind is Kind.PLAYLIST:
             return False
         return not self.has_zone_address or bool(request.marks and request.marks.node)
+
+    def _begins_session(self, request: Request) -> bool:
+        """A viewer who comes from a lost node is unknown here, but has a mark or asks for a media playlist."""
+        key = request.key
+        if key.kind is not Kind.PLAYLIST or request.method != "GET" or is_reload(request):
+            return False
+        if request.marks and (request.marks.node or request.marks.token):
+            return False
+        role = self._roles.get(without_directives(key.target))
+        is_rendition = not role.begins_session if role else self.cache.streams.name_of(key.path) != key.path
+        return not (is_rendition or self.is_watching(request))
+
+    def _is_recorded_media(self, key: CacheKey) -> bool:
+        return key.kind is Kind.SEGMENT and self.cache.live.is_recording(key.target)
 
     def _may_be_shed(self, request: Request, snapshot: GateSnapshot) -> bool:
         if self.caps and self.caps.is_withheld(request):

@@ -10,6 +10,7 @@ GET /v1/node/…                                answers to other nodes (`edge.no
 PURGE /<path>                                 purges the object on every node; needs a token of the admin port
 """
 
+import asyncio
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
@@ -19,6 +20,7 @@ from aiohttp import web
 
 from edge.cache.base import NodeCache
 from edge.cache.cache import EdgeCache
+from edge.decide.new_sessions import SessionQueue
 from edge.http import cors
 from edge.http.body import Body
 from edge.http.keys import BadTargetError, Kind
@@ -101,6 +103,7 @@ class PublicServer:
             authorizer=features.authorizer,
             caps=features.caps,
             is_watching=features.sessions.is_watching if features.sessions else lambda _: True,
+            sessions=features.sessions.audience.session_queue if features.sessions else SessionQueue(),
         )
 
     async def handle(self, received: web.BaseRequest, address: str = "") -> web.StreamResponse:
@@ -141,6 +144,8 @@ class PublicServer:
             return response
         # Phases `route`, `authorize` and `shed`
         decision = self._gate.decide(request, self.snapshot())
+        if decision.wait_s:
+            await asyncio.sleep(decision.wait_s)
         token = decision.token
         response = decision.refusal
         if decision.outcome is Outcome.ASK:
@@ -169,8 +174,10 @@ class PublicServer:
 
     def snapshot(self) -> GateSnapshot:
         """The condition of this node now."""
-        shedder = self.features.load_shedder
-        return GateSnapshot(self.draining, shedder is not None and not shedder.audience.policy.admits_all)
+        if self.features.sessions is None:
+            return GateSnapshot(self.draining)
+        audience = self.features.sessions.audience
+        return GateSnapshot(self.draining, not audience.policy.admits_all, audience.session_rate.is_behind)
 
     async def ask(self, request: Request, questions: Sequence[Question]) -> Response | None:
         """The response to the questions of a gate in any process; None if none of them leads to one."""
@@ -189,6 +196,8 @@ class PublicServer:
                 return self.routes.redirect_object(request)
             case Question.DRAIN:
                 return self.routes.redirect_when_draining(request)
+            case Question.ELSEWHERE if features.sessions:
+                return features.sessions.send_elsewhere(request)
             case Question.ACCESS if features.authorizer and request.client is not Client.PEER:
                 refusal = features.authorizer.authorize(request)
                 return refusal if isinstance(refusal, Response) else None

@@ -103,6 +103,14 @@ class Sessions:
                 found.steering = self._steering.plan(request, start.format)
         return found
 
+    def send_elsewhere(self, request: Request) -> Response:
+        """A redirect to a node or CDN with room, or else the refusal, for a session that this node has no time for."""
+        limit = load_limit(self._priority(without_directives(request.key.target)), self._config.safe_load)
+        found = self._find_room(
+            limit, partial(self._redirect, request), partial(self._cdns.find, request=request)
+        )
+        return text_response(302, "", found.headers) if isinstance(found, CdnAnswer) else found
+
     def is_watching(self, request: Request) -> bool:
         """Whether the viewer of a request has a session here, or has been admitted by another node."""
         if (request.relay and request.relay.is_watching) or is_reload(request):
@@ -246,6 +254,10 @@ class Sessions:
         if other := self._room_behind_proxy(request, limit):
             self._routes.router.add(other, now, 1)
             return Admission(self._routes.lease_for(RouteAnswer(other, self._routes.zone_url, "")))
+        return self._redirect(request, limit)
+
+    def _redirect(self, request: Request, limit: float) -> Response | None:
+        """A redirect to another node below a load limit; None if there is none, or the viewer was just redirected."""
         query = mark_as_moved(request.query)
         route = RouteQuery(request.path, self.audience.quality.place(request).zone, viewer=request.viewer)
         if query is None or (chosen := self._find_node(route, limit, or_this=False)) is None:

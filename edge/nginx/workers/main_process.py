@@ -3,17 +3,20 @@
 import asyncio
 import math
 import time
+from typing import Literal
 
 from edge.http.request import Request
-from edge.http.response import Response, failure_response
+from edge.http.response import Lease, Response, failure_response
 from edge.net.children import SILENCE_MAX_S
 from edge.nginx.workers.barrier import Epoch
 from edge.nginx.workers.channel import Call, Channel, Result
 from edge.nginx.workers.counts import Counts
-from edge.nginx.workers.messages import BeginSession, Update
+from edge.nginx.workers.messages import Ask, BeginSession, Update
+from edge.public.gate import Outcome, Question
 from edge.public.session_start import Admission, SessionStart
 
 _CALL_S = 10.0
+_ELSEWHERE_S = 1.0
 _QUESTIONS_MAX = 256  # at once; more would delay its gossip
 
 
@@ -63,8 +66,20 @@ class MainProcess:
         """See `Channel.call`."""
         return await self.channel.call(call, _CALL_S)
 
-    async def ask(self, call: Call[Result], within_s: float = _CALL_S) -> Result | None:
-        """As `call`, for a decision about a viewer. Any number of them may ask, so they wait their turn."""
+    async def ask(
+        self, request: Request, questions: tuple[Question, ...]
+    ) -> Response | Literal[Outcome.SERVE] | None:
+        """See `Ask`; None if there is no answer in time."""
+        if Question.ELSEWHERE in questions:
+            return await self._in_turn(Ask(request, questions), _ELSEWHERE_S) or _too_busy()
+        return await self._in_turn(Ask(request, questions), _CALL_S)
+
+    async def admit(self, request: Request, start: SessionStart) -> Admission | Response:
+        """The phase `admit`: only the main process knows where there is room for a viewer."""
+        return await self._in_turn(BeginSession(request, start), _CALL_S) or _too_busy()
+
+    async def _in_turn(self, call: Call[Result], within_s: float) -> Result | None:
+        """As `call`, for a decision about a viewer. Any number of them may ask."""
         try:
             async with asyncio.timeout(within_s), self._questions:
                 return await self.call(call)
@@ -72,7 +87,10 @@ class MainProcess:
             self._counts.dropped += 1
             return None
 
-    async def admit(self, request: Request, start: SessionStart) -> Admission | Response:
-        """The phase `admit`: only the main process knows where there is room for a viewer."""
-        result = await self.ask(BeginSession(request, start))
-        return result or failure_response(503, "this node is too busy to begin a session\n")
+
+def _too_busy() -> Response:
+    response = failure_response(503, "this node is too busy to begin a session\n")
+    response.lease = Lease(
+        for_s=0.0, retry_after_s=1
+    )  # or those who have waited would ask one after the other
+    return response

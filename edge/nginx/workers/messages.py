@@ -17,6 +17,7 @@ from edge.config import Config
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.config.signing import KeysFile
+from edge.decide.new_sessions import Arrivals
 from edge.decide.routing import Place
 from edge.decide.sightings import Stuck
 from edge.decide.sites import Sites
@@ -104,6 +105,7 @@ class Snapshot:
     caps: ZoneCaps
     ladders: Mapping[str, Ladder]  # of multivariant playlists by target, while caps apply
     gate: GateSnapshot
+    session_rates: Mapping[int, float]  # by worker, see `SessionRate`
     log_levels: dict[str, int]
 
 
@@ -269,6 +271,7 @@ class Report:
     samples: list[tuple[Place, Sample]] = field(default_factory=list)
     service_hits: dict[str, tuple[int, int]] = field(default_factory=dict)  # number and bytes, by name
     counts: Counts = field(default_factory=Counts)
+    arrivals: Arrivals = field(default_factory=Arrivals)
     # Of its folders
     cache: CacheReport | None = None
     figures: Figures = field(default_factory=lambda: Figures([]))

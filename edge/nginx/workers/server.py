@@ -8,6 +8,7 @@
 nginx sends a miss of media to the folder's worker, so no other process takes part.
 """
 
+import asyncio
 import random
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -30,7 +31,7 @@ from edge.nginx.workers.fill_responder import FillResponder
 from edge.nginx.workers.leases import final_lease
 from edge.nginx.workers.links import Links
 from edge.nginx.workers.main_process import MainProcess
-from edge.nginx.workers.messages import Ask, GetObject, Setup
+from edge.nginx.workers.messages import GetObject, Setup
 from edge.nginx.workers.personal import personalize
 from edge.nginx.workers.playlists import PlaylistExchange
 from edge.nginx.workers.replies import NoReply, RelayedBody, Reply
@@ -73,6 +74,9 @@ class WorkerServer:
                 await connection.send(Reply(request))
                 return
             transaction = self._pass_gate(request, epoch)
+            if transaction.decision.wait_s:
+                await asyncio.sleep(transaction.decision.wait_s)
+                await self.main.catch_up()
             reply = await self._collapse(transaction)
             if isinstance(reply, Reply):
                 await self._deliver(transaction, reply, connection)
@@ -118,7 +122,7 @@ class WorkerServer:
         request = transaction.request
         decision = transaction.decision
         if decision.outcome is Outcome.ASK:
-            answer = await self.main.ask(Ask(request, decision.questions))
+            answer = await self.main.ask(request, decision.questions)
             if answer is not Outcome.SERVE:
                 return Reply(answer) if answer else NoReply.FAILED
             await self.main.catch_up()

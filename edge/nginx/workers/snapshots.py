@@ -1,6 +1,7 @@
 """Collects in the main process what workers need to know to fill and serve objects."""
 
 import logging
+import math
 import time
 
 from edge.cache.reports import verdicts_of
@@ -57,6 +58,7 @@ class Snapshots:
         self._view = self._seen = gossip.view()
         self._roles = _roles(self._view)
         self._sent_ladders: dict[str, Ladder] = {}
+        self._divided: tuple[float, dict[int, float]] = (math.inf, {})  # a rate of sessions, and its shares
 
     @property
     def has_new_ladders(self) -> bool:
@@ -102,8 +104,18 @@ class Snapshots:
             caps=ZoneCaps(audience.zone_cap_kbps, frozenset(audience.withdrawn)),
             ladders=self._sent_ladders,
             gate=gate,
+            session_rates=self._session_rates(),
             log_levels={one.name: one.level for one in (logging.root, *loggers) if one.level},
         )
+
+    def _session_rates(self) -> dict[int, float]:
+        """Each worker's share, by its viewers: behind a proxy that is not trusted, one worker gets them all."""
+        per_s = self._audience.session_rate.per_s
+        if per_s != self._divided[0]:
+            weights = {worker: report.viewers + 1 for worker, report in self._caches.workers.reports.items()}
+            total = sum(weights.values())
+            self._divided = per_s, {worker: per_s * weight / total for worker, weight in weights.items()}
+        return self._divided[1]
 
     def _needed_ladders(self) -> dict[str, Ladder]:
         has_caps = self._audience.zone_cap_kbps is not None or self._audience.withdrawn

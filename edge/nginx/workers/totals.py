@@ -127,6 +127,7 @@ class Totals:
                 counters.requests += hits
                 counters.hits += hits
                 counters.served_bytes += size_bytes
+        self._audience.session_queue.add_arrivals(report.arrivals)
         self._add_counts(report.counts)
 
     def update(self, nginx_requests: int) -> None:

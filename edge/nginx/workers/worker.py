@@ -10,6 +10,7 @@ from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
+from edge.decide.new_sessions import SessionQueue
 from edge.model import ConfigError
 from edge.net.children import receive_message
 from edge.net.lag import LagMeter
@@ -147,6 +148,7 @@ class Worker:
             from edge.nginx.workers import access  # noqa: PLC0415
 
             self._access = access.WorkerAccess(setup, self._local, self._locator, self._counter)
+        self._sessions = SessionQueue()
         self._has_revocations = asyncio.Event()
         self._server = self._create_server(setup)
         self._connections = Connections(self._server.handle)
@@ -175,6 +177,7 @@ class Worker:
                 authorizer=authorizer,
                 caps=local.caps,
                 is_watching=self._counter.traffic.is_watching,
+                sessions=self._sessions,
             ),
             collapser=Collapser(config.node.name, local.cache, self._locator, self._counter.counts),
             counter=self._counter,
@@ -268,6 +271,8 @@ class Worker:
     def _update(self, update: Update) -> None:
         self._local.update(update)
         self._responder.update(update)
+        if rates := update.changed.get("session_rates"):
+            self._sessions.set_rate(rates.get(self._local.number, max(rates.values())), time.monotonic())
         if update.rules:
             self._use(update.rules)
         for order in update.orders:
@@ -308,6 +313,7 @@ class Worker:
         report.version = self._local.rules.version
         report.lag_s = self._lag.lag_s
         report.is_log_full = self._log.is_full
+        report.arrivals = self._sessions.take_arrivals()
         counts = report.counts
         counts.log_lines, counts.malformed_lines, counts.skipped_log_bytes = self._log.take_counts()
         before, self._reported_lines = self._reported_lines, dict(self._log_lines)  # a thread counts them
@@ -326,5 +332,11 @@ class Worker:
 def _has_news(report: Report, last: Report) -> bool:
     """Whether a report has anything but gauges, or one has changed that the main process waits for."""
     gauges = attrgetter("viewers", "survey", "version", "recorded")
-    counted = report.counts != Counts() or report.sent or report.batch.requests or report.batch.size_bytes
+    counted = (
+        report.counts != Counts()
+        or any(report.arrivals)
+        or report.sent
+        or report.batch.requests
+        or report.batch.size_bytes
+    )
     return bool(counted or (report.cache and report.cache.has_news)) or gauges(report) != gauges(last)
