@@ -393,7 +393,7 @@ class Node:
 
     async def _renew_changes(self) -> None:
         changes = (self._origin_registry.changes, self._cdn_registry.changes, self.far_events)
-        await asyncio.gather(*(one.run() for one in changes))
+        await asyncio.gather(*(registry.run() for registry in changes))
 
     async def _open_public_port(self, stack: AsyncExitStack) -> None:
         sockets, handler = self._sockets, self._server.handle
@@ -530,8 +530,8 @@ class Node:
         """Whether `node.ready_delay_s` lasts. It ends for good once no other node can take the viewers."""
         if time.monotonic() >= self._delayed_until:
             return False
-        others = (one for one in self.gossip.view().alive if one.name != self.member.name)
-        if self._is_joining() or any(one.takes_viewers for one in others):
+        others = (node for node in self.gossip.view().alive if node.name != self.member.name)
+        if self._is_joining() or any(node.takes_viewers for node in others):
             return True
         self._delayed_until = self._started_at
         return False

@@ -99,7 +99,7 @@ class MeasuredCapacity:
             limits.append(
                 SafeLoad(max(viewers_min, viewers), "connections" if strain.lacks_connections else "queue")
             )
-        return min(limits, key=lambda one: one.capacity, default=None)
+        return min(limits, key=lambda limit: limit.capacity, default=None)
 
 
 def compute_safe_load(

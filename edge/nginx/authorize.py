@@ -79,7 +79,7 @@ def _is_in_key(token: str, question: Request, first_token: str) -> bool:
     _, has_signatures, listed = question.query.partition("::")
     if not has_signatures:  # the configuration is that of a version before 0.4.0
         return token == first_token
-    ends = (one[-protocol.SIGNATURE_CHARACTERS :] for one in unwrap(token)[1].split("&") if one)
+    ends = (field[-protocol.SIGNATURE_CHARACTERS :] for field in unwrap(token)[1].split("&") if field)
     return not set(listed.split(",")).isdisjoint((token.rpartition(".")[2], *ends))
 
 

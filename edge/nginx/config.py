@@ -28,7 +28,7 @@ from edge.wire.peer_auth import HEADER as PEER_HEADER
 def render(config: Config, machine: Machine | None = None) -> str:
     """The complete configuration, by default for this machine."""
     machine, public, routing = machine or read_machine(), config.public, config.routing
-    proxies = {parse_network(one, "routing.trusted_proxies"): None for one in routing.trusted_proxies}
+    proxies = {parse_network(network, "routing.trusted_proxies"): None for network in routing.trusted_proxies}
     return render_template(
         "nginx.conf",
         config=config,
@@ -43,9 +43,9 @@ def render(config: Config, machine: Machine | None = None) -> str:
         advertised_prefix=quote(urlsplit(public.advertise).path.rstrip("/"), safe="/%"),
         trusted_proxies=list(proxies),
         idle_timeout_s=idle_timeout_s(config),
-        signed_prefixes=[prefix_pattern(one) for one in config.signing.required_prefixes],
+        signed_prefixes=[prefix_pattern(prefix) for prefix in config.signing.required_prefixes],
         signed_digest=digest_of_prefixes(config),
-        recorded_prefixes=[prefix_pattern(one) for one in config.nginx.recorded],
+        recorded_prefixes=[prefix_pattern(prefix) for prefix in config.nginx.recorded],
         query_patterns=keys.query_patterns(QueryRule.parse("all")),
         # What nginx has to do just as the node does.
         cors=cors,

@@ -48,7 +48,7 @@ class FlagFiles:
     def vouch(self, now: float, for_s: int = VOUCHED_S) -> None:
         """Let nginx serve its cache for some time from now, which is in seconds since 1970."""
         first = int(now) // _PERIOD_S
-        self.set_only(protocol.VOUCHED_FLAG, [str(first + one) for one in range(for_s // _PERIOD_S)])
+        self.set_only(protocol.VOUCHED_FLAG, [str(first + period) for period in range(for_s // _PERIOD_S)])
         self.set(protocol.PURGING_FLAG, False)
 
     def stop_vouching(self) -> None:

@@ -59,7 +59,9 @@ def query_patterns(rule: QueryRule) -> dict[str, str]:
         expressions[f"{start}(?:&{ignored})*+$"] = value
         start += f"(?:&{ignored})++&"
         value += "&"
-    return {one: value for one, value in expressions.items() if len(one) < _EXPRESSION_MAX}
+    return {
+        expression: value for expression, value in expressions.items() if len(expression) < _EXPRESSION_MAX
+    }
 
 
 class Fill(NamedTuple):

@@ -86,7 +86,9 @@ class Prefetcher:
 
     def new_of(self, segments: Sequence[str]) -> list[str]:
         """Of the last segments of a playlist, those from the first one that nginx has; without any, the newest."""
-        return list(segments[next((at for at, one in enumerate(segments) if one in self.in_nginx), -1) :])
+        return list(
+            segments[next((at for at, segment in enumerate(segments) if segment in self.in_nginx), -1) :]
+        )
 
     async def prefetch(self, *paths: str) -> None:
         """Make nginx fetch normal paths, unless it has them. Wait for that for up to `WAIT_S`."""

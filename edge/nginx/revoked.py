@@ -77,7 +77,7 @@ class RevokedFiles:
             self._changed.clear()
             try:
                 if time.monotonic() >= adopt_at:
-                    self._pending |= {one: None for one in earlier if one not in self._table}
+                    self._pending |= {ident: None for ident in earlier if ident not in self._table}
                     adopt_at, earlier = float("inf"), []
                 await self._write()
                 if adopt_at == float("inf"):
@@ -105,7 +105,7 @@ class RevokedFiles:
 
     async def _write(self) -> None:
         while self._pending:
-            wanted = {one: one in self._table for one in islice(reversed(self._pending), _AT_ONCE)}
+            wanted = {ident: ident in self._table for ident in islice(reversed(self._pending), _AT_ONCE)}
             if adds := any(wanted.values()):
                 self._flags.set(REVOKED_FLAG, True)
                 self._flags.set(REVOKING_FLAG, True)

@@ -25,12 +25,12 @@ class SecretsFile(IncludedFile):
 
     def update(self, secrets: "Collection[Secret]") -> None:
         """Use these secrets; `write` has to follow."""
-        ordered = sorted(secrets, key=lambda one: one.ident)
+        ordered = sorted(secrets, key=lambda secret: secret.ident)
         by_service = [
-            (name, one)
-            for one in ordered
-            for name in ((one.service, f"@{one.service}") if one.service else ("", NO_SERVICE))
+            (name, secret)
+            for secret in ordered
+            for name in ((secret.service, f"@{secret.service}") if secret.service else ("", NO_SERVICE))
         ]
-        version = hashlib.sha256(" ".join(one.ident for one in ordered).encode()).hexdigest()[:32]
+        version = hashlib.sha256(" ".join(secret.ident for secret in ordered).encode()).hexdigest()[:32]
         text = render_template("secrets.conf", secrets=by_service) if secrets else ""
         self.set_text(version if secrets else "", text)

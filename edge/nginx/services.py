@@ -44,13 +44,15 @@ class ServicesFile(IncludedFile):
         if not table.services:
             self.set_text("", "")
             return
-        lists = [(one.name, one.allow, one.deny) for one in table.services if one.is_restricted]
+        lists = [
+            (service.name, service.allow, service.deny) for service in table.services if service.is_restricted
+        ]
         text = render_template(
             "services.conf",
             **_selection(table),
             **_rules(table),
             signed=_guard_maps("$edge_signed", protection, lambda _: "1"),
-            restricted=_guard_maps("$edge_restricted", protection.restricted, lambda one: one.service.name),
+            restricted=_guard_maps("$edge_restricted", protection.restricted, lambda rule: rule.service.name),
             lists_digest=hashlib.sha256(repr(lists).encode()).hexdigest() if lists else "",
             NO_SERVICE=NO_SERVICE,
             DEFAULT_CERTIFICATE=DEFAULT_CERTIFICATE,
@@ -67,9 +69,9 @@ def prefix_pattern(prefix: str, before: str = "") -> str:
 def _selection(table: ServiceTable) -> dict[str, object]:
     """The values for `$edge_service`. A hit needs few expressions, however many services there are."""
     services_at: dict[str, list[str]] = {}  # names by host, as the services give it
-    for one in table.services:
-        for host in one.hosts:
-            services_at.setdefault(host, []).append(one.name)
+    for service in table.services:
+        for host in service.hosts:
+            services_at.setdefault(host, []).append(service.name)
     numbers = {frozenset[str](): 0}  # of the maps of paths, by the names of services
     candidates, by_host = [table.of_host("")], {}
     for host in sorted(services_at):
@@ -79,7 +81,7 @@ def _selection(table: ServiceTable) -> dict[str, object]:
             candidates.append(table.of_host(host))
         if len(host) <= _HOST_MAX:
             by_host[host] = f"$edge_service_{numbers[names]}"
-    scoped = "|".join(one.name for one in table.services if one.hosts)
+    scoped = "|".join(service.name for service in table.services if service.hosts)
     inside = {f"~^/(?:v1/|@(?<edge_scoped>{scoped})(?:/|$))": "@$edge_scoped"} if scoped else {"~^/v1/": ""}
     paths = []
     for of_host in candidates:
@@ -101,33 +103,35 @@ def _patterns(host: str) -> Iterator[str]:
 def _rules(table: ServiceTable) -> dict[str, object]:
     """The values for what follows from `$edge_service`."""
     services = table.services
-    by_value = {value: one for one in services for value in (one.name, f"@{one.name}")}
-    with_sites = {one.name: one.cors_sites for one in services if one.cors_sites}
+    by_value = {value: service for service in services for value in (service.name, f"@{service.name}")}
+    with_sites = {service.name: service.cors_sites for service in services if service.cors_sites}
     sites = {name: f"$edge_sites_{number}" for number, name in enumerate(with_sites)}
-    rules = [_ALL, *sorted({one.query_rule for one in services} - {_ALL})]
-    names = sorted({one.token_names for one in services if one.token_names.fields})
+    rules = [_ALL, *sorted({service.query_rule for service in services} - {_ALL})]
+    names = sorted({service.token_names for service in services if service.token_names.fields})
     return {
-        "scopes": {one.name: one.scope for one in services if one.hosts},
-        "with_credentials": [value for value, one in by_value.items() if _allows_credentials(one)],
-        "sites": [[f"~^{site_pattern(one)}$" for one in listed] for listed in with_sites.values()],
-        "sites_by_service": {value: sites[one.name] for value, one in by_value.items() if one.cors_sites},
+        "scopes": {service.name: service.scope for service in services if service.hosts},
+        "with_credentials": [value for value, service in by_value.items() if _allows_credentials(service)],
+        "sites": [[f"~^{site_pattern(site)}$" for site in listed] for listed in with_sites.values()],
+        "sites_by_service": {
+            value: sites[service.name] for value, service in by_value.items() if service.cors_sites
+        },
         "certificates": {
-            host: one for host, one in table.certificate_owners.items() if len(host) <= _HOST_MAX
+            host: service for host, service in table.certificate_owners.items() if len(host) <= _HOST_MAX
         },
         "token_names": names,
         "signatures": {
             variable: {
-                value: f"{variable}_{names.index(one.token_names)}"
-                for value, one in by_value.items()
-                if one.token_names.fields
+                value: f"{variable}_{names.index(service.token_names)}"
+                for value, service in by_value.items()
+                if service.token_names.fields
             }
             for variable in ("$edge_query_signature", "$edge_header_signature")
         },
         "queries": [query_patterns(QueryRule.parse(rule)) for rule in rules],
         "queries_by_service": {
-            value: f"$edge_query_{rules.index(one.query_rule)}"
-            for value, one in by_value.items()
-            if one.query_rule != _ALL
+            value: f"$edge_query_{rules.index(service.query_rule)}"
+            for value, service in by_value.items()
+            if service.query_rule != _ALL
         },
     }
 
@@ -139,7 +143,7 @@ def _allows_credentials(service: Service) -> bool:
 def _guard_maps(variable: str, guarded: GuardedPaths, value_of: Callable[[Requirement], str]) -> _GuardMaps:
     maps = _GuardMaps({}, [])
     for number, (name, rules) in enumerate(guarded.rules.items()):
-        values = {prefix: value_of(one) if one else "" for prefix, one in rules.items()}
+        values = {prefix: value_of(rule) if rule else "" for prefix, rule in rules.items()}
         if not (value := max(values.values())):
             continue
         if min(values.values()) != value:

@@ -47,7 +47,9 @@ class StubStatus:
 
     def __init__(self, config: Config) -> None:
         self._url = f"http://{config.nginx.status_bind}{protocol.STATUS_PATH}"
-        self._modules = [one for one in modules.SLOWER if one != modules.SEAL or config.may_need_tokens]
+        self._modules = [
+            module for module in modules.SLOWER if module != modules.SEAL or config.may_need_tokens
+        ]
         self._signed_digest = digest_of_prefixes(config) if config.signing.required_prefixes else ""
         self.is_up = False
         self.has_other_prefixes = False  # if so, nginx might serve a hit without checking its token
@@ -111,9 +113,9 @@ class StubStatus:
             NginxSizing(*map(int, found.groups())) if found and 0 < int(found[2]) <= WORKERS_MAX else None
         )
         warnings = {
-            f"nginx lacks the module {one}, so {modules.SLOWER[one]}; use a build with --with-http_{one}_module"
-            for one in self._modules
-            if modules.status_header(one) not in fields
+            f"nginx lacks the module {module}, so {modules.SLOWER[module]}; use a build with --with-http_{module}_module"
+            for module in self._modules
+            if modules.status_header(module) not in fields
         }
         if protocol.CHECKS_VOUCHING not in fields:
             warnings = {_OUTDATED}

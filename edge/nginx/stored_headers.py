@@ -33,10 +33,14 @@ class StoredHeaders:
             self._known = {}
             with suppress(OSError, msgspec.DecodeError):
                 self._known = msgspec.json.decode(self._path.read_bytes(), type=ByPrefix)
-        services = [one for one in self._table().services if one.response_headers]
+        services = [service for service in self._table().services if service.response_headers]
         known, now = (
             self._known,
-            {one.scope + path: one.response_headers for one in services for path in one.prefixes},
+            {
+                service.scope + path: service.response_headers
+                for service in services
+                for path in service.prefixes
+            },
         )
         if changed := [prefix for prefix in known | now if known.get(prefix) != now.get(prefix)]:
             self._known = now

@@ -75,22 +75,30 @@ class SharedViewers:
     async def _compare(self) -> None:
         earlier, now = self._sample, time.monotonic()
         self._take_sample()
-        others = [one for one in sharing_address(self._gossip.view()) if one.load and one.load.value.streams]
-        self._asked_at = {one.name: self._asked_at.get(one.name, -math.inf) for one in others}
-        asked = sorted(others, key=lambda one: self._asked_at[one.name])[:ASKED_MAX] if self._sample else []
-        self._asked_at |= dict.fromkeys((one.name for one in asked), now)
+        others = [
+            node for node in sharing_address(self._gossip.view()) if node.load and node.load.value.streams
+        ]
+        self._asked_at = {node.name: self._asked_at.get(node.name, -math.inf) for node in others}
+        asked = sorted(others, key=lambda node: self._asked_at[node.name])[:ASKED_MAX] if self._sample else []
+        self._asked_at |= dict.fromkeys((node.name for node in asked), now)
         answers = await self._queries.ask(asked, _QUESTION, "", _Answer, _ANSWER_S)
         oldest = now - _KEPT_S
         self._known = {
-            name: one for name, one in self._known.items() if name in self._asked_at and one.at > oldest
+            name: sample
+            for name, sample in self._known.items()
+            if name in self._asked_at and sample.at > oldest
         }
         self._known |= {name: _Known(now, answer, earlier) for name, answer in answers.items()}
         known = self._known.values()
         # Viewers who came after an answer would seem to use only this node.
-        settled = min(known, key=lambda one: one.at).own_before if known else earlier
+        settled = min(known, key=lambda sample: sample.at).own_before if known else earlier
         own = {viewer: weight * (viewer in settled) for viewer, weight in self._sample.items()}
-        self.share = own_share(own, [one.answer.hashes for one in known]) or self.share
-        caps = [one.answer.cap_kbps for one in known if one.answer.cap_kbps and self.share < _SPREAD_SHARE]
+        self.share = own_share(own, [sample.answer.hashes for sample in known]) or self.share
+        caps = [
+            sample.answer.cap_kbps
+            for sample in known
+            if sample.answer.cap_kbps and self.share < _SPREAD_SHARE
+        ]
         self._audience.others_cap_kbps = min(caps, default=None)
 
     def _take_sample(self) -> None:

@@ -187,7 +187,8 @@ def _query_for(cdn: Cdn, table: ServiceTable, query: str) -> str:
     """A query with the token as the login service has made it; without it, if the CDN gets tokens of its own."""
     if cdn.signing == "none":
         return _TOKEN.sub(
-            lambda one: f"&{fields}" if (fields := unwrap(without_session(one[1]))[1]) else one[0], query
+            lambda match: f"&{fields}" if (fields := unwrap(without_session(match[1]))[1]) else match[0],
+            query,
         )
     for service in table.services:
         query = without_token_fields(service, query) if cdn.serves(service.name) else query

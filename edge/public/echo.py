@@ -64,6 +64,6 @@ class EchoApi:
             address_is_proxy=bool(named) and named[0] != request.address,
             ignored_headers=()
             if is_read
-            else tuple(one for one in _ADDRESS_HEADERS if one in request.headers),
+            else tuple(name for name in _ADDRESS_HEADERS if name in request.headers),
         )
         return Response(200, {"Content-Type": "application/json", **NO_STORE}, msgspec.json.encode(echo))

@@ -180,7 +180,7 @@ class Editor:
         body = variables.with_values(body, values)
         if has_path_token:
             # Other values keep it by themselves, and nginx can store playlists without the field.
-            values = {name: one for name, one in values.items() if _LEAVES_FOLDER.search(one)}
+            values = {name: value for name, value in values.items() if _LEAVES_FOLDER.search(value)}
         field = variables.field_for(values) if form is Format.MULTIVARIANT else b""
         return map_uris(body, form, hosts, partial(with_field, field=field)) if field else body
 

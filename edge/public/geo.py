@@ -95,7 +95,7 @@ class Locator:
         table = self.places.table
         by_nodes = table.lines_without_nodes(sites) if is_whole_cluster else table.shifted_lines(sites)
         found = chain(table.warnings, by_nodes)
-        return [str(one) for one in islice(found, WARNINGS_MAX)]
+        return [str(warning) for warning in islice(found, WARNINGS_MAX)]
 
     @property
     def version(self) -> str:

@@ -70,8 +70,8 @@ class Database:
         if not any(map(any, samples)):
             kind = self._reader.metadata().database_type
             raise _unusable(name, f"its records ({kind}) have no country, position or provider")
-        self.has_countries = any(one.country for one in samples)
-        self.has_places = any(any(one[1:]) for one in samples)
+        self.has_countries = any(sample.country for sample in samples)
+        self.has_places = any(any(sample[1:]) for sample in samples)
 
     def lookup(self, address: str) -> Location:
         """What it says about a valid address. A damaged record raises one of `errors`."""
@@ -112,7 +112,10 @@ class Databases:
 
     def scope(self, address: str) -> int:
         """The longest `Database.scope` of those that have places."""
-        return max((one.scope(address) for one in self._loaded if one and one.has_places), default=0)
+        return max(
+            (database.scope(address) for database in self._loaded if database and database.has_places),
+            default=0,
+        )
 
     def _read(self, index: int, name: str) -> None:
         new, former = Database(name), self._loaded[index]
@@ -122,9 +125,9 @@ class Databases:
         loaded = tuple(filter(None, self._loaded))
         # A new cache, because a lookup in the event loop's thread could store an old result in a cleared one.
         self.lookup = sharded_cache(partial(self._lookup, loaded), CACHED_ADDRESSES)
-        self.has_countries = any(one.has_countries for one in loaded)
-        self.has_places = any(one.has_places for one in loaded)
-        self.digest = b"".join(one.digest for one in loaded)
+        self.has_countries = any(database.has_countries for database in loaded)
+        self.has_places = any(database.has_places for database in loaded)
+        self.digest = b"".join(database.digest for database in loaded)
 
     def _lookup(self, databases: tuple[Database, ...], address: str) -> Location:
         parsed = parse_address(address) if databases else None

@@ -103,14 +103,16 @@ class HealthMeter:
     def survey(self, is_stuck: Callable[[str], bool], now: float) -> Survey:
         """How the viewers are. `is_stuck` says whether the stream of a playlist is."""
         viewers, weights = self._viewers, dict[tuple[str, str, State], float]()
-        self._sessions = {name: one for name, one in self._sessions.items() if viewers.is_active(name, now)}
-        for name, one in self._sessions.items():
-            key = (*one.place, self._state(one, now, is_stream_stuck=is_stuck(one.playlist)))
+        self._sessions = {
+            name: session for name, session in self._sessions.items() if viewers.is_active(name, now)
+        }
+        for name, session in self._sessions.items():
+            key = (*session.place, self._state(session, now, is_stream_stuck=is_stuck(session.playlist)))
             weights[key] = weights.get(key, 0.0) + viewers.weight(name, now)
         if len(self._sessions) < SESSIONS_MAX // 4:
             self._mask >>= 1
         scale = viewers.count(now) / sum(weights.values()) if weights else 0.0
-        counts = {key: scale * one for key, one in weights.items()}
+        counts = {key: scale * weight for key, weight in weights.items()}
         return Survey(counts, self._refused.by_reason(now), self._refused.overflowed)
 
     def _begin(self, viewer: str, request: Finished, now: float) -> SessionHealth | None:
@@ -120,7 +122,9 @@ class HealthMeter:
         self._sessions[viewer] = SessionHealth((place.zone, place.isp))
         if len(self._sessions) > SESSIONS_MAX:
             mask = self._mask = 2 * self._mask + 1
-            self._sessions = {name: one for name, one in self._sessions.items() if not hash(name) & mask}
+            self._sessions = {
+                name: session for name, session in self._sessions.items() if not hash(name) & mask
+            }
         return self._sessions.get(viewer)
 
     def _segment(self, target: str, sent_at: float | None = None) -> Segment | None:
@@ -161,7 +165,7 @@ def add_surveys(surveys: list[Survey]) -> Survey:
         refused.update(survey.refused)
         for key, count in survey.viewers.items():
             viewers[key] = viewers.get(key, 0.0) + count
-    return Survey(viewers, refused, sum(one.overflowed for one in surveys))
+    return Survey(viewers, refused, sum(survey.overflowed for survey in surveys))
 
 
 @lru_cache(maxsize=4096)

@@ -21,11 +21,11 @@ class Ladder(NamedTuple):
 
     def limit_kbps(self, withdrawn: Container[str]) -> int | None:
         """The bitrate just below the lowest variant that is withdrawn; None if none is."""
-        return min((one.kbps - 1 for one in self.variants if one.uri in withdrawn), default=None)
+        return min((variant.kbps - 1 for variant in self.variants if variant.uri in withdrawn), default=None)
 
     def may_withhold(self, target: str, cap_kbps: int | None) -> bool:
         """Whether a target is a variant above a cap, and its players have a lower one to go to."""
-        is_variant = any(one.uri == target for one in self.variants)
+        is_variant = any(variant.uri == target for variant in self.variants)
         return cap_kbps is not None and is_variant and target not in allowed_uris(self.variants, cap_kbps)
 
 
@@ -52,7 +52,7 @@ class VariantIndex:
             counts[ladder] = counts.get(ladder, 0) + 1
         if len(self.playlists) > PLAYLISTS_MAX:
             # One viewer can invent any number of queries, which must not displace all other playlists.
-            queried = [one for one in self.playlists if "?" in one]
+            queried = [playlist for playlist in self.playlists if "?" in playlist]
             self._forget(queried[0] if 2 * len(queried) > PLAYLISTS_MAX else next(iter(self.playlists)))
 
     def has_lower(self, target: str) -> bool:
@@ -60,31 +60,43 @@ class VariantIndex:
         ladders = self._ladders.get(target, ())
         return bool(ladders) and all(
             ladder.may_withhold(target, 0)
-            and all(one.family.video for one in ladder.variants if one.uri == target)
+            and all(variant.family.video for variant in ladder.variants if variant.uri == target)
             for ladder in ladders
         )
 
     def is_withheld(self, target: str, withdrawn: Container[str]) -> bool:
         """Whether a media playlist is a variant that is withdrawn or above such a one, and is not the last resort."""
         ladders = self._ladders.get(target, ())
-        return bool(ladders) and all(one.may_withhold(target, one.limit_kbps(withdrawn)) for one in ladders)
+        return bool(ladders) and all(
+            ladder.may_withhold(target, ladder.limit_kbps(withdrawn)) for ladder in ladders
+        )
 
     def limit_kbps(self, target: str, withdrawn: Container[str]) -> int | None:
         """The bitrate just below the withdrawn variants of the stream that a playlist of any kind belongs to."""
         known = self.playlists.get(target)
         ladders: Collection[Ladder] = (known,) if known else self._ladders.get(target, ())
-        return min((kbps for one in ladders if (kbps := one.limit_kbps(withdrawn)) is not None), default=None)
+        return min(
+            (kbps for ladder in ladders if (kbps := ladder.limit_kbps(withdrawn)) is not None), default=None
+        )
 
     def choices_kbps(self, target: str) -> tuple[int, ...]:
         """The bitrate of a variant, then those of all that its players can change to; empty if it is not known."""
-        variants = [one for ladder in self._ladders.get(target, ()) for one in ladder.variants]
-        own = min((one for one in variants if one.uri == target), key=lambda one: one.kbps, default=None)
-        return (own.kbps, *{one.kbps for one in variants if one.family == own.family}) if own else ()
+        variants = [variant for ladder in self._ladders.get(target, ()) for variant in ladder.variants]
+        own = min(
+            (variant for variant in variants if variant.uri == target),
+            key=lambda variant: variant.kbps,
+            default=None,
+        )
+        return (
+            (own.kbps, *{variant.kbps for variant in variants if variant.family == own.family}) if own else ()
+        )
 
     def knows(self, path: str) -> bool:
         """Whether a target is a known multivariant playlist or a variant of one."""
         ladders = self._ladders.get(path, ())
-        return path in self.playlists or any(one.uri == path for ladder in ladders for one in ladder.variants)
+        return path in self.playlists or any(
+            variant.uri == path for ladder in ladders for variant in ladder.variants
+        )
 
     def first_variant(self, path: str) -> str:
         """The target of the first variant of a multivariant playlist; empty if it is not known."""
@@ -109,8 +121,12 @@ class VariantIndex:
 def read_ladder(path: str, body: bytes) -> Ladder:
     """The ladder of the multivariant playlist at a target."""
     text = body.decode(errors="replace")
-    playable = [one for one in parse_variants(text) if one.playable][:VARIANTS_MAX]
-    variants = tuple(one._replace(uri=linked_target(path, one.uri)) for one in playable)
-    others = [one.uri for one in parse_multivariant(text).streams if one.tag == RENDITION and one.uri]
-    targets = {one.uri for one in variants} | {linked_target(path, uri) for uri in others[:VARIANTS_MAX]}
+    playable = [variant for variant in parse_variants(text) if variant.playable][:VARIANTS_MAX]
+    variants = tuple(variant._replace(uri=linked_target(path, variant.uri)) for variant in playable)
+    others = [
+        stream.uri for stream in parse_multivariant(text).streams if stream.tag == RENDITION and stream.uri
+    ]
+    targets = {variant.uri for variant in variants} | {
+        linked_target(path, uri) for uri in others[:VARIANTS_MAX]
+    }
     return Ladder(variants, frozenset(targets))

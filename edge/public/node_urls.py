@@ -27,7 +27,7 @@ class NodeUrls:
         """Whether every node that a viewer may reach knows the marks in paths. Those before 0.3.0 do not."""
         present = (Status.ALIVE, Status.SUSPECT)
         return all(
-            PROTOCOL_TAG in one.member.tags for one in self._view().nodes if one.member.status in present
+            PROTOCOL_TAG in node.member.tags for node in self._view().nodes if node.member.status in present
         )
 
     @property

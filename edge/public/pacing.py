@@ -103,9 +103,12 @@ class Pacer:
 
     def _learn_dash(self, target: str, mpd: LiveMpd) -> None:
         # If two periods have the same template, the shorter duration is noted last.
-        for one in sorted(mpd.representations, key=lambda one: -one.segment_s):
+        for representation in sorted(
+            mpd.representations, key=lambda representation: -representation.segment_s
+        ):
             self._segments.put(
-                linked_target(target, one.template), _Segment(one.segment_s, DASH_SHARE, one.choices_kbps)
+                linked_target(target, representation.template),
+                _Segment(representation.segment_s, DASH_SHARE, representation.choices_kbps),
             )
 
     def _by_template(self, target: str) -> _Segment | None:

@@ -67,7 +67,7 @@ class PeerAuth:
     def is_answer(self, field: str, question: str, target: str, body: bytes) -> bool:
         """Whether the field of a response is from `sign_answer` at another node."""
         valid = (peer_auth.sign_answer(key, question, target, body) for key in self._keys.ring.keys)
-        return field.isascii() and any(hmac.compare_digest(one, field) for one in valid)
+        return field.isascii() and any(hmac.compare_digest(expected, field) for expected in valid)
 
     def is_peer(self, field: str, address: str) -> bool:
         """Whether another node has sent a request with this value of the field from this address.

@@ -64,5 +64,6 @@ def forwarded_addresses(header: str, value: str) -> list[str]:
     else:
         entries = [part.strip() for part in value.split(",") if part.strip()]
     return [
-        (match[1] if (match := _WITH_PORT.match(one)) else one).strip("[]") for one in entries[-PROXIES_MAX:]
+        (match[1] if (match := _WITH_PORT.match(entry)) else entry).strip("[]")
+        for entry in entries[-PROXIES_MAX:]
     ]

@@ -241,7 +241,7 @@ class Routes:
             "query": {**query._asdict(), "path": fields.path},
             "answer": explanation.answer._asdict() if explanation.answer else None,
             "reason": explanation.reason,
-            "candidates": [one._asdict() for one in explanation.candidates],
+            "candidates": [candidate._asdict() for candidate in explanation.candidates],
         }
 
     def _find(

@@ -33,8 +33,12 @@ class PlaceGuard:
     def update(self, paths: RestrictedPaths) -> None:
         """Use these restrictions from now on."""
         self._paths = paths
-        self._restrictions = {one.name: Restriction(one) for one in paths.table.services if one.is_restricted}
-        self._lists = hash(tuple((one.name, one.allow, one.deny) for one in paths.table.services))
+        self._restrictions = {
+            service.name: Restriction(service) for service in paths.table.services if service.is_restricted
+        }
+        self._lists = hash(
+            tuple((service.name, service.allow, service.deny) for service in paths.table.services)
+        )
         self.restricted_by.cache_clear()
 
     @property
@@ -73,7 +77,7 @@ class PlaceGuard:
         if not self._restrictions:
             return True
         paths = (path, *self._paths.prefixes_at_cdn(path[: path.rfind("/") + 1], cdn))
-        return not any(self._refusal(request, self.restricted_by(one)) for one in paths)
+        return not any(self._refusal(request, self.restricted_by(prefix)) for prefix in paths)
 
     def _find_service(self, path: str) -> str:
         """The name of the service whose lists apply to a raw path inside the cluster; empty if none do."""

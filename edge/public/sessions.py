@@ -240,7 +240,7 @@ class Sessions:
     def _room_behind_proxy(self, request: Request, limit: float) -> str:
         """Another node of this zone address that has room, if a proxy can give it the viewer's requests; else ""."""
         others = sharing_address(self._view()) if request.is_proxied else ()
-        usable = (one.name for one in others if one.takes_viewers and not is_last_resort(one))
+        usable = (node.name for node in others if node.takes_viewers and not is_last_resort(node))
         return next((name for name in usable if self._has_room(name, limit)), "")
 
     def _here_or_redirect(

@@ -125,7 +125,7 @@ class SteeringApi:
         # All pathways of an MPD share its segment templates, so another CDN would get the token in them.
         shares_token = form is Format.MPD and token_in_uri(request) != ""
         fallbacks = () if shares_token else self._fallbacks(shard, request.path)
-        pathways = tuple(Pathway(one.node, one.url) for one in steering.pathways)
+        pathways = tuple(Pathway(pathway.node, pathway.url) for pathway in steering.pathways)
         server_uri = self._server_uri(manifest_id, steering)
         path, _, query = request.public_target(request.path).partition("?")
         target = f"{path}?{f'{query}&{QUERY}={shard.number}'.lstrip('&')}"
@@ -152,7 +152,7 @@ class SteeringApi:
 
         Most players prefer the first. Media3 before 1.11 uses only the last, so the list ends with a preferred one too.
         """
-        urls = [one.url for one in steering.pathways]
+        urls = [pathway.url for pathway in steering.pathways]
         # Not "" at a zone address: a player that knew a zone by two names would wait twice for it when it is lost.
         preferred = urls[0] if self._zone_url() else self._server
         servers = list(dict.fromkeys((self._server or preferred, *urls)))
@@ -161,7 +161,7 @@ class SteeringApi:
     def _manifest(self, manifest_id: ManifestId, steering: SteeringAnswer) -> tuple[bytes, str]:
         """The body and the value of `STEERING_HEADER`, cached while the order of nodes stays the same."""
         reload_uri = self._reload_uri(manifest_id, steering)
-        cdns = tuple(one.ident for one in self._fallbacks(manifest_id.shard))
+        cdns = tuple(fallback.ident for fallback in self._fallbacks(manifest_id.shard))
         cached = self._cache.get(manifest_id)
         if not (cached and cached[0] is steering and cached[1] == (reload_uri, *cdns)):
             body = orjson.dumps(manifest(steering, reload_uri, cdns, with_ports=manifest_id.format == "dash"))
@@ -189,7 +189,9 @@ class SteeringApi:
         """One URL for each port and scheme, if possible that of this node."""
         node = self._this_node()
         urls = [node.member.viewer_url] if node else []
-        by_base = {clone_base_id(url): url for url in reversed([*urls, *(one.url for one in pathways)])}
+        by_base = {
+            clone_base_id(url): url for url in reversed([*urls, *(pathway.url for pathway in pathways)])
+        }
         return tuple(Pathway(base, by_base[base]) for base in sorted(by_base) if base)
 
     def _this_node(self) -> NodeView | None:
@@ -223,11 +225,11 @@ def manifest(
     clones = [
         {
             "BASE-ID": base,
-            "ID": one.node,
-            "URI-REPLACEMENT": {"HOST": urlsplit(one.url).netloc if with_ports else _host(one.url)},
+            "ID": pathway.node,
+            "URI-REPLACEMENT": {"HOST": urlsplit(pathway.url).netloc if with_ports else _host(pathway.url)},
         }
-        for one in steering.pathways
-        if (base := clone_base_id(one.url))
+        for pathway in steering.pathways
+        if (base := clone_base_id(pathway.url))
     ]
     return {
         "VERSION": 1,

@@ -98,7 +98,7 @@ class WorkerCaches(NodeCache):
 
     def figures(self) -> Figures:
         """See `NodeCache.figures`."""
-        settings, parts = self.origins.settings, [one.figures for one in self.workers.reports.values()]
+        settings, parts = self.origins.settings, [report.figures for report in self.workers.reports.values()]
         totals = {"memory": Tier("memory", 0, settings.memory_bytes, 0, self._earlier_evictions["memory"])}
         for tier in chain(*self._tiers.values()):
             name = tier.name
@@ -110,8 +110,8 @@ class WorkerCaches(NodeCache):
             )
         return Figures(
             list(totals.values()),
-            gauges={"cache_disk_full": float(any(one.gauges["cache_disk_full"] for one in parts))},
-            in_flight_bytes=sum(one.in_flight_bytes for one in parts),
+            gauges={"cache_disk_full": float(any(part.gauges["cache_disk_full"] for part in parts))},
+            in_flight_bytes=sum(part.in_flight_bytes for part in parts),
             in_flight_max_bytes=settings.in_flight_bytes,
         )
 
@@ -138,7 +138,7 @@ class WorkerCaches(NodeCache):
             self.purges,
             StreamNames(dict(self.streams.names)),
             *moves,
-            *(one for one, _ in self._unrecorded),
+            *(order for order, _ in self._unrecorded),
         ]
 
     def add(self, worker: int, report: Report) -> None:
@@ -146,19 +146,19 @@ class WorkerCaches(NodeCache):
         assert report.cache
         self._tiers[worker] = report.figures.tiers
         self._filled[worker].add(report.cache.counters.get("filled_bytes", 0), self._clock())
-        self.lag_s = max(one.lag_s for one in self.workers.reports.values())
+        self.lag_s = max(latest.lag_s for latest in self.workers.reports.values())
         if names := add_report(self, worker, report.cache):
             self.workers.tell(StreamNames(names))
-        for one in report.moves:
-            self.streams.follow(one.stream, one.moved)
-            self.workers.tell(one)
-            self.streams.announce(one.stream, one.moved.move)
+        for order in report.moves:
+            self.streams.follow(order.stream, order.moved)
+            self.workers.tell(order)
+            self.streams.announce(order.stream, order.moved.move)
         while worker == 0 and self._unrecorded and self._unrecorded[0][0].number <= report.recorded:
             for callback in self._unrecorded.popleft()[1]:
                 callback()
 
     def on_end(self, worker: int) -> None:
         """A worker has ended, and its objects in memory are gone."""
-        self._earlier_evictions.update({one.name: one.evictions for one in self._tiers.pop(worker, ())})
+        self._earlier_evictions.update({tier.name: tier.evictions for tier in self._tiers.pop(worker, ())})
         for link in self.remedies.links.states.values():
             link.add_report(worker, LinkReport([], -math.inf, -math.inf, prefers_detour=False), self._clock())

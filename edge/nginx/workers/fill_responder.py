@@ -181,7 +181,7 @@ class FillResponder:
                 if last and self._demand.is_high(last[-1], time.monotonic())
                 else []
             )
-        await self.prefetcher.prefetch(*(one for one in wanted if not live.is_growing(one)))
+        await self.prefetcher.prefetch(*(segment for segment in wanted if not live.is_growing(segment)))
 
     async def _may_be_stale(self, key: str, *, is_deleted: bool = False) -> bool:
         """Whether nginx may have an object, and serve it stale. Without an answer, it may."""

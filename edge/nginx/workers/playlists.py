@@ -107,7 +107,7 @@ class PlaylistExchange:
             return set()
         segments = playlist.segments if playlist.ended else playlist.segments[-_LATEST:]
         parts = playlist.parts + (segments[-1].parts if segments else ())
-        uris = [one.uri for one in segments + parts + playlist.init_sections]
-        uris += [one.text("URI") for one in playlist.keys[-_LATEST:] + playlist.preload_hints]
+        uris = [media.uri for media in segments + parts + playlist.init_sections]
+        uris += [tag.text("URI") for tag in playlist.keys[-_LATEST:] + playlist.preload_hints]
         by_folder = {uri[: path_of(uri).rfind("/") + 1]: uri for uri in uris}
         return {self._local.worker_of(linked_target(target, uri)) for uri in by_folder.values()}

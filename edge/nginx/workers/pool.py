@@ -218,7 +218,7 @@ class WorkerPool:
     async def call_all(self, call: Call[Result], timeout_s: float) -> list[Result]:
         """The results of the workers that run and answer in time."""
         results = await asyncio.gather(*(self.call(worker, call, timeout_s) for worker in self.reports))
-        return [one for one in results if one is not None]
+        return [result for result in results if result is not None]
 
     async def get_object(self, request: Request, tokens: UriTokens | None) -> Response | None:
         """See `FrontCache.get_object`."""

@@ -85,11 +85,15 @@ class Snapshots:
         """As of now; the arguments are fields of it."""
         audience, caches, keys, view = self._audience, self._caches, self._gossip.keys, self._view_for_fills()
         rates = self._popularity.snapshot(time.monotonic()).stream_rates
-        loggers = [one for one in logging.root.manager.loggerDict.values() if isinstance(one, logging.Logger)]
+        loggers = [
+            logger
+            for logger in logging.root.manager.loggerDict.values()
+            if isinstance(logger, logging.Logger)
+        ]
         self._sent_ladders = self._needed_ladders()
         return Snapshot(
             view=view,
-            rings={one.name: keys.ring_for(one.name) for one in view.nodes} if keys.ring.keys[1:] else {},
+            rings={node.name: keys.ring_for(node.name) for node in view.nodes} if keys.ring.keys[1:] else {},
             wall_offset_s=round(self._gossip.wall_s(0.0), 1),
             peer_tls=id(self._peer_tls.context),
             hot_rates={
@@ -105,7 +109,7 @@ class Snapshots:
             ladders=self._sent_ladders,
             gate=gate,
             session_rates=self._session_rates(),
-            log_levels={one.name: one.level for one in (logging.root, *loggers) if one.level},
+            log_levels={logger.name: logger.level for logger in (logging.root, *loggers) if logger.level},
         )
 
     def _session_rates(self) -> dict[int, float]:
@@ -133,6 +137,6 @@ class Snapshots:
 def _roles(view: ClusterView) -> list[object]:
     """All that `edge.decide.placement` reads of a view."""
     return [
-        (one.member, one.takes_viewers, one.serves, one.quarantined, is_last_resort(one))
-        for one in view.nodes
+        (node.member, node.takes_viewers, node.serves, node.quarantined, is_last_resort(node))
+        for node in view.nodes
     ]
