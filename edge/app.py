@@ -117,26 +117,18 @@ class Node:
             peer_tls = self._peer_tls = ClientTls()
             self._tls = PublicTls(config.public, peer_tls)
             self._tracing = _create_tracing(config) if config.tracing.enabled else None
-
-            identity = create_identity(config, self.member, self._clock.offset_s)
-            rng = random.Random(secrets.randbits(64))
-            self.gossip = GossipNode(identity, config.gossip, rng, self._started_at)
-            self._transport = GossipTransport(
-                self.gossip, self._sockets.gossip, self._on_event, self._on_gossip
-            )
-            send = self._transport.pump
-            self._backup = BackupSocket(self.gossip.backup, self._sockets.backup, send)
-            self._bulk = BulkClient(self.gossip, time.monotonic, send, self._admin.peers)
-            seeds = [Address.parse(seed, "gossip.seeds") for seed in config.gossip.seeds]
-            self._discovery = Discovery(seeds, self._on_seeds, config.gossip.reseed_s, self._is_alone)
+            self._set_up_gossip(config)
 
             observer = self._tracing or NO_OBSERVER
             self.zones = CurrentZones(config, self.gossip.view, self._near_events)
             serving = self.serving = Serving(
                 Surroundings(config, self.gossip, self._tls, peer_tls, observer, self._on_event, self.zones)
             )
-            self.cache, self.backend, self.traffic = serving.cache, serving.backend, serving.traffic
-            self.services, self.cdns = serving.services, serving.cdns
+            self.cache = serving.cache
+            self.backend = serving.backend
+            self.traffic = serving.traffic
+            self.services = serving.services
+            self.cdns = serving.cdns
             self._viewer_connections = self._create_viewer_connections()
             self._origins = OriginMonitor(self.cache.origins, config.origin, self._on_event)
             self.events = self._create_events()
@@ -163,6 +155,17 @@ class Node:
             self._collector = self._create_collector()
             undo.pop_all()
 
+    def _set_up_gossip(self, config: Config) -> None:
+        identity = create_identity(config, self.member, self._clock.offset_s)
+        rng = random.Random(secrets.randbits(64))
+        self.gossip = GossipNode(identity, config.gossip, rng, self._started_at)
+        self._transport = GossipTransport(self.gossip, self._sockets.gossip, self._on_event, self._on_gossip)
+        send = self._transport.pump
+        self._backup = BackupSocket(self.gossip.backup, self._sockets.backup, send)
+        self._bulk = BulkClient(self.gossip, time.monotonic, send, self._admin.peers)
+        seeds = [Address.parse(seed, "gossip.seeds") for seed in config.gossip.seeds]
+        self._discovery = Discovery(seeds, self._on_seeds, config.gossip.reseed_s, self._is_alone)
+
     def _create_viewer_connections(self) -> ViewerConnections:
         if self.serving.front:  # it ends TLS, and has all connections
             return ViewerConnections(lambda: None, lambda _: True)
@@ -173,7 +176,9 @@ class Node:
         )
 
     def _create_events(self) -> DurableEvents:
-        gossip, send, kubernetes = self.gossip, self._transport.pump, self._kubernetes
+        gossip = self.gossip
+        send = self._transport.pump
+        kubernetes = self._kubernetes
         self.store = OrderStore(self.config, gossip, self.serving.revocations, self._on_event)
         self.cdn_purges = CdnPurges(gossip, self.cdns, send)
         cache = self._tracing.wrap_purges(self.backend) if self._tracing else self.backend
@@ -190,7 +195,8 @@ class Node:
         )
 
     def _create_origin_registry(self) -> OriginRegistry:
-        configured, status = self.cache.origins.configured, self._origins.status
+        configured = self.cache.origins.configured
+        status = self._origins.status
         return OriginRegistry(
             self.gossip, self.events, self.services, configured, status, streams=self.streams.status
         )
@@ -347,7 +353,8 @@ class Node:
 
     def _jobs(self) -> dict[str, Job]:
         """The background tasks, by name."""
-        signing, front = self.serving.signing, self.serving.front
+        signing = self.serving.signing
+        front = self.serving.front
         jobs: dict[str, Job] = {
             "event-loop-lag": self._lag.run,
             "clock": partial(self._clock.run, self.gossip, self._transport.pump),
@@ -396,7 +403,8 @@ class Node:
         await asyncio.gather(*(registry.run() for registry in changes))
 
     async def _open_public_port(self, stack: AsyncExitStack) -> None:
-        sockets, handler = self._sockets, self._server.handle
+        sockets = self._sockets
+        handler = self._server.handle
         accept = await self._viewer_connections.open(
             stack, handler, sockets.public, self._close_s, sockets.proxied
         )
@@ -412,7 +420,8 @@ class Node:
         )
 
     async def _open_admin_port(self, stack: AsyncExitStack) -> None:
-        name, serving = self.config.node.name, self.serving
+        name = self.config.node.name
+        serving = self.serving
         shared = SharedTokens(self.gossip.view, serving.queries, serving.token_addresses, serving.revocations)
         sources = AdminSources(
             view=self._view,
@@ -458,7 +467,8 @@ class Node:
     async def _leave(self) -> None:
         """Become unready, send viewers away for `node.drain_s`, then leave the cluster."""
         log.info("%s is leaving", self.member.name)
-        self._publisher.draining = self._server.draining = True
+        self._publisher.draining = True
+        self._server.draining = True
         self._publisher.publish()
         self.serving.routes.router.refresh()
         self.serving.on_event()
@@ -501,7 +511,8 @@ class Node:
         )
         served = served_json(self.cache.counters, self.backend.figures())
         services = service_totals(self.cache.services)
-        origins, streams = self._origins.status(), self.streams.status()
+        origins = self._origins.status()
+        streams = self.streams.status()
         health = self.serving.health
         view["viewers"] = viewers_json(health.cluster(), view["totals"]["streams"], health.streams)
         return view | {"origins": origins, "streams": streams, "served": served, "services": services}

@@ -98,5 +98,6 @@ class SessionQueue:
     def take_arrivals(self) -> Arrivals:
         """Those since the last call."""
         arrivals = Arrivals(self._begun, self._turned_away)
-        self._begun = self._turned_away = 0
+        self._begun = 0
+        self._turned_away = 0
         return arrivals

@@ -15,7 +15,8 @@ FEW_VIEWERS = 100
 _LAG_CAPACITY_MIN = 0.1  # or, in the case of lag, this share of the configured viewers if that is less.
 _RENDITION_VIEWERS = 4  # filling a rendition costs at least as much as so many viewers
 # Share of the time; below, what a node does anyway outweighs its viewers.
-_ESTIMATE_FROM, _ESTIMATE_UNTIL = 0.3, 0.15
+_ESTIMATE_FROM = 0.3
+_ESTIMATE_UNTIL = 0.15
 _SMOOTHING_S = 3.0
 _STEADY = 0.03  # share by which the number of viewers may change in a second
 _CHANGE_MIN = 0.1  # of the estimate, since each change moves viewers and is sent to the whole cluster
@@ -65,7 +66,9 @@ class MeasuredCapacity:
         self._queue_max_s = queue_max_s
         self._processor = 0.0  # smoothed
         self._cost = 0.0  # share of the time for each viewer, smoothed; 0: not known
-        self._last_viewers, self._last_at, self._was_steady = 0, -math.inf, False
+        self._last_viewers = 0
+        self._last_at = -math.inf
+        self._was_steady = False
         self._estimate = 0  # 0: there is none
 
     def update(self, strain: Strain, viewers: int, now: float, renditions: int = 0) -> SafeLoad | None:

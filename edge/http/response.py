@@ -80,7 +80,8 @@ class StoredResponse(Struct, frozen=True, eq=False, gc=False):
 
     def ttl_s(self, now: float) -> float:
         """Seconds for which it stays fresh; negative once it is stale."""
-        ttl, left = self.lifetime.fresh_s - self.age_s(now), self.stale_from - now
+        ttl = self.lifetime.fresh_s - self.age_s(now)
+        left = self.stale_from - now
         return ttl if ttl < left else left  # faster than min(), and every hit gets here
 
     def expire(self, now: float) -> None:
@@ -92,7 +93,8 @@ class StoredResponse(Struct, frozen=True, eq=False, gc=False):
             force_setattr(self, "stale_from", now)
 
 
-FULL, DEGRADED = "full", "degraded"
+FULL = "full"
+DEGRADED = "degraded"
 
 
 class Vary(IntFlag):

@@ -27,8 +27,10 @@ log = logging.getLogger(__name__)
 SILENCE_MAX_S = 10.0  # a child reports at least every second
 START_MAX_S = 60.0
 END_MAX_S = 2.0  # after its channel is closed
-_RESTART_MIN_S, _RESTART_MAX_S = 0.1, 10.0
-_BLOCKED_CHECKS, _CHECK_EVERY_S = 4, 0.5
+_RESTART_MIN_S = 0.1
+_RESTART_MAX_S = 10.0
+_BLOCKED_CHECKS = 4
+_CHECK_EVERY_S = 0.5
 _SIZE = struct.Struct("=I")
 
 
@@ -61,12 +63,14 @@ async def kill_when_blocked(name: str, pid: int) -> None:
     This counts checks and not seconds, so that it does nothing if both processes were paused. A slow disk would
     block the next child too.
     """
-    last, equal = None, 0
+    last = None
+    equal = 0
     while equal < _BLOCKED_CHECKS:
         await asyncio.sleep(_CHECK_EVERY_S)
         times = read_processes([pid]).times.get(pid)
         is_blocked = times and times.running_s and times == last and not waits_for_disk(pid)
-        last, equal = times, equal + 1 if is_blocked else 0
+        last = times
+        equal = equal + 1 if is_blocked else 0
     log.error("%s has not run for %g s; it is killed", name, _BLOCKED_CHECKS * _CHECK_EVERY_S)
     with suppress(ProcessLookupError):
         os.kill(pid, signal.SIGKILL)
@@ -83,9 +87,11 @@ def run_as_child(work: Coroutine[Any, Any, None]) -> None:
 
 async def keep_running(name: str, run: Job, on_restart: Callable[[], None]) -> None:
     """Call `run` again whenever its child has ended or hangs, until cancelled."""
-    backoff, loop = Backoff(_RESTART_MIN_S, _RESTART_MAX_S), asyncio.get_running_loop()
+    backoff = Backoff(_RESTART_MIN_S, _RESTART_MAX_S)
+    loop = asyncio.get_running_loop()
     while True:
-        started_at, problem = loop.time(), "has ended"
+        started_at = loop.time()
+        problem = "has ended"
         try:
             with suppress(EOFError, ConnectionError):
                 await run()

@@ -63,10 +63,12 @@ class ProcessorMeter:
 
     def update(self, reading: Reading) -> Usage:
         """The usage since the last reading; the same as before if this one is not newer."""
-        before, seconds = self._last.times, reading.at - self._last.at
+        before = self._last.times
+        seconds = reading.at - self._last.at
         if seconds > 0:
             both = {pid: (before[pid], now) for pid, now in reading.times.items() if pid in before}
             running_s = sum(now.running_s - then.running_s for then, now in both.values())
             busy = {pid: min(1.0, (sum(now) - sum(then)) / seconds) for pid, (then, now) in both.items()}
-            self._last, self._usage = reading, Usage(running_s / seconds, busy)
+            self._last = reading
+            self._usage = Usage(running_s / seconds, busy)
         return self._usage

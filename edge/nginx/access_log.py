@@ -70,7 +70,9 @@ class AccessLog:
         self._has_reserve = False
         self._backlog = deque[bytes]()  # read from the file, but not returned yet
         self._incomplete_line = b""
-        self._lines = self._malformed_lines = self._skipped_bytes = 0
+        self._lines = 0
+        self._malformed_lines = 0
+        self._skipped_bytes = 0
 
     @property
     def has_backlog(self) -> bool:
@@ -113,17 +115,22 @@ class AccessLog:
     def take_counts(self) -> tuple[int, int, int]:
         """The lines, the malformed lines and the skipped bytes since the last call."""
         counts = (self._lines, self._malformed_lines, self._skipped_bytes)
-        self._lines = self._malformed_lines = self._skipped_bytes = 0
+        self._lines = 0
+        self._malformed_lines = 0
+        self._skipped_bytes = 0
         return counts
 
     def _read_file(self) -> None:
         """Move all new lines to the backlog. Counting them first would give nginx the time to write more."""
         size = os.fstat(self._fd).st_size
         if size < self._offset:  # another process truncated the file
-            self._offset, self._incomplete_line, self._has_reserve = 0, b"", False
+            self._offset = 0
+            self._incomplete_line = b""
+            self._has_reserve = False
         if size - self._offset > BACKLOG_MAX_BYTES:
             self._skipped_bytes += size - self._offset
-            self._offset, self._incomplete_line = size, b""
+            self._offset = size
+            self._incomplete_line = b""
         end = self._offset + BACKLOG_MAX_BYTES
         while self._offset < end and (chunk := os.pread(self._fd, _READ_BYTES, self._offset)):
             self._offset += len(chunk)
@@ -137,7 +144,8 @@ class AccessLog:
 
     def _truncate(self) -> None:
         os.ftruncate(self._fd, 0)
-        self._offset, self._has_reserve = 0, _reserve(self._fd)
+        self._offset = 0
+        self._has_reserve = _reserve(self._fd)
 
     def _decode(self, encoded: list[bytes]) -> list[LogLine]:
         """Decode all lines at once, which is faster; one by one if any is malformed."""

@@ -25,7 +25,8 @@ class AllowedAddresses:
     """
 
     def __init__(self, folder: SharedFolder, worker: int, viewers: int) -> None:
-        self._folder, self._files_max = folder.allowed / f"worker-{worker}", max(FILES_MIN, 2 * viewers)
+        self._folder = folder.allowed / f"worker-{worker}"
+        self._files_max = max(FILES_MIN, 2 * viewers)
         self._created = OrderedDict[str, tuple[float, object]]()  # time and rules, by name
         with suppress(OSError):  # those of an earlier process are removed first
             self._created.update(dict.fromkeys(os.listdir(self._folder), (0.0, None)))  # noqa: PTH208

@@ -54,7 +54,8 @@ def answer(authorizer: Authorizer, services: ServiceIndex, question: Request, *,
         reasons = {protocol.REFUSAL: token.refusal, protocol.REFUSAL_TEXT: token.body.decode().strip()}
         return Answer(replace(_response(403, reasons, token.holder), refusal=token.refusal))
     # nginx checks addresses only for the service that it knows of.
-    restricted_by, named = authorizer.places.restricted_by(request.path), question.query.partition(":")[0]
+    restricted_by = authorizer.places.restricted_by(request.path)
+    named = question.query.partition(":")[0]
     allows_address = restricted_by == named != "" and not request.is_prefetch
     if token is None or authorizer.tokens is None:
         return Answer(_response(200, {}), allows_address)
@@ -100,7 +101,9 @@ def _viewer_request(services: ServiceIndex, question: Request, in_cookie: str) -
 def _means_the_same(authorizer: Authorizer, request: Request, question: Request) -> bool:
     """Whether the object that nginx would serve is guarded just as the requested one. It serves /a/b for /a%2Fb."""
     served = _SLASHES.sub("/", encode_path(unquote_to_bytes(request.key.path)))
-    scope, tokens, places = request.scope, authorizer.tokens, authorizer.places
+    scope = request.scope
+    tokens = authorizer.tokens
+    places = authorizer.places
     return (
         question.headers.get(protocol.SCOPE, f"{scope}/") == f"{scope}/"  # else it knows other services
         and not served.startswith(f"{scope}{ROUTE_PATH}/")  # in this spelling, only nginx takes it for a mark
@@ -111,7 +114,8 @@ def _means_the_same(authorizer: Authorizer, request: Request, question: Request)
 
 def _holds_for_folder(guard: "TokenGuard", token: AcceptedToken, request: Request) -> bool:
     """Whether all objects in the folder of a request accept its token. A prefix may end within their names."""
-    path, folder = request.key.path, folder_of(request.key.path)
+    path = request.key.path
+    folder = folder_of(request.key.path)
     below = guard.protection.prefixes_below(folder)
     rules = {guard.rule(prefix) for prefix in below if folder_of(prefix) == folder}
     return token.covers_folder and is_unambiguous(path) and rules <= {guard.rule(path), None}

@@ -261,7 +261,8 @@ class NginxBackend:
     def figures(self) -> Figures:
         """Sizes and counters of both caches."""
         self.workers.read_writes()
-        index, own = self._nginx.index, self._cache.figures()
+        index = self._nginx.index
+        own = self._cache.figures()
         tier = Tier(
             "nginx", index.size_bytes, self._config.max_bytes, len(index), self._scanner.evicted_files
         )

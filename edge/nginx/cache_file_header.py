@@ -60,7 +60,8 @@ def parse_header(start: bytes, size_bytes: int) -> CacheFileHeader | None:
     headers_end = start.find(_HEADERS_END, key_end)
     if key_at < 0 or key_end < 0 or headers_end < 0:
         return None
-    response_id, tags = None, tuple[str, ...]()
+    response_id = None
+    tags = tuple[str, ...]()
     for line in start[key_end + 1 : headers_end].split(b"\r\n")[1:]:
         name, _, value = line.partition(b":")
         match name.lower():

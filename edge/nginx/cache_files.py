@@ -43,7 +43,8 @@ def list_files(folder: SharedFolder) -> CacheFileNames:
     Raises:
         OSError: a folder cannot be read. A folder that does not exist counts as empty.
     """
-    names, root = CacheFileNames([], []), str(folder.cache)  # a `Path` costs more than listing a folder
+    names = CacheFileNames([], [])
+    root = str(folder.cache)  # a `Path` costs more than listing a folder
     for first in _list_folder(root):
         for second in _list_folder(f"{root}/{first}"):
             files = _list_folder(f"{root}/{first}/{second}")
@@ -57,7 +58,8 @@ def remove_partial_files(folder: SharedFolder, names: Sequence[str]) -> int:
 
     nginx itself never removes them. A file that cannot be removed is tried again at the next scan.
     """
-    removed, created_before = 0, time.time() - PARTIAL_FILE_MIN_AGE_S
+    removed = 0
+    created_before = time.time() - PARTIAL_FILE_MIN_AGE_S
     for name in names:
         path = folder.cache_file(name[:_NAME_LENGTH]).with_name(name)
         with suppress(OSError):
@@ -88,7 +90,8 @@ def purge_files(
         stale_from: seconds since 1970; None removes the files. Files of an unknown version are always removed.
         while_updating: see `mark_stale`.
     """
-    failed, error = [], ""
+    failed = []
+    error = ""
     for name in names:
         path = folder.cache_file(name)
         try:

@@ -42,7 +42,8 @@ class CertificateFiles:
             )
         else:
             folder.certificates_conf.unlink(missing_ok=True)
-        self._written, self._has_unused = certificates, True
+        self._written = certificates
+        self._has_unused = True
 
     def remove_unused(self) -> None:
         """Remove the copies of former services. nginx must know the current ones.

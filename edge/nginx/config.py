@@ -27,7 +27,9 @@ from edge.wire.peer_auth import HEADER as PEER_HEADER
 
 def render(config: Config, machine: Machine | None = None) -> str:
     """The complete configuration, by default for this machine."""
-    machine, public, routing = machine or read_machine(), config.public, config.routing
+    machine = machine or read_machine()
+    public = config.public
+    routing = config.routing
     proxies = {parse_network(network, "routing.trusted_proxies"): None for network in routing.trusted_proxies}
     return render_template(
         "nginx.conf",

@@ -12,7 +12,8 @@ from edge.state.token_bucket import TokenBucket
 
 log = logging.getLogger(__name__)
 
-_LOGGED_PER_S, _LOGGED_AT_ONCE = 1, 20
+_LOGGED_PER_S = 1
+_LOGGED_AT_ONCE = 20
 # What follows the time, the level and the ids of process and connection, up to the description of the request.
 _MESSAGE = re.compile(r"\] \d+#\d+: (?:\*\d+ )?(.*?)(?:, client: |$)", re.DOTALL)
 

@@ -140,7 +140,8 @@ def _nginx_cache_control(stored: StoredResponse) -> str:
     if _is_playlist(stored):
         while_fetching_s = _PLAYLIST_STALE_S if lifetime.stale_if_error_s > 0 else 0
         return f"stale-while-revalidate={while_fetching_s}, stale-if-error={int(lifetime.stale_if_error_s)}"
-    while_revalidate_s, if_error_s = lifetime.stale_while_revalidate_s, lifetime.stale_if_error_s
+    while_revalidate_s = lifetime.stale_while_revalidate_s
+    if_error_s = lifetime.stale_if_error_s
     control = stored.headers.get("Cache-Control", "")
     if kind_of(stored.key) in MEDIA and control:
         while_revalidate_s = max(while_revalidate_s, if_error_s)

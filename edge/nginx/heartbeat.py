@@ -68,7 +68,8 @@ def neighbour_url(view: ClusterView) -> str:
     others = rank_nodes(
         view.self_name, [node for node in view.nodes if node is not me and node.takes_viewers]
     )
-    own, members = me.member, [node.member for node in others]
+    own = me.member
+    members = [node.member for node in others]
     members.sort(key=lambda member: (member.zone != own.zone, member.region != own.region))
     url = members[0].viewer_url if members else ""
     return "" if url == own.zone_url else url

@@ -34,7 +34,9 @@ class IncludedFile:
     """
 
     def __init__(self, path: Path, variable: str, meanwhile: str) -> None:
-        self._path, self._variable, self._meanwhile = path, variable, meanwhile
+        self._path = path
+        self._variable = variable
+        self._meanwhile = meanwhile
         self._text = ""
         self._written: str | None = None
         self._warn_at = math.inf
@@ -42,7 +44,8 @@ class IncludedFile:
 
     def set_text(self, version: str, text: str) -> None:
         """Use these contents; `write` has to follow."""
-        self.version, self._text = version, text
+        self.version = version
+        self._text = text
 
     def write(self, now: float) -> None:
         """Replace the file if its text has changed; `now` is the time in seconds, monotonic.
@@ -54,7 +57,8 @@ class IncludedFile:
             return
         head = render_template("version.conf", variable=self._variable, version=self.version)
         replace_file(self._path, f"{head}\n{self._text}".encode())
-        self._written, self._warn_at = self._text, now + _RELOAD_MAX_S
+        self._written = self._text
+        self._warn_at = now + _RELOAD_MAX_S
 
     def warn_if_unread(self, version: str, now: float) -> None:
         """Log a warning if nginx still has another version after some time."""

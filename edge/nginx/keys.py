@@ -23,7 +23,8 @@ from edge.nginx.protocol import CACHE_FILL
 CHECKED = "!"  # in a `Fill`: nginx checks the tokens of requests for the path
 PLAYLIST_NAMES = r"\.(m3u8|mpd)$"
 # What nginx wants, if it is not the whole object: a slice, or the node of the shard whose number follows.
-SLICE, SHARD = "slice", "shard="
+SLICE = "slice"
+SHARD = "shard="
 PERSONAL = (
     "personal"  # a playlist with a token in its query: nginx has checked nothing, and will not store it
 )
@@ -43,16 +44,19 @@ def query_patterns(rule: QueryRule) -> dict[str, str]:
     the object. If there are more, nginx's key differs from that of the node, and nginx does not store the response.
     """
     names = "|".join(map(re.escape, sorted(rule.names)))
-    ignored, runs = f"(?:{IGNORED_FIELD})", 2
+    ignored = f"(?:{IGNORED_FIELD})"
+    runs = 2
     nothing = "^CMCD=[^&]*+$"  # most queries, without the expressions below
     if rule.keeps_named:
-        ignored, runs = rf"(?:{IGNORED_FIELD}|(?!(?:{names})(?![^=&]))[^&]*)", 4
+        ignored = rf"(?:{IGNORED_FIELD}|(?!(?:{names})(?![^=&]))[^&]*)"
+        runs = 4
         nothing = f"^{ignored}(?:&{ignored})*+$"
     elif names:
         ignored = rf"(?:{IGNORED_FIELD}|(?:{names})(?![^=&])[^&]*)"
     kept = f"(?!{ignored})[^&]*+(?:&(?!{ignored})[^&]*+)*+"
     expressions = {nothing: ""}
-    start, value = rf"^(?:{ignored}(?:&|$))*+", ""
+    start = rf"^(?:{ignored}(?:&|$))*+"
+    value = ""
     for run in range(1, runs + 1):
         start += f"(?<edge_run{run}>{kept})"
         value += f"$edge_run{run}"
@@ -86,7 +90,9 @@ class Fill(NamedTuple):
         selected, _, query = value.removeprefix(CHECKED).partition("?")
         services, slash, scope = selected.partition("/")
         services, _, restricted_by = services.partition(":")
-        marks, key, variant = request.marks or Marks(request.raw_path), "", ""
+        marks = request.marks or Marks(request.raw_path)
+        key = ""
+        variant = ""
         # If nginx has removed other marks than the node, they mean different objects.
         if (route, secret_id) == (marks.route, marks.token.secret_id if marks.token else ""):
             with suppress(BadTargetError):

@@ -60,7 +60,8 @@ class LargeFiles:
     """
 
     def __init__(self, nginx: NginxCacheState, purger: Purger) -> None:
-        self._nginx, self._purger = nginx, purger
+        self._nginx = nginx
+        self._purger = purger
         self._root = nginx.folder.large
         self._targets: dict[str, None] = {}  # that have a file, the oldest first
 
@@ -77,7 +78,8 @@ class LargeFiles:
                 self._file(target).touch(0o600)
             if len(self._targets) > FILES_MAX:
                 self.remove(next(iter(self._targets)))
-        purge, index = Purge("url", target), self._nginx.index
+        purge = Purge("url", target)
+        index = self._nginx.index
         first = next((key for key in index.find(purge) if key.startswith((f"{target}#", f"{target}?#"))), "")
         if (entry := index.peek(first)) and tag not in entry.tags:
             self._purger.start(purge)

@@ -14,10 +14,12 @@ from edge.config import Config
 from edge.model import ConfigError
 from edge.nginx.shared_folder import FIELD
 
-_CONF, _LOCK = "nginx.conf", "nginx.lock"
+_CONF = "nginx.conf"
+_LOCK = "nginx.lock"
 _TIMEOUT_S = 10
 # As in the chart: nginx stops accepting just after the node has drained, and then waits as long as the node does.
-_AFTER_DRAIN_S, _CLOSE_MIN_S = 0.5, 2.0
+_AFTER_DRAIN_S = 0.5
+_CLOSE_MIN_S = 2.0
 
 
 def nginx_version() -> str:

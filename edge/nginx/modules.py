@@ -11,7 +11,8 @@ import re
 
 from edge.nginx import protocol
 
-SEAL, SLICE = "secure_link", "slice"
+SEAL = "secure_link"
+SLICE = "slice"
 SLOWER = {  # what happens without each
     SEAL: "worker processes check each viewer's token once a minute",
     SLICE: "worker processes serve large files",

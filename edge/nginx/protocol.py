@@ -36,11 +36,14 @@ REFUSAL = "Edge-Refusal"  # the reason for a 403
 REFUSAL_TEXT = "Edge-Refusal-Text"  # for the viewer; without it, the node must answer the request itself
 COOKIE_ATTRIBUTES = "Edge-Cookie"  # with which earlier configurations return the token of a query as a cookie
 RENEWED_COOKIE = "Edge-Renewed"  # a whole cookie with a new token
-TOKEN_ID, SUBSCRIBER_ID = "Edge-Token-Id", "Edge-Subscriber-Id"  # for the log; also of `keys.PERSONAL`
+# For the log; also in responses to `keys.PERSONAL`.
+TOKEN_ID = "Edge-Token-Id"  # noqa: S105  (the name of a field)
+SUBSCRIBER_ID = "Edge-Subscriber-Id"
 
 # Fields of nginx's status.
 STATUS_PATH = "/status"
-SERVICES_VERSION, SECRETS_VERSION = "Edge-Services", "Edge-Secrets"  # of the included files that it has read
+SERVICES_VERSION = "Edge-Services"  # of the included file that it has read
+SECRETS_VERSION = "Edge-Secrets"  # likewise
 SIGNED_PREFIXES = "Edge-Signed"  # `digest_of_prefixes` of the settings from which it was configured
 SIZING = "Edge-Sizing"  # the numbers of `NginxSizing`
 CAPACITY_WARNING = "Edge-Warning"  # why its machine is too small

@@ -59,7 +59,8 @@ class Purger:
     """
 
     def __init__(self, cache: NginxCacheState, on_start: Callback = lambda: None) -> None:
-        self._cache, self._on_start = cache, on_start
+        self._cache = cache
+        self._on_start = on_start
         self._threads = Workers("edge-nginx-purge", 2, _JOBS_MAX)
         self._queue: deque[QueuedPurge] = deque()
         self._has_queued = asyncio.Event()
@@ -157,7 +158,8 @@ class Purger:
 
     async def _apply_to(self, keys: list[str], queued: QueuedPurge) -> None:
         """Purge the files of some keys, and of newer entries whose file on disk is still an older one."""
-        index, soft = self._cache.index, queued.purge.soft
+        index = self._cache.index
+        soft = queued.purge.soft
         purged, newer = index.match(keys, queued.serial_max)
         on_disk = await self._read_response_ids(newer)
         older = [name for name, found in on_disk.items() if self._is_older(found, queued.serial_max)]
@@ -189,7 +191,8 @@ class Purger:
     async def _purge_written(self, pending: list[PendingWrite], purge: Purge) -> list[PendingWrite]:
         """Purge those responses that nginx has stored by now, and return the others."""
         on_disk = await self._read_response_ids([write.file_name for write in pending])
-        written, others = list[PendingWrite](), list[PendingWrite]()
+        written = list[PendingWrite]()
+        others = list[PendingWrite]()
         for write in pending:
             (written if on_disk.get(write.file_name) == write.response_id else others).append(write)
         await self._purge_files([write.file_name for write in written], purge)

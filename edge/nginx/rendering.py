@@ -12,7 +12,8 @@ if TYPE_CHECKING:  # a node without services and signed URLs renders nothing
 
 def render_template(name: str, **values: object) -> str:
     """The text of a template, indented by its blocks."""
-    lines, depth = list[str](), 0
+    lines = list[str]()
+    depth = 0
     for line in map(str.strip, _environment().get_template(f"{name}.j2").render(values).splitlines()):
         directive = "" if line.startswith("#") else line.partition(" # ")[0]
         depth -= directive == "}"

@@ -48,7 +48,9 @@ class RevokedFiles:
     """
 
     def __init__(self, folder: SharedFolder, table: Revocations, flag_files: FlagFiles) -> None:
-        self._folder, self._table, self._flags = folder.revoked, table, flag_files
+        self._folder = folder.revoked
+        self._table = table
+        self._flags = flag_files
         self._pending: dict[str, None] = {}  # ids whose files may be wrong; the table bounds them
         self._is_writing = False
         self._changed = asyncio.Event()
@@ -71,14 +73,16 @@ class RevokedFiles:
 
     async def run(self) -> None:
         """Write changes until cancelled."""
-        adopt_at, problem = time.monotonic() + _ADOPT_AFTER_S, ""
+        adopt_at = time.monotonic() + _ADOPT_AFTER_S
+        problem = ""
         earlier = await asyncio.to_thread(_list_files, self._folder)
         while True:
             self._changed.clear()
             try:
                 if time.monotonic() >= adopt_at:
                     self._pending |= {ident: None for ident in earlier if ident not in self._table}
-                    adopt_at, earlier = float("inf"), []
+                    adopt_at = float("inf")
+                    earlier = []
                 await self._write()
                 if adopt_at == float("inf"):
                     self._flags.set(REVOKED_FLAG, self._table.revoked > 0)

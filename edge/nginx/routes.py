@@ -45,7 +45,8 @@ class RouteCache:
 
     def prepare(self, request: Request, response: Response) -> None:
         """Give a response the headers for nginx. It is small, so it counts as sent at once."""
-        key, lease = _key(request, response), response.lease
+        key = _key(request, response)
+        lease = response.lease
         if key and lease and lease.node_url:
             del response.headers["Location"]  # it may have a token
             response.headers[NODE_URL], lease.node_url = lease.node_url, ""

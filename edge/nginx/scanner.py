@@ -59,8 +59,10 @@ class Scanner:
             OSError: a folder cannot be read.
             BusyError: the scanner is closed.
         """
-        index, folder = self._cache.index, self._cache.folder
-        last_serial, known = next_serial(), dict[str, str]()
+        index = self._cache.index
+        folder = self._cache.folder
+        last_serial = next_serial()
+        known = dict[str, str]()
         for keys in _slices(index.find(EVERYTHING)):
             known |= index.keys_by_file_name(keys)
             await asyncio.sleep(0)
@@ -98,7 +100,8 @@ class Scanner:
 
     def _remove_entries(self, keys: list[str], serial_max: int) -> int:
         """Remove entries without a file, but not those whose file nginx may still create. Return their number."""
-        index, now = self._cache.index, self._cache.clock()
+        index = self._cache.index
+        now = self._cache.clock()
         evicted = [
             key
             for key in keys

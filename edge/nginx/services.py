@@ -40,7 +40,8 @@ class ServicesFile(IncludedFile):
 
     def update(self, protection: Protection) -> None:
         """Use these services; `write` has to follow."""
-        self.protection, table = protection, protection.table
+        self.protection = protection
+        table = protection.table
         if not table.services:
             self.set_text("", "")
             return
@@ -73,7 +74,8 @@ def _selection(table: ServiceTable) -> dict[str, object]:
         for host in service.hosts:
             services_at.setdefault(host, []).append(service.name)
     numbers = {frozenset[str](): 0}  # of the maps of paths, by the names of services
-    candidates, by_host = [table.of_host("")], {}
+    candidates = [table.of_host("")]
+    by_host = {}
     for host in sorted(services_at):
         names = frozenset(name for pattern in _patterns(host) for name in services_at.get(pattern, ()))
         if names not in numbers:

@@ -57,7 +57,8 @@ class StubStatus:
         self.dropped = 0  # connections, since nginx started
         self.requests = 0  # grows with each request, except those for the status
         self._own_requests = 0
-        self.services = self.secrets = ""  # the versions that nginx knows
+        self.services = ""  # the version that nginx knows
+        self.secrets = ""  # likewise
         self.sizing: NginxSizing | None = None  # None: not known, or an earlier version has configured nginx
         self.delay_s = 0.0  # of the faster one of its last two answers
         self._last_delay_s = 0.0
@@ -96,14 +97,16 @@ class StubStatus:
         except (aiohttp.ClientError, TimeoutError):
             counts = None
         delay_s = time.monotonic() - started_at
-        self.delay_s, self._last_delay_s = min(delay_s, self._last_delay_s), delay_s
+        self.delay_s = min(delay_s, self._last_delay_s)
+        self._last_delay_s = delay_s
         self.is_up = counts is not None
         self.connections = int(counts[1]) if counts else 0
         if counts:
             if (dropped := int(counts[2]) - int(counts[3])) > self.dropped:
                 self._dropped_at = started_at
             self._own_requests += 1
-            self.dropped, self.requests = dropped, int(counts[4]) - self._own_requests
+            self.dropped = dropped
+            self.requests = int(counts[4]) - self._own_requests
 
     def _read_fields(self, fields: Mapping[str, str]) -> None:
         self.services = fields.get(protocol.SERVICES_VERSION, "")
@@ -113,7 +116,8 @@ class StubStatus:
             NginxSizing(*map(int, found.groups())) if found and 0 < int(found[2]) <= WORKERS_MAX else None
         )
         warnings = {
-            f"nginx lacks the module {module}, so {modules.SLOWER[module]}; use a build with --with-http_{module}_module"
+            f"nginx lacks the module {module}, so {modules.SLOWER[module]}; "
+            f"use a build with --with-http_{module}_module"
             for module in self._modules
             if modules.status_header(module) not in fields
         }

@@ -24,7 +24,9 @@ class StoredHeaders:
     """
 
     def __init__(self, folder: SharedFolder, purger: Purger, table: Callable[[], ServiceTable]) -> None:
-        self._path, self._purger, self._table = folder.response_headers, purger, table
+        self._path = folder.response_headers
+        self._purger = purger
+        self._table = table
         self._known: ByPrefix | None = None
 
     def update(self) -> None:
@@ -34,14 +36,12 @@ class StoredHeaders:
             with suppress(OSError, msgspec.DecodeError):
                 self._known = msgspec.json.decode(self._path.read_bytes(), type=ByPrefix)
         services = [service for service in self._table().services if service.response_headers]
-        known, now = (
-            self._known,
-            {
-                service.scope + path: service.response_headers
-                for service in services
-                for path in service.prefixes
-            },
-        )
+        known = self._known
+        now = {
+            service.scope + path: service.response_headers
+            for service in services
+            for path in service.prefixes
+        }
         if changed := [prefix for prefix in known | now if known.get(prefix) != now.get(prefix)]:
             self._known = now
             for prefix in changed:

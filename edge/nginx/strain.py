@@ -38,15 +38,19 @@ class StrainMeter:
     """
 
     def __init__(self, folder: SharedFolder, status: StubStatus, workers: WorkerPool) -> None:
-        self._folder, self._status, self._workers = folder, status, workers
-        self._own, self._nginx = ProcessorMeter(), ProcessorMeter()
+        self._folder = folder
+        self._status = status
+        self._workers = workers
+        self._own = ProcessorMeter()
+        self._nginx = ProcessorMeter()
         self._master: _Master | None = None
 
     def measure(self) -> Strain:
         """The strain since the last call."""
         own = self._own.update(read_processes([os.getpid(), *self._workers.pids.values()]))
         reading, nginx_cores = self._read_nginx()
-        nginx, sizing = self._nginx.update(reading), self._status.sizing
+        nginx = self._nginx.update(reading)
+        sizing = self._status.sizing
         shared_cores = nginx.cores if self._master and self._master.shares_limit else 0.0
         main = own.busy.get(os.getpid(), 0.0)
         shares = (
@@ -67,7 +71,8 @@ class StrainMeter:
             if self._master:
                 children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
                 return read_processes(map(int, children)), self._master.cores
-        self._master, nothing = None, read_processes(())
+        self._master = None
+        nothing = read_processes(())
         with suppress(OSError, ValueError):
             first, *lines = self._folder.processor.read_text().splitlines()
             at, _, quota = first.partition(" ")

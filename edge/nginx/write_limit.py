@@ -28,7 +28,8 @@ class WriteLimiter:
     """
 
     def __init__(self, config: NginxConfig, clock: Callable[[], float]) -> None:
-        self._max_bytes, self._bytes_s = config.max_bytes, config.fill_bytes_s
+        self._max_bytes = config.max_bytes
+        self._bytes_s = config.fill_bytes_s
         self._disk_high = config.disk_high
         self._clock = clock
         self._bucket = TokenBucket(config.fill_bytes_s, config.fill_bytes_s * BURST_S, clock())
@@ -42,7 +43,8 @@ class WriteLimiter:
 
         The usage may not include yet what was written since the last update.
         """
-        self._bucket.rate, self._bucket.burst = share * self._bytes_s, share * self._bytes_s * BURST_S
+        self._bucket.rate = share * self._bytes_s
+        self._bucket.burst = share * self._bytes_s * BURST_S
         disk_high = self._disk_high - (_HYSTERESIS if self.is_volume_full else 0.0)
         self._free_bytes = share * (volume.usable_bytes * disk_high - volume.used_bytes) - self._written_bytes
         self._spare_bytes = share * (self._max_bytes - cache_bytes) - self._written_bytes

@@ -98,8 +98,12 @@ class Serving:
     """
 
     def __init__(self, node: Surroundings) -> None:
-        config, gossip, view, rng = node.config, node.gossip, node.gossip.view, random.Random()
-        self._node, self._index = node, ServiceIndex()
+        config = node.config
+        gossip = node.gossip
+        view = node.gossip.view
+        rng = random.Random()
+        self._node = node
+        self._index = ServiceIndex()
         self.revocations = Revocations()
         settings = CacheSettings.from_config(config)
         verifiers = create_verifiers(config, self._wall_s)
@@ -109,7 +113,8 @@ class Serving:
         )
         self.services = self._create_services(settings, verifiers)
         self.cdns.refresh()
-        self.traffic, self.proxies = Traffic(), Proxies(config.routing)
+        self.traffic = Traffic()
+        self.proxies = Proxies(config.routing)
         self.peer_auth = PeerAuth(
             config.node.name, config.node.cluster, gossip.keys, view, lambda: gossip.wall_s(time.monotonic())
         )
@@ -122,18 +127,15 @@ class Serving:
         self._node_urls = node_urls = NodeUrls(view, config.steering.server, config.signing.authority, entry)
         self.cache = self._create_cache(settings, rng)
         self.signing = self._create_guard(verifiers, node_urls) if verifiers else None
-        locator, live = Locator(config.routing), self.cache.live
+        locator = Locator(config.routing)
+        live = self.cache.live
         self.places = PlaceGuard(locator, self.services.protection.restricted)
         self.authorizer = Authorizer(self.places, self.signing)
         self.log_lines = dict.fromkeys(log_file.RESULTS, 0)
         self.request_log = self._create_request_log(locator)
         cdns = self._create_cdn_redirects()
         self.routes = self._create_routes(rng, locator, cdns)
-        place = ViewerPlace(config.node.zone, config.node.isp)
-        quality = QualityMonitor(
-            config.quality, node=gossip, locator=locator, own_place=place, on_event=node.on_event
-        )
-        audience = self.audience = Audience(config, quality)
+        audience = self.audience = self._create_audience(locator)
         self.caps = CapEnforcer(config.node.name, audience)
         self.steering = SteeringApi(view, config.steering, locator, self.routes.shards, rng, cdns=cdns)
         self.sessions = Sessions(
@@ -252,7 +254,8 @@ class Serving:
         )
 
     def _create_cache(self, settings: CacheSettings, rng: random.Random) -> EdgeCache | WorkerCaches:
-        config, observer = self._node.config, self._node.observer
+        config = self._node.config
+        observer = self._node.observer
         settings = replace(settings, in_flight_bytes=in_flight_bytes(config.cache, memory_limit_bytes()))
         client = UpstreamClient(config.node.name, settings, time.monotonic, observer.client_traces())
         origins = Origins(client, self._index, rng, self.services.origin_headers, self.services.bucket_keys)
@@ -267,7 +270,8 @@ class Serving:
         )
 
     def _create_routes(self, rng: random.Random, locator: Locator, cdns: CdnRedirects) -> Routes:
-        config, gossip = self._node.config, self._node.gossip
+        config = self._node.config
+        gossip = self._node.gossip
         routes = Routes(
             gossip.view,
             config.routing,
@@ -283,8 +287,17 @@ class Serving:
         routes.subscribe(gossip.trust.on_redirect)
         return routes
 
+    def _create_audience(self, locator: Locator) -> Audience:
+        node = self._node
+        place = ViewerPlace(node.config.node.zone, node.config.node.isp)
+        quality = QualityMonitor(
+            node.config.quality, node=node.gossip, locator=locator, own_place=place, on_event=node.on_event
+        )
+        return Audience(node.config, quality)
+
     def _create_cdn_redirects(self) -> CdnRedirects:
-        cdns, view = self.cdns, self._node.gossip.view
+        cdns = self.cdns
+        view = self._node.gossip.view
         return CdnRedirects(
             cdns.selector,
             view,
@@ -307,7 +320,8 @@ class Serving:
         from edge.public.signing.guard import TokenGuard  # noqa: PLC0415
         from edge.public.signing.uris import SignedUris  # noqa: PLC0415
 
-        config, public_url = self._node.config, self._node.gossip.member.public
+        config = self._node.config
+        public_url = self._node.gossip.member.public
         uris = SignedUris(config.signing, config.public.scheme, public_url, node_urls, self._index)
         keys = self._node.gossip.keys
         return TokenGuard(verifiers, uris, self.services.protection, lambda: keys.ring, self.revocations)

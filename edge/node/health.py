@@ -37,9 +37,13 @@ class HealthMonitor:
         front: FrontCache | None,
         viewers_min: int,
     ) -> None:
-        self._gossip, self._meter, self._cache, self._front = gossip, meter, cache, front
+        self._gossip = gossip
+        self._meter = meter
+        self._cache = cache
+        self._front = front
         self._viewers_min = viewers_min
-        self._vanished, self._ended_at = VanishedViewers(), -math.inf
+        self._vanished = VanishedViewers()
+        self._ended_at = -math.inf
         self._place = gossip.member.zone, gossip.member.isp
         self.own = ViewerHealth(by_place({}, self._place, 0, viewers_min))
         self.unreachable: dict[str, int] = {}  # viewers who have vanished with other nodes, by node
@@ -54,7 +58,8 @@ class HealthMonitor:
 
     def update(self, now: float, *, is_leaving: bool) -> None:
         """Survey the viewers, and publish the result."""
-        stuck, name_of = self._cache.stuck_streams(), self._cache.streams.name_of
+        stuck = self._cache.stuck_streams()
+        name_of = self._cache.streams.name_of
         self.streams = {name: name not in stuck for name in sorted({*self._cache.live_streams(), *stuck})}
         own = self._meter.survey(lambda playlist: name_of(playlist) in stuck, now)
         survey = add_surveys([own, *(self._front.surveys() if self._front else ())])

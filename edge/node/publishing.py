@@ -50,7 +50,8 @@ class LoadPublisher:
         self._audience = audience
         self._pump = pump
         self._capacity = capacity
-        self._processor, self._cores = ProcessorMeter(), cores_limit()
+        self._processor = ProcessorMeter()
+        self._cores = cores_limit()
         self._has_started = has_started
         self.draining = False  # True: other nodes send no viewers here
 

@@ -59,8 +59,11 @@ class SharedViewers:
         audience: Audience,
         front: FrontCache | None,
     ) -> None:
-        self._gossip, self._queries, self._traffic = gossip, queries, traffic
-        self._audience, self._front = audience, front
+        self._gossip = gossip
+        self._queries = queries
+        self._traffic = traffic
+        self._audience = audience
+        self._front = front
         self.share = 1.0  # for how much each viewer counts here
         self._sample = ViewerSample()
         self._known: dict[str, _Known] = {}  # by node
@@ -73,7 +76,8 @@ class SharedViewers:
             await asyncio.gather(self._compare(), asyncio.sleep(EVERY_S))
 
     async def _compare(self) -> None:
-        earlier, now = self._sample, time.monotonic()
+        earlier = self._sample
+        now = time.monotonic()
         self._take_sample()
         others = [
             node for node in sharing_address(self._gossip.view()) if node.load and node.load.value.streams

@@ -27,7 +27,8 @@ log = logging.getLogger(__name__)
 
 _WARN_EVERY_S = 60.0
 _REFUSING_S = 3.0  # after the last refusal
-_STRETCH_STEPS, _STRETCH_MAX = 8, 8.0  # each value needs a router of its own
+_STRETCH_STEPS = 8
+_STRETCH_MAX = 8.0  # each value needs a router of its own
 _SHORT_OF = {
     "bandwidth": "they use admission.kbps",
     "lag": "its event loop is late",
@@ -92,7 +93,8 @@ class Audience:
         if uncapped and uncapped < present.capacity:
             safe = SafeLoad(uncapped, "bandwidth")
         stretch = min(_STRETCH_MAX, min(present.capacity, self._viewers_max) / max(1, safe.capacity))
-        self.safe_load, self.stretch = safe, max(1.0, int(stretch * _STRETCH_STEPS) / _STRETCH_STEPS)
+        self.safe_load = safe
+        self.stretch = max(1.0, int(stretch * _STRETCH_STEPS) / _STRETCH_STEPS)
         if (
             load.streams >= safe.capacity
             and safe.limited_by in _SHORT_OF

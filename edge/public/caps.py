@@ -75,13 +75,15 @@ class CapEnforcer:
 
     def below_withdrawn(self, request: Request, cap_kbps: int | None) -> int | None:
         """A cap, lowered to below the withdrawn renditions of the stream whose playlist is requested."""
-        withdrawn, target = self.audience.withdrawn, without_directives(request.key.target)
+        withdrawn = self.audience.withdrawn
+        target = without_directives(request.key.target)
         limit_kbps = self.ladders.limit_kbps(target, withdrawn) if withdrawn else None
         return min((kbps for kbps in (cap_kbps, limit_kbps) if kbps is not None), default=None)
 
     def apply(self, request: Request, response: Response) -> None:
         """Tell the player its cap, or that it has ended, and pace a segment. This runs for every hit."""
-        audience, stored = self.audience, response.stored
+        audience = self.audience
+        stored = response.stored
         cap_kbps = audience.zone_cap_kbps
         has_caps = cap_kbps is not None or audience.has_place_caps or audience.withdrawn
         if not (has_caps or request.received_at < self._release_until) or stored is None:

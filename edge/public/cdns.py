@@ -86,7 +86,9 @@ class CdnRedirects:
         wall: Callable[[], float] = time.time,
     ) -> None:
         self.selector = selector
-        self._guard, self._places, self._wall = guard, places, wall
+        self._guard = guard
+        self._places = places
+        self._wall = wall
         self._view = view
         self._services = services
         self._signers = signers
@@ -176,7 +178,8 @@ class CdnRedirects:
         return self._guard.folder_allowed_until(request, folder, cdn) if self._guard else math.inf
 
     def _url(self, cdn: Cdn, path: str, query: str, allowed_until: float) -> str:
-        url, query = cdn.url.rstrip("/") + path, _OWN_FIELDS.sub("", query)
+        url = cdn.url.rstrip("/") + path
+        query = _OWN_FIELDS.sub("", query)
         if signer := self._signers().get(cdn.name):
             return signer.url(url, _TOKEN.sub("", query).lstrip("&"), self._wall(), allowed_until)
         query = query.lstrip("&")

@@ -35,7 +35,8 @@ class PlaylistCompressor:
 
     async def compress(self, accepted: str, response: Response) -> None:
         """Compress a whole playlist, if the Accept-Encoding of its request allows that."""
-        headers, body = response.headers, response.body
+        headers = response.headers
+        body = response.body
         if response.status not in (200, 304) or "Content-Encoding" in headers:
             return
         if "accept-encoding" not in (vary := headers.get("Vary", "")).lower():

@@ -53,7 +53,8 @@ class Editor:
 
     def session_start(self, request: Request, response: Response) -> SessionStart | None:
         """What `Sessions.admit` needs to know of a response; None if it begins no session."""
-        stored, body = response.stored, response.body
+        stored = response.stored
+        body = response.body
         if stored is None or (form := stored.format) not in BEGIN_SESSIONS or response.status != 200:
             return None
         assert form
@@ -79,7 +80,9 @@ class Editor:
             token: that of the request, if its path needs one.
             admission: empty unless the response begins a session.
         """
-        stored, original, node = response.stored, response.body, admission.node
+        stored = response.stored
+        original = response.body
+        node = admission.node
         if stored and "Location" in response.headers:
             self._edit_location(request, response, token)
         if stored is None or not (form := stored.format) or not _is_editable(response):
@@ -175,8 +178,10 @@ class Editor:
         self, request: Request, body: bytes, form: Format, *, has_path_token: bool
     ) -> bytes:
         """A playlist whose URIs show where they lead, so that they can get a token."""
-        query, passed = request.key.target.partition("?")[2], variables.passed_values(request.query)
-        values, hosts = variables.values_in(body, query, passed), self._own_hosts(request)
+        query = request.key.target.partition("?")[2]
+        passed = variables.passed_values(request.query)
+        values = variables.values_in(body, query, passed)
+        hosts = self._own_hosts(request)
         body = variables.with_values(body, values)
         if has_path_token:
             # Other values keep it by themselves, and nginx can store playlists without the field.
@@ -299,7 +304,8 @@ def _with_session_location(request: Request, mpd: bytes) -> bytes:
 
 def _as_reload(location: bytes) -> bytes:
     """The Location of an MPD with the field of a shard. Without steering, its number has no meaning."""
-    field, separator = f"{QUERY}=".encode(), b"&amp;" if b"?" in location else b"?"
+    field = f"{QUERY}=".encode()
+    separator = b"&amp;" if b"?" in location else b"?"
     return location if field in location else location + separator + field + b"0"
 
 

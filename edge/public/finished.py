@@ -42,7 +42,8 @@ class Finished(Struct, gc=False):
     @classmethod
     def of(cls, request: Request, response: Response, size_bytes: int) -> "Finished":
         """That of a request which this process answers."""
-        key, holder = request.key, response.holder or _NO_HOLDER
+        key = request.key
+        holder = response.holder or _NO_HOLDER
         return cls(
             request.method, request.path, key.target, key.kind, key.service.name, request.is_routed,
             request.address, request.headers.get("User-Agent", ""), request.session,

@@ -143,8 +143,10 @@ class Locator:
 
     def scope(self, address: IPv4Address | IPv6Address) -> int:
         """The length of the prefix around an address within which the files say the same about zone and region."""
-        table, text = self.places.table.places, str(address)
-        scope, listed = table.scope(address.version, int(address)), table.lookup(text)
+        table = self.places.table.places
+        text = str(address)
+        scope = table.scope(address.version, int(address))
+        listed = table.lookup(text)
         return scope if listed and (listed.zone or listed.region) else max(scope, self.databases.scope(text))
 
 

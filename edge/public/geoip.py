@@ -103,7 +103,8 @@ class Databases:
 
     def __init__(self, names: Sequence[str], files: FileWatcher, *, must_exist: bool = True) -> None:
         self.lookup_errors = 0
-        self.has_countries = self.has_places = False
+        self.has_countries = False
+        self.has_places = False
         self.digest = b""
         self._loaded: list[Database | None] = [None] * len(names)
         self.lookup: Callable[[str], Location] = partial(self._lookup, ())
@@ -118,7 +119,8 @@ class Databases:
         )
 
     def _read(self, index: int, name: str) -> None:
-        new, former = Database(name), self._loaded[index]
+        new = Database(name)
+        former = self._loaded[index]
         if former and former.has_countries and not new.has_countries:
             raise _unusable(name, "it has no countries, unlike the file that it replaces")
         self._loaded[index] = new

@@ -27,7 +27,9 @@ SURVEY_EVERY_S = 1.0
 SESSIONS_MAX = 256
 _TRACKS_MAX = 4096
 _BEHIND_MAX = 32  # segments; after a lower number, the encoder may have started again
-_FAILED_FROM, _SERVER_ERROR, _WRONG_RANGE = 400, 500, 416
+_FAILED_FROM = 400
+_SERVER_ERROR = 500
+_WRONG_RANGE = 416
 
 
 class Survey(NamedTuple):
@@ -64,7 +66,9 @@ class HealthMeter:
     def __init__(
         self, viewers: Viewers, locator: Locator, durations: Callable[[], Mapping[str, float]]
     ) -> None:
-        self._viewers, self._locator, self._durations = viewers, locator, durations
+        self._viewers = viewers
+        self._locator = locator
+        self._durations = durations
         self._refused = RefusedViewers()
         self._sessions: dict[str, SessionHealth] = {}  # by viewer
         self._mask = 0  # a session is followed if its hash has none of these bits
@@ -88,7 +92,8 @@ class HealthMeter:
 
     def on_segment(self, viewer: str, target: str, cmcd: str, fields: Sequence[str], now: float) -> None:
         """A session that is followed has got a segment. `cmcd` and `fields` are the arguments of `parse`."""
-        session, segment = self._sessions[viewer], self._segment(target, now)
+        session = self._sessions[viewer]
+        segment = self._segment(target, now)
         # Parsing takes longer than all the rest, and seldom changes the result.
         may_matter = session.is_empty(segment, now) or "bs" in cmcd or "bs" in "".join(fields)
         said = parse(cmcd, fields) if may_matter else NOTHING
@@ -102,7 +107,8 @@ class HealthMeter:
 
     def survey(self, is_stuck: Callable[[str], bool], now: float) -> Survey:
         """How the viewers are. `is_stuck` says whether the stream of a playlist is."""
-        viewers, weights = self._viewers, dict[tuple[str, str, State], float]()
+        viewers = self._viewers
+        weights = dict[tuple[str, str, State], float]()
         self._sessions = {
             name: session for name, session in self._sessions.items() if viewers.is_active(name, now)
         }
@@ -129,7 +135,8 @@ class HealthMeter:
 
     def _segment(self, target: str, sent_at: float | None = None) -> Segment | None:
         """What live playlists say of a segment; None if nothing. The number of one that was sent is noted."""
-        (pattern, number, folder), durations = _names_of(target), self._durations()
+        pattern, number, folder = _names_of(target)
+        durations = self._durations()
         if 0 < (duration_s := duration_of(pattern, durations)) < ENDED:
             return Segment(
                 pattern, duration_s, number, 1 if sent_at is None else self._step(pattern, number, sent_at)
@@ -143,7 +150,8 @@ class HealthMeter:
         if distance := abs(number - seen.newest):
             seen.step = min(seen.step or distance, distance)
             if number > seen.newest or distance > _BEHIND_MAX * seen.step:
-                seen.newest, seen.advanced_at = number, now
+                seen.newest = number
+                seen.advanced_at = now
                 self._numbers.move_to_end(track)
         return seen.step or 1
 
@@ -160,7 +168,8 @@ class HealthMeter:
 
 def add_surveys(surveys: list[Survey]) -> Survey:
     """The sums of several processes."""
-    viewers, refused = dict[tuple[str, str, State], float](), Counter[str]()
+    viewers = dict[tuple[str, str, State], float]()
+    refused = Counter[str]()
     for survey in surveys:
         refused.update(survey.refused)
         for key, count in survey.viewers.items():

@@ -44,9 +44,14 @@ class MarkedLinks:
         node_urls: Mapping[str, Collection[str]],
         moved: tuple[str, ...] = ("/",),
     ) -> None:
-        self.route, self._folder, self._token, self._query_token = route, folder, token, query_token
-        self._node_urls, self._moved = node_urls, moved
-        self._path, self._scope = request.viewer_path, request.scope
+        self.route = route
+        self._folder = folder
+        self._token = token
+        self._query_token = query_token
+        self._node_urls = node_urls
+        self._moved = moved
+        self._path = request.viewer_path
+        self._scope = request.scope
         marks = request.marks
         here = with_token(self._path, marks.folder, token) if marks and marks.token else self._path
         self._here = (marks.route if marks else "") + here
@@ -67,7 +72,8 @@ class MarkedLinks:
         else:
             linked = self._marked(urljoin(self._path, path))
             if linked is None:  # a mark is one more segment to climb
-                server, path = "", self._relative(urljoin(self._path, path))
+                server = ""
+                path = self._relative(urljoin(self._path, path))
         written = ((server + path if linked is None else linked) + rest).encode(errors="surrogateescape")
         needs_query = linked is None and self._query_token
         return with_query_token(written, self._query_token.encode(), separator) if needs_query else written
@@ -104,8 +110,10 @@ def add_token(body: bytes, form: Format, token: str, hosts: Hosts) -> bytes:
 
     Cookies are not enough: they do not reach other nodes, other sites do not send them, and many apps keep none.
     """
-    value, is_xml = token.encode(), form in (Format.MPD, Format.PATCH)
-    alone, separator = b"?" + _TOKEN + value, b"&amp;" if is_xml else b"&"
+    value = token.encode()
+    is_xml = form in (Format.MPD, Format.PATCH)
+    alone = b"?" + _TOKEN + value
+    separator = b"&amp;" if is_xml else b"&"
     if form is Format.MPD and b"PatchLocation" in body and not has_own_base(body, hosts):
         body = _PATCH_LOCATION.sub(b"", body)  # its patches would not tell that their URIs lead elsewhere
 

@@ -51,7 +51,8 @@ class LoadShedder:
 
     def shed(self, request: Request) -> Response | None:
         """The response if a request is refused, or for playlists a redirect to another CDN."""
-        policy, capacity = self.audience.policy, self.audience.safe_load.capacity
+        policy = self.audience.policy
+        capacity = self.audience.safe_load.capacity
         now = time.monotonic()
         key = request.key
         info = RequestInfo(

@@ -39,7 +39,8 @@ class NodeUrls:
     def __call__(self) -> Mapping[str, set[str]]:
         """The URLs for the current view."""
         if (view := self._view()) is not self._seen:
-            self._seen, self._urls = view, {}
+            self._seen = view
+            self._urls = {}
             of_nodes = {url for node in view.nodes for url in (node.member.public, node.member.zone_url)}
             for url in filter(None, (*self.others, *of_nodes)):
                 authority, prefix = split_url(url)

@@ -22,11 +22,13 @@ BELOW_NEXT = (
 )
 # The share of its duration that a segment takes at most; players need the rest to buffer it and request the next.
 # hls.js stalls at 0.96. dash.js stays at a rendition at 0.9, because an MPD often gives the mean bitrate.
-HLS_SHARE, DASH_SHARE = 0.9, 0.95
+HLS_SHARE = 0.9
+DASH_SHARE = 0.95
 _PAUSE_S = 0.1  # so that browsers report the head of a segment by itself
 # hls.js lowers its estimate of the throughput slowly. But it gives up a rendition at once if little of a segment has
 # come after half of its duration. Only some segments have such a pause, so that a slow link can make up for it.
-_LONG_PAUSE_SHARE, _LONG_PAUSE_EVERY = 0.65, 3
+_LONG_PAUSE_SHARE = 0.65
+_LONG_PAUSE_EVERY = 3
 _SMALL_BYTES = 32 * 1024  # a segment up to this size is not worth a timer
 _LATEST = 8  # segments of an HLS playlist
 _PLAYLISTS_MAX = 4096

@@ -99,7 +99,10 @@ class RequestParser:
             marks.path if marks else raw_path,
             "" if raw_path == ROUTE_PATH else object_query(query),
         )
-        client, scheme, is_prefetch, shard = Client.VIEWER, self._scheme, False, None
+        client = Client.VIEWER
+        scheme = self._scheme
+        is_prefetch = False
+        shard = None
         if self._identify:
             address, is_fill, is_prefetch, shard = self._identify(headers)
             client = Client.FRONT if is_fill else client
@@ -108,7 +111,8 @@ class RequestParser:
             scheme = self._proxies.scheme(headers) or scheme
         if PEER_HEADER in headers and self._is_peer(headers[PEER_HEADER], address):
             client = Client.PEER
-        cmcd, session_field = cmcd_argument(query), headers.get("CMCD-Session", "")
+        cmcd = cmcd_argument(query)
+        session_field = headers.get("CMCD-Session", "")
         session = session_id(cmcd, session_field) if cmcd or session_field else ""
         viewer = session or client_name(address, headers.get("User-Agent", ""))
         forwarded = _forwarded(names, headers) if (names := key.service.forward_headers) else _NOTHING

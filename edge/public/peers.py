@@ -155,7 +155,8 @@ class FillSources:
     def is_remote(self, name: str) -> bool:
         """Whether a name is that of a node in another zone."""
         view = self._view()
-        me, other = view.node(view.self_name), view.node(name)
+        me = view.node(view.self_name)
+        other = view.node(name)
         return me is not None and other is not None and me.member.zone != other.member.zone
 
     def _view(self) -> ClusterView:

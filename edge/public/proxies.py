@@ -9,7 +9,8 @@ from edge.http.fields import joined_field
 from edge.state.networks import parse_networks
 
 PROXIES_MAX = 16  # entries of X-Forwarded-For or Forwarded that are read, from the last
-_CACHED_MAX, _CACHED_LENGTH_MAX = 65_536, 128
+_CACHED_MAX = 65_536
+_CACHED_LENGTH_MAX = 128
 _FORWARDED_FOR = re.compile(r"""\bfor\s*=\s*(?:"([^"]+)"|([^;,\s]+))""", re.IGNORECASE)
 _FORWARDED_PROTO = re.compile(r"""\bproto\s*=\s*"?(\w+)""", re.IGNORECASE)
 # An address with a port, which may be a word (RFC 7239 §6.3).

@@ -49,7 +49,8 @@ class Sampler:
         """Whether the next item is selected."""
         if (second := int(now)) != self._second:
             self.stride = max(1, -(-self._count // self.per_s))
-            self._second, self._count = second, 0
+            self._second = second
+            self._count = 0
         self._count += 1
         return self._count % self.stride == 0
 
@@ -139,7 +140,8 @@ class QualityMonitor:
         return {"self": self._node.member.name, "places": places, "samples": self.meter.samples}
 
     def _place_status(self, place: Place, seen: PlaceStats) -> dict[str, Any]:
-        agreed, standing = self.caps.agreed.get(place), self.caps.proposals.get(place)
+        agreed = self.caps.agreed.get(place)
+        standing = self.caps.proposals.get(place)
         return {
             "zone": place[0],
             "isp": place[1],

@@ -48,7 +48,8 @@ MOVED_S = 5
 _CORS = {"Access-Control-Allow-Origin": "*", "Access-Control-Expose-Headers": "Edge-Route, Retry-After"}
 _NO_STORE = {"Cache-Control": "no-store", **_CORS}
 _PATH_MAX = 2048
-_CACHED_QUERY_MAX, _CACHED_QUERIES = 256, 4096  # length and number of the parsed queries that are cached
+_CACHED_QUERY_MAX = 256  # characters of a query whose fields are cached
+_CACHED_QUERIES = 4096
 _URL_PATH = re.compile(r"/[A-Za-z0-9/._~!$&'()*+,;=:@%?-]*")
 _SAFE = "/._~!$&'()*+,;=:@%?-"
 _CONTROL = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]")  # surrogates stand for bytes that are not UTF-8
@@ -217,7 +218,8 @@ class Routes:
         A viewer that uses the name of a Service or a zone address is served as well: it may be unable to reach single
         nodes, and its next connection will lead to another one.
         """
-        me, query = self._member(), mark_as_moved(request.query)
+        me = self._member()
+        query = mark_as_moved(request.query)
         if me is None or query is None or not self._is_at_own_url(request):
             return None
         place = Place(me.zone, me.region, me.isp)
@@ -275,7 +277,8 @@ class Routes:
 
     def _is_at_own_url(self, request: Request) -> bool:
         """Whether the viewer has used a host that leads only to this node."""
-        me, host = self._member(), request.host
+        me = self._member()
+        host = request.host
         is_of_zone = bool(self.zone_url) and is_host_of(self.zone_url, host)
         return me is not None and is_host_of(me.public, host) and not is_of_zone
 
@@ -314,7 +317,8 @@ class Routes:
                 "reason": response.body.decode().strip(),
                 "retry_after_s": int(response.headers["Retry-After"]),
             }
-        response.headers["Content-Type"], response.body = "application/json", orjson.dumps(answer)
+        response.headers["Content-Type"] = "application/json"
+        response.body = orjson.dumps(answer)
         response.lease = None
         return response
 
@@ -375,7 +379,8 @@ def parse_route_request(raw_query: str) -> RouteRequest:
 
 
 def _parse(raw_query: str) -> RouteRequest:
-    fields, rest = dict.fromkeys(_FIELDS, ""), []
+    fields = dict.fromkeys(_FIELDS, "")
+    rest = []
     for part in raw_query.split("&"):
         name, _, value = part.partition("=")
         if name in _FIELDS:

@@ -23,8 +23,10 @@ _TOKEN = re.compile(
     rf"ey[\w-]{{8,}}+\.ey[\w-]++\.[\w-]*+|{WRAPPED.pattern}|(?:hmac|Signature)(?:=|%3D)[\w~%-]++|2D3[RS]h[\w+/%-]{{40,}}",
     re.ASCII,
 )
-_PATH_MAX, _TEXT_MAX = 1024, 256
-_SESSION_ID_CHARACTERS, _TOKEN_MAX = 36, 4096
+_PATH_MAX = 1024
+_TEXT_MAX = 256
+_SESSION_ID_CHARACTERS = 36
+_TOKEN_MAX = 4096
 
 
 class _Entry(msgspec.Struct, kw_only=True, gc=False):
@@ -58,7 +60,8 @@ class RequestLog:
 
     def __init__(self, config: Config, locator: Locator, counts: dict[str, int]) -> None:
         self.file = LogFile(config.log.access_path, config.log.access_max_bytes, counts)
-        self._node, self._locator = config.node.name, locator
+        self._node = config.node.name
+        self._locator = locator
         self._sample = config.log.access_sample
         self._shortens = config.log.access_addresses == "short"
         self._encode = msgspec.json.Encoder().encode

@@ -47,7 +47,8 @@ class _PacedBody(Body):
 
     async def pieces(self, first: int = 0, size: int | None = None) -> Pieces:
         """See `Body.pieces`."""
-        head_bytes, last = self._head_bytes, b""
+        head_bytes = self._head_bytes
+        last = b""
         async with aclosing(self._body.pieces(first, size)) as pieces:
             async for piece in pieces:
                 rest = memoryview(piece)[:-1]
@@ -57,7 +58,8 @@ class _PacedBody(Body):
                 if 0 < head_bytes <= len(rest):
                     yield rest[:head_bytes]
                     await asyncio.sleep(self._resume_at - time.monotonic())
-                    rest, head_bytes = rest[head_bytes:], 0
+                    rest = rest[head_bytes:]
+                    head_bytes = 0
                 head_bytes -= len(rest)
                 if rest:
                     yield rest

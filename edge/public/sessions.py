@@ -175,7 +175,8 @@ class Sessions:
         return response
 
     def _admit(self, request: Request, target: str, is_markable: bool) -> Admission | Response:
-        is_watching, here = self.is_watching(request), Admission(Lease())
+        is_watching = self.is_watching(request)
+        here = Admission(Lease())
         if request.is_routed:
             return self._admit_routed(request, is_markable=is_markable, is_watching=is_watching) or here
         if is_watching:
@@ -247,7 +248,8 @@ class Sessions:
         self, request: Request, session: Session, limit: float
     ) -> Admission | Response | None:
         """Admit and count the viewer if this node is below a load limit; else redirect them to one that is."""
-        now, capacity = time.monotonic(), self.audience.safe_load.capacity
+        now = time.monotonic()
+        capacity = self.audience.safe_load.capacity
         if admits(session, viewers := self._traffic.viewer_count(now), capacity, limit):
             self._traffic.add_viewer(request.viewer, request.address, now)
             return Admission(Lease(viewers_max=followers_max(viewers, capacity, limit), starts_session=True))
@@ -273,7 +275,8 @@ class Sessions:
 
     def _find_node(self, query: RouteQuery, limit: float, *, or_this: bool) -> RouteAnswer | None:
         """A node below the load limit; this node only if `or_this`."""
-        router, select = self._routes.router, with_capacity if or_this else others_with_capacity
+        router = self._routes.router
+        select = with_capacity if or_this else others_with_capacity
 
         def select_nodes(view: ClusterView) -> ClusterView:
             return select(view, router.table(time.monotonic()).pending, limit)

@@ -71,7 +71,9 @@ class Shards:
 
     def order(self, shard: Shard) -> SteeringAnswer | None:
         """The current order of nodes for a shard; None if no node is alive."""
-        now, table, order = self._clock(), self.table, self._orders.pop(shard, None)
+        now = self._clock()
+        table = self.table
+        order = self._orders.pop(shard, None)
         if order and order.table is table:
             order.requested_at = now
             self._orders[shard] = order
@@ -104,7 +106,8 @@ class Shards:
             if steering is None:
                 del self._orders[shard]
             else:
-                order.steering, order.table = steering, self._table
+                order.steering = steering
+                order.table = self._table
         return changed
 
     def _refresh_table(self) -> bool:
@@ -117,7 +120,8 @@ class Shards:
 
 def steering_policy(config: Config) -> SteeringPolicy:
     """The policy that the settings describe."""
-    steering, routing = config.steering, config.routing
+    steering = config.steering
+    routing = config.routing
     return SteeringPolicy(
         shards=steering.shards,
         pathways=steering.pathways,

@@ -251,7 +251,8 @@ def _parse(path: str) -> ManifestId | None:
     parts = path.removeprefix(STEERING_PREFIX).split("/")
     if len(parts) != 3 or parts[0] not in FORMATS:
         return None
-    zone, number = unquote(parts[1]), parts[2]
+    zone = unquote(parts[1])
+    number = parts[2]
     if not (number.isascii() and number.isdigit() and len(number) <= 3):
         return None
     return ManifestId(parts[0], Shard("" if zone == _NO_ZONE else zone, int(number)))

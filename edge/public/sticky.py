@@ -30,7 +30,8 @@ class StickyNodes:
 
     def find(self, request: Request) -> tuple[RouteAnswer | None, bool]:
         """The node, if any is alive; and whether viewers at other places may have another one."""
-        table, name = self._shards.table, request.marks.node if request.marks else ""
+        table = self._shards.table
+        name = request.marks.node if request.marks else ""
         node = table.view.node(name) if name else None
         if node and keeps_viewers(node):
             self._healthy[name] = node

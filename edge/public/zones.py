@@ -27,11 +27,13 @@ class CurrentZones:
         view: Callable[[], ClusterView],
         near_events: Callable[[], Iterable[ScheduledEvent]],
     ) -> None:
-        self.view, self._near_events = view, near_events
+        self.view = view
+        self._near_events = near_events
         self._is_enabled = bool(config.dns.domain)
         admitted_load = config.admission.safe_load if config.admission.enabled else math.inf
         self._full_load = min(config.routing.full_load, admitted_load)
-        self._choice, self._refreshed_at = ZoneChoice(()), -math.inf
+        self._choice = ZoneChoice(())
+        self._refreshed_at = -math.inf
         self.max_age_s = _VIEW_AGES * VIEW_AGE_S
 
     def choice(self) -> ZoneChoice:
@@ -41,7 +43,8 @@ class CurrentZones:
 
     def refresh(self) -> ZoneChoice:
         """The choice for the current view. If all nodes for viewers are forgotten, the last one stays."""
-        view, self._refreshed_at = self.view(), time.monotonic()
+        view = self.view()
+        self._refreshed_at = time.monotonic()
         self.max_age_s = _VIEW_AGES * view.max_age_s
         if zones := sum_zones(view, self._full_load, self._near_events()):
             self._choice = ZoneChoice(zones)

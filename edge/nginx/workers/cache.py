@@ -59,8 +59,12 @@ class WorkerCache:
         self, setup: Setup, update: Update, observer: Observer, report_now: Callable[[], None]
     ) -> None:
         assert update.rules
-        config, self.number, self.report_now = setup.config, setup.number, report_now
-        self.rules, self.snapshot, self._config = update.rules, Snapshot(**update.changed), config
+        config = setup.config
+        self.number = setup.number
+        self.report_now = report_now
+        self.rules = update.rules
+        self.snapshot = Snapshot(**update.changed)
+        self._config = config
         self._settings = replace(setup.settings, disk_path="") if setup.number else setup.settings
         self._tls = ClientTls(name=config.public.tls_peer_name or None)
         self.peer_auth = PeerAuth(config.node.name, config.node.cluster, self, self.view, self._wall_s)
@@ -73,7 +77,8 @@ class WorkerCache:
             observer=observer,
             monsoon=config.monsoon,
         )
-        self.cache.fills.owns, self.cache.streams.on_moved = self.owns, self._on_moved
+        self.cache.fills.owns = self.owns
+        self.cache.streams.on_moved = self._on_moved
         self.caps = CapEnforcer(config.node.name, self.snapshot.caps)
         self._moves: list[StreamMoved] = []
         self._recorded = 0
@@ -113,7 +118,8 @@ class WorkerCache:
 
     def update(self, update: Update) -> None:
         """Follow the rules and the snapshot in a message."""
-        cache, changed = self.cache, update.changed
+        cache = self.cache
+        changed = update.changed
         if update.rules:
             self.rules = update.rules
             if self.rules.table != cache.services.table:
@@ -121,8 +127,10 @@ class WorkerCache:
             cache.origins.use_credentials(self.rules.credentials)
         if not changed:
             return
-        levels, snapshot = self.snapshot.log_levels, replace(self.snapshot, **changed)
-        self.snapshot, self.caps.audience = snapshot, snapshot.caps
+        levels = self.snapshot.log_levels
+        snapshot = replace(self.snapshot, **changed)
+        self.snapshot = snapshot
+        self.caps.audience = snapshot.caps
         follow(cache, snapshot.verdicts)
         cache.retain(snapshot.retained)
         cache.store.memory.limit(int(self.share * self._settings.memory_bytes))
@@ -147,7 +155,8 @@ class WorkerCache:
                     cache.streams.on_name(path, name)
             case StreamMoved(stream, moved):
                 # The worker that fills the playlist renews or ends the move.
-                known, playlist = cache.streams.moved.get(stream), moved.move.playlist
+                known = cache.streams.moved.get(stream)
+                playlist = moved.move.playlist
                 fills_it = self.owns(playlist) or bool(
                     known and known.is_own and known.move.playlist == playlist
                 )
@@ -163,8 +172,11 @@ class WorkerCache:
         if now >= self._live[0] + SURVEY_EVERY_S:
             self._live = (now, self.cache.live_streams())
         self.cache.counters.purges = 0  # the main process counts each once
-        report.cache, report.figures = take_report(self.cache), self.cache.figures()
-        report.stuck, report.live_streams, report.recorded = self._stuck[1], self._live[1], self._recorded
+        report.cache = take_report(self.cache)
+        report.figures = self.cache.figures()
+        report.stuck = self._stuck[1]
+        report.live_streams = self._live[1]
+        report.recorded = self._recorded
         report.moves, self._moves = self._moves, []
 
     def _purge(self, order: PurgeOrder) -> None:

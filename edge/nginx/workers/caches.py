@@ -47,7 +47,8 @@ class WorkerCaches(NodeCache):
 
     def __init__(self, origins: Origins, config: Config, workers: WorkerPool) -> None:
         super().__init__(origins, config.monsoon, time.time)
-        self.workers, self._has_disk = workers, config.cache.disk_path != ""
+        self.workers = workers
+        self._has_disk = config.cache.disk_path != ""
         self.streams.on_moved = lambda stream, moved: workers.tell(StreamMoved(stream, moved))
         self.retained: frozenset[str] = frozenset()
         self._filled = defaultdict[int, DecayingSum](DecayingSum)  # bytes, by worker
@@ -98,7 +99,8 @@ class WorkerCaches(NodeCache):
 
     def figures(self) -> Figures:
         """See `NodeCache.figures`."""
-        settings, parts = self.origins.settings, [report.figures for report in self.workers.reports.values()]
+        settings = self.origins.settings
+        parts = [report.figures for report in self.workers.reports.values()]
         totals = {"memory": Tier("memory", 0, settings.memory_bytes, 0, self._earlier_evictions["memory"])}
         for tier in chain(*self._tiers.values()):
             name = tier.name
@@ -126,7 +128,8 @@ class WorkerCaches(NodeCache):
 
     def shares(self) -> list[float]:
         """Each worker's share of the memory, and of what nginx may write."""
-        now, filling = self._clock(), self.workers.filling
+        now = self._clock()
+        filling = self.workers.filling
         rates = [self._filled[number].rate(now) + 1.0 for number in range(filling)]
         shares = (_EQUAL_SHARE / filling + (1 - _EQUAL_SHARE) * rate / sum(rates) for rate in rates)
         return [round(share * _SHARE_STEPS) / _SHARE_STEPS for share in shares]

@@ -48,7 +48,9 @@ class Channel:
         takes_turns: bool = True,
     ) -> None:
         self._takes_turns = takes_turns
-        self._reader, self._writer, self._answer = reader, writer, answer
+        self._reader = reader
+        self._writer = writer
+        self._answer = answer
         self._numbers = itertools.count()
         self._waiting: dict[int, asyncio.Future[Any]] = {}
         self._answering: set[asyncio.Task[None]] = set()
@@ -75,7 +77,8 @@ class Channel:
         """The result of a call; None if there is none in time, or the other process has ended."""
         if self._writer.is_closing():
             return None
-        number, result = next(self._numbers), asyncio.Future[Result]()
+        number = next(self._numbers)
+        result = asyncio.Future[Result]()
         self._waiting[number] = result
         try:
             self.send(_Asked(number, call))

@@ -53,7 +53,8 @@ class Connection:
         method, target, *_ = first.split(" ")
         path, _, query = target.partition("#")[0].partition("?")
         self._wants_body = method != "HEAD"
-        self.is_busy = self.is_unanswered = True
+        self.is_busy = True
+        self.is_unanswered = True
         return Head(method, path, query, CIMultiDict([line.partition(": ")[::2] for line in lines]))
 
     async def send(self, reply: Reply) -> None:

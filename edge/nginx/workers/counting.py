@@ -27,7 +27,9 @@ from edge.state.traffic import CLIENTS_MIN, Batch
 from edge.state.viewers import Sampling, Viewers, ViewerSample
 
 # Of one report, so that the main process has the same work with any number of viewers.
-SEGMENTS_MAX, FOLDERS_MAX, ARRIVED_MAX = 64, 1024, 128
+SEGMENTS_MAX = 64
+FOLDERS_MAX = 1024
+ARRIVED_MAX = 128
 _LIMITED = 444  # the status of a request of an address with too many
 
 
@@ -82,7 +84,8 @@ class ReportedTraffic:
     def add_to(self, report: Report, now: float) -> None:
         """Enter what has happened since the last report."""
         batch, self._batch = self._batch, Batch()
-        report.arrived, self._arrived = self._arrived[:ARRIVED_MAX], []
+        report.arrived = self._arrived[:ARRIVED_MAX]
+        self._arrived = []
         report.counts.overflowed_tokens, self.tokens.overflowed = self.tokens.overflowed, 0
         self._guests.count(now)  # forgets those who have left
         report.viewers = self.viewers.count(now)
@@ -117,8 +120,10 @@ class LogCounter:
         *,
         durations: Callable[[], Mapping[str, float]] = dict,
     ) -> None:
-        self._own_user_agent, self._viewer_address = own_user_agent, viewer_address
-        self._locator, self.sampler = locator, sampler
+        self._own_user_agent = own_user_agent
+        self._viewer_address = viewer_address
+        self._locator = locator
+        self.sampler = sampler
         self._request_log = request_log
         self.counts = Counts()  # of the whole worker
         self.traffic = ReportedTraffic()

@@ -42,10 +42,15 @@ class FillResponder:
     def __init__(
         self, setup: Setup, local: WorkerCache, main: MainProcess, writes: WriteLog, counts: Counts
     ) -> None:
-        self._session, self._local, self._cache = setup.session, local, local.cache
-        self._main, self._writes, public = main, writes, setup.config.public
+        self._session = setup.session
+        self._local = local
+        self._cache = local.cache
+        self._main = main
+        self._writes = writes
+        public = setup.config.public
         url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
-        self.prefetcher, self._demand = Prefetcher(url, setup.own_user_agent), Demand()
+        self.prefetcher = Prefetcher(url, setup.own_user_agent)
+        self._demand = Demand()
         self._write_limiter = WriteLimiter(setup.config.nginx, time.monotonic)
         self._counts = counts
 
@@ -77,7 +82,8 @@ class FillResponder:
 
     async def prepare(self, request: Request, response: Response) -> tuple[Response | None, Write | None]:
         """What nginx gets; None: no valid response. If there is a `Write`, `on_sent` has to follow."""
-        stored, fill = response.stored, Fill.parse(request.headers[CACHE_FILL], request)
+        stored = response.stored
+        fill = Fill.parse(request.headers[CACHE_FILL], request)
         if fill.part == SLICE:
             return await self._prepare_slice(request, response, fill)
         key = with_variant(request.key.target, fill.variant)
@@ -106,8 +112,10 @@ class FillResponder:
     async def _prepare_slice(
         self, request: Request, response: Response, fill: Fill
     ) -> tuple[Response | None, Write | None]:
-        stored, variant = response.stored, large_files.slice_variant(request)
-        key, reason = with_variant(request.key.target, variant), "status"
+        stored = response.stored
+        variant = large_files.slice_variant(request)
+        key = with_variant(request.key.target, variant)
+        reason = "status"
         if response.is_failure and await self._may_be_stale(key):
             return None, None
         if stored and (tag := large_files.version_tag(stored)) and not stored.personal:
@@ -132,7 +140,8 @@ class FillResponder:
         self, request: Request, response: Response, key: str, reason: str
     ) -> Write | None:
         """Let nginx store a response under a key, unless there is a reason against that."""
-        stored, size_bytes = response.stored, len(response.body) + HEADER_BYTES
+        stored = response.stored
+        size_bytes = len(response.body) + HEADER_BYTES
         now = Now(time.monotonic(), time.time())
         if response.pace:
             response.headers[PACE] = pacing.header(response.pace, now.monotonic - request.received_at)
@@ -167,7 +176,8 @@ class FillResponder:
 
     async def _prefetch_newest(self, request: Request) -> None:
         """Let nginx have what the viewers of a playlist will request next, all at once."""
-        live, target = self._cache.live, request.key.target
+        live = self._cache.live
+        target = request.key.target
         if "_HLS_part=" in target:  # this process fetches no parts by itself, so one viewer is enough
             newest, upcoming = live.newest_parts(target)
             if upcoming and live.is_watched(upcoming):
@@ -189,7 +199,8 @@ class FillResponder:
 
     def _reason(self, request: Request, fill: Fill, response: Response, stored: StoredResponse) -> str:
         """Why nginx must not store a response, whatever its size; empty if it may."""
-        live, rules = self._cache.live, self._local.rules
+        live = self._cache.live
+        rules = self._local.rules
         reason = reason_not_storable(response, stored, fill.key, time.monotonic())
         if reason in ("", "key") and fill.services != rules.services_version:
             return "services"  # nginx knows former ones, with which other requests may lead to the same key

@@ -36,7 +36,10 @@ class PlaylistExchange:
     """
 
     def __init__(self, local: WorkerCache, links: Links, main: Channel, counts: Counts) -> None:
-        self._local, self._cache, self._links, self._main = local, local.cache, links, main
+        self._local = local
+        self._cache = local.cache
+        self._links = links
+        self._main = main
         self._cache.fills.on_playlist = self._on_filled
         self._cache.on_new_content = lambda purge: self._tell_main(NewContent(purge))
         self._cache.streams.announce_restart = lambda purge: self._tell_main(Restart(purge))
@@ -74,7 +77,8 @@ class PlaylistExchange:
         task.add_done_callback(self._purging.discard)
 
     def _on_filled(self, fetch: Fetch, result: FillResult) -> None:
-        key, stored = fetch.key, result.response
+        key = fetch.key
+        stored = result.response
         snapshot = self._local.snapshot
         names_streams = isinstance(stored.playlist, MultivariantPlaylist) and len(snapshot.shares) > 1
         if names_streams or (snapshot.gate.is_degraded and self._cache.live.is_recording(key.target)):

@@ -49,7 +49,8 @@ from edge.public.uri_tokens import UriTokens
 
 log = logging.getLogger(__name__)
 
-_INFORM_EVERY_S, _INFORM_AT_LEAST_S = 0.1, 1.0
+_INFORM_EVERY_S = 0.1
+_INFORM_AT_LEAST_S = 1.0
 ABSENCE_MAX_S = 5.0  # a restart takes about one second, and a blocked worker is killed after two
 
 
@@ -93,7 +94,8 @@ class WorkerPool:
         self._snapshot: dict[str, Any] = {}
         self._sent = Update(0, -math.inf, None, {}, [])
         self._orders: list[Order] = []
-        self._is_sending = self._may_have_changed = False
+        self._is_sending = False
+        self._may_have_changed = False
         self.pids: dict[int, int] = {}  # by number of the worker
         self.reports: dict[int, Report] = {}  # the last one of each that runs
         self._reported_at: dict[int, float] = {}  # also of those that have ended
@@ -124,7 +126,8 @@ class WorkerPool:
         Raises:
             ConfigError: the folder cannot have sockets, or the disk tier cannot be used.
         """
-        self._node, self._started = node, asyncio.Future[Started]()
+        self._node = node
+        self._started = asyncio.Future[Started]()
         try:
             self._inboxes, self._outboxes = zip(*(create_inbox() for _ in range(WORKERS_MAX)), strict=True)
             self._links = Links(self.setup.config, self._outboxes)
@@ -249,7 +252,8 @@ class WorkerPool:
         if rules:
             self._epoch.advance()
         update = Update(self._epoch.current(), time.monotonic(), rules, changed, self._orders)
-        self._orders, self._may_have_changed = [], False
+        self._orders = []
+        self._may_have_changed = False
         is_due = update.sent_at >= self._sent.sent_at + _INFORM_AT_LEAST_S
         if is_due or changed or update.orders or update.epoch != self._sent.epoch:
             self._sent = update
@@ -265,7 +269,8 @@ class WorkerPool:
         return self._rules
 
     def _new_snapshot(self) -> dict[str, Any]:
-        before, snapshot = self._snapshot, self._node.snapshot()
+        before = self._snapshot
+        snapshot = self._node.snapshot()
         self._snapshot = {name: getattr(snapshot, name) for name in Snapshot.__slots__}
         return {name: value for name, value in self._snapshot.items() if (name, value) not in before.items()}
 

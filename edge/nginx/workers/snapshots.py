@@ -53,8 +53,12 @@ class Snapshots:
         self._guard = authorizer.tokens
         self._node_urls = node_urls
         self._locator = locator
-        self._gossip, self._caches, self._audience = gossip, caches, audience
-        self._ladders, self._popularity, self._peer_tls = ladders, popularity, peer_tls
+        self._gossip = gossip
+        self._caches = caches
+        self._audience = audience
+        self._ladders = ladders
+        self._popularity = popularity
+        self._peer_tls = peer_tls
         self._view = self._seen = gossip.view()
         self._roles = _roles(self._view)
         self._sent_ladders: dict[str, Ladder] = {}
@@ -83,7 +87,10 @@ class Snapshots:
 
     def take(self, usage: CacheUsage, gate: GateSnapshot) -> Snapshot:
         """As of now; the arguments are fields of it."""
-        audience, caches, keys, view = self._audience, self._caches, self._gossip.keys, self._view_for_fills()
+        audience = self._audience
+        caches = self._caches
+        keys = self._gossip.keys
+        view = self._view_for_fills()
         rates = self._popularity.snapshot(time.monotonic()).stream_rates
         loggers = [
             logger
@@ -130,7 +137,8 @@ class Snapshots:
         if (view := self._gossip.view()) is not self._seen:
             self._seen = view
             if (roles := _roles(view)) != self._roles:
-                self._view, self._roles = view, roles
+                self._view = view
+                self._roles = roles
         return self._view
 
 

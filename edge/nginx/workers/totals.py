@@ -21,7 +21,8 @@ from edge.state.traffic import Traffic
 
 _LEASES_MAX = 16_384
 # From so many requests a second for media that follow another one, these are spread over all workers for a while.
-CROWD_RATE, _CROWDED_S = 500.0, 30.0
+CROWD_RATE = 500.0
+_CROWDED_S = 30.0
 
 
 class Totals:

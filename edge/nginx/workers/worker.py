@@ -126,7 +126,8 @@ class Worker:
         self._locator = Locator(config.routing, must_exist=False)
         self._log = AccessLog(SharedFolder(Path(config.nginx.folder)).access_log_of(setup.number))
         sampler = Sampler(SAMPLES_PER_S) if config.quality.enabled else None
-        self._log_lines, self._reported_lines = dict.fromkeys(RESULTS, 0), dict.fromkeys(RESULTS, 0)
+        self._log_lines = dict.fromkeys(RESULTS, 0)
+        self._reported_lines = dict.fromkeys(RESULTS, 0)
         self._request_log = (
             RequestLog(config, self._locator, self._log_lines) if config.log.access_path else None
         )
@@ -294,16 +295,20 @@ class Worker:
 
     async def _count(self) -> None:
         """Read the log and report. While the log has a backlog, requests and reports still have their turns."""
-        last, sent_at, due_at = Report(), float("-inf"), 0.0
+        last = Report()
+        sent_at = float("-inf")
+        due_at = 0.0
         while True:
             self._counter.count(self._log.read_chunk())
             if (now := time.monotonic()) >= due_at:
                 self._server.collapser.forget_closed()
                 if self._access:
                     self._access.forget_outdated()
-                due_at, report = now + REPORT_EVERY_S, self._report()
+                due_at = now + REPORT_EVERY_S
+                report = self._report()
                 if _has_news(report, last) or now >= sent_at + REPORT_AT_LEAST_S:
-                    last, sent_at = report, now
+                    last = report
+                    sent_at = now
                     self._channel.send(report)
                     await self._channel.drain()
             await asyncio.sleep(0 if self._log.has_backlog else REPORT_EVERY_S)

@@ -79,7 +79,8 @@ class AcceptedToken(NamedTuple):
         It has the first segment of the path, by which a proxy may choose this cluster. Tokens that are renewed stay in
         queries and cookies, because players keep their paths.
         """
-        path, widest = request.viewer_path, ""
+        path = request.viewer_path
+        widest = ""
         if not self.in_uri or self.grant.renewal or not has_compact_form(self.token) or "%2F" in path:
             return ""
         folder = folder_of(path)
@@ -104,10 +105,12 @@ class AcceptedToken(NamedTuple):
 
     def renewed_cookie(self, path: str, scheme: str) -> str:
         """The Set-Cookie value with a renewed token; empty if no renewal is due. `path` is the request's raw path."""
-        renewal, segments = self.grant.renewal, path.split("/")
+        renewal = self.grant.renewal
+        segments = path.split("/")
         if renewal is None or len(segments) - 1 < renewal.depth:
             return ""
-        token, folder = self.verifier.renew(self.token, self.grant), "/".join(segments[: renewal.depth + 1])
+        token = self.verifier.renew(self.token, self.grant)
+        folder = "/".join(segments[: renewal.depth + 1])
         attributes = self._attributes(folder or "/", renewal.lifetime_s, scheme) if token else ""
         return f"{TOKEN_FIELD}={token}; {attributes}" if attributes else ""
 
@@ -116,7 +119,8 @@ class AcceptedToken(NamedTuple):
         return self._attributes(folder_of(path), self.grant.expires - self.verifier.wall(), scheme)
 
     def _attributes(self, path: str, lifetime_s: float, scheme: str) -> str:
-        age_s, path = int(min(lifetime_s, _COOKIE_MAX_S)), self.prefix + path
+        age_s = int(min(lifetime_s, _COOKIE_MAX_S))
+        path = self.prefix + path
         if age_s <= 0 or self.verifier.file.format != RFC_9246 or not _COOKIE_PATH.fullmatch(path):
             return ""
         is_secure = scheme == "https" or self.verifier.config.authority.startswith("https:")

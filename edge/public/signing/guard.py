@@ -77,7 +77,8 @@ class TokenGuard:
         self.seals = Seals(verifiers, lambda: self.protection, ring)
         self.rule = lru_cache(_REMEMBERED_PATHS)(self._find_rule)
         self.refused = dict.fromkeys(REASONS, 0)
-        self._uris, self._revoked = uris, revoked
+        self._uris = uris
+        self._revoked = revoked
         verifiers.use(protection.table)
         # By token, whether it is in the query, scheme, Host and folder. Most requests need no other check.
         self._folders = BoundedDict[tuple[str, bool, str, str, str], _ForFolder](VALID_MAX)
@@ -104,7 +105,8 @@ class TokenGuard:
             request.host,
             folder_of(request.path),
         )
-        known, now = self._folders.get(key), rule.verifier.wall()
+        known = self._folders.get(key)
+        now = rule.verifier.wall()
         if (
             known
             and known.rule == rule
@@ -163,7 +165,8 @@ class TokenGuard:
         Raises:
             TokenError: none is valid for the raw path inside the cluster and the query.
         """
-        refused, query = None, without_token_fields(rule.service, query) if rule.service else query
+        refused = None
+        query = without_token_fields(rule.service, query) if rule.service else query
         query = _NOT_SIGNED.sub("", query).lstrip("&")
         for number, token in enumerate(tokens):
             try:
@@ -183,7 +186,8 @@ class TokenGuard:
         """The response to a request without a valid token."""
         self.refused[error.reason] += 1
         response = text_response(403, f"signed URL: {error.reason}: the token {error}\n")
-        response.holder, response.refusal = error.holder, error.reason
+        response.holder = error.holder
+        response.refusal = error.reason
         return response
 
     def _is_revoked(self, holder: Holder) -> bool:
@@ -205,7 +209,8 @@ class TokenGuard:
         """What a raw path inside the cluster needs; None: no token."""
         if (found := self.protection.requirement(path)) is None:
             return None
-        service, file = self.protection.table.of_path(path), found.service.keys_file
+        service = self.protection.table.of_path(path)
+        file = found.service.keys_file
         return Rule(self.verifiers.of(file), service, file.format != RFC_9246 and service != found.service)
 
     def _verify(self, request: Request, token: str, path: str, query: str, rule: Rule) -> Grant:
@@ -219,7 +224,8 @@ class TokenGuard:
         except TokenError as error:
             if error.reason != "uri":
                 raise
-        service, queries = rule.service, [query]
+        service = rule.service
+        queries = [query]
         # As with Akamai's option "Ignore query string": a query that does not reach the origin need not be signed.
         if query and service and service.signing_format == "akamai":
             queries += [] if QueryRule.parse(service.query).apply(query) else [""]
