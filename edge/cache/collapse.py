@@ -94,7 +94,7 @@ class Fills:
         self._personal_until = BoundedDict[tuple[str, bool], float](_REMEMBERED_MAX)  # hit-for-miss
         self._is_closed = False
         # For a cache that is divided among processes: whether a target is in this part, and who tells the others.
-        self.owns: Callable[[str], bool] = lambda _: True
+        self.is_local: Callable[[str], bool] = lambda _: True
         self.on_playlist: Callable[[Fetch, FillResult], None] = lambda *_: None
 
     def __len__(self) -> int:
@@ -260,7 +260,7 @@ class Fills:
         So the first of them gets a hit, and the node has all that the playlist lists even if it loses the origin.
         """
         newest = self._live.newest(playlist.key.target)
-        if not (newest and self._live.is_watched(newest) and self.owns(newest)):
+        if not (newest and self._live.is_watched(newest) and self.is_local(newest)):
             return
         stored = self._store.peek(newest)
         is_early = stored is not None and stored.completeness is Completeness.EARLY

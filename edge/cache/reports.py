@@ -1,4 +1,4 @@
-"""Keeps a cache that is divided among processes in step: each part reports what it sees, and follows the verdicts.
+"""Keeps a cache that is divided among processes in step: each part reports what it sees, and follows a snapshot.
 
 Origins, outages and thin links are judged from the fills of all parts, as if there were one. Each part has its own
 connections, and finds out by itself which other nodes are slow.
@@ -42,8 +42,8 @@ class CacheReport:
 
 
 @dataclass(frozen=True, slots=True)
-class Verdicts:
-    """What all parts follow."""
+class OriginSnapshot:
+    """What the sums say of origins and links. All parts follow it."""
 
     policies: tuple[DegradationPolicy, DegradationPolicy]  # see `Remedies.set_policies`
     outages: list[Stream]
@@ -96,11 +96,11 @@ def add_report(cache: NodeCache, part: int, report: CacheReport) -> dict[str, st
     return {path: streams.name_of(path) for path in others}
 
 
-def verdicts_of(cache: NodeCache) -> Verdicts:
+def origin_snapshot(cache: NodeCache) -> OriginSnapshot:
     """What has been concluded from the sums."""
     remedies = cache.remedies
     links = cache.remedies.links
-    return Verdicts(
+    return OriginSnapshot(
         remedies.policies,
         remedies.outages.streams,
         {name: link.verdict for name, link in links.states.items()} if links.is_enabled else None,
@@ -109,18 +109,18 @@ def verdicts_of(cache: NodeCache) -> Verdicts:
     )
 
 
-def follow(cache: NodeCache, verdicts: Verdicts) -> None:
-    """Apply verdicts to a part."""
+def follow(cache: NodeCache, snapshot: OriginSnapshot) -> None:
+    """Apply a snapshot to a part."""
     remedies = cache.remedies
-    remedies.set_policies(*verdicts.policies)
-    remedies.outages.follow(verdicts.outages)
-    remedies.links.set_enabled(enabled=verdicts.links is not None)
-    for service, verdict in (verdicts.links or {}).items():
+    remedies.set_policies(*snapshot.policies)
+    remedies.outages.follow(snapshot.outages)
+    remedies.links.set_enabled(enabled=snapshot.links is not None)
+    for service, verdict in (snapshot.links or {}).items():
         remedies.links.state_of(service).follow(verdict)
     for name, (state, pool) in _origins(cache).items():
-        if health := verdicts.healths.get(name):
+        if health := snapshot.healths.get(name):
             state.merge(health)
-        checks, failures = verdicts.checks.get(name, (0, 0))
+        checks, failures = snapshot.checks.get(name, (0, 0))
         if checks != state.checks:
             pool.on_check(state, not failures, cache.origins.clock())
             state.checks = checks

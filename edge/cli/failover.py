@@ -5,8 +5,8 @@ from pathlib import Path
 import click
 
 from edge.cli.examples import examples
-from edge.front.haproxy import AGENT_PORT, haproxy_config
-from edge.front.keepalived import FIRST_ROUTER_ID, keepalived_config
+from edge.failover.haproxy import AGENT_PORT, haproxy_config
+from edge.failover.keepalived import FIRST_ROUTER_ID, keepalived_config
 from edge.model import ConfigError
 
 _PORT = click.IntRange(1, 65535)

@@ -149,7 +149,7 @@ def _guard_maps(variable: str, guarded: GuardedPaths, value_of: Callable[[Requir
         if not (value := max(values.values())):
             continue
         if min(values.values()) != value:
-            by_path = {prefix_pattern(prefix, f"(?:/@{name})?"): one for prefix, one in values.items()}
+            by_path = {prefix_pattern(prefix, f"(?:/@{name})?"): guard for prefix, guard in values.items()}
             maps.of_paths.append((f"{variable}_{number}", value, by_path))
             value = f"{variable}_{number}"
         maps.by_service.update(dict.fromkeys((name, f"@{name}") if name else (NO_SERVICE,), value))

@@ -98,10 +98,12 @@ class Pacer:
         if not (choices_kbps := self._ladders.choices_kbps(target)):
             return
         latest = playlist.segments[-_LATEST:]
-        for number, one in enumerate(latest, playlist.end[0] - len(latest)):
-            if one.duration_s and not (one.byte_range or one.parts):
-                segment = _Segment(one.duration_s, HLS_SHARE, choices_kbps, number % _LONG_PAUSE_EVERY == 0)
-                self._segments.put(linked_target(target, one.uri), segment)
+        for number, listed in enumerate(latest, playlist.end[0] - len(latest)):
+            if listed.duration_s and not (listed.byte_range or listed.parts):
+                segment = _Segment(
+                    listed.duration_s, HLS_SHARE, choices_kbps, number % _LONG_PAUSE_EVERY == 0
+                )
+                self._segments.put(linked_target(target, listed.uri), segment)
 
     def _learn_dash(self, target: str, mpd: LiveMpd) -> None:
         # If two periods have the same template, the shorter duration is noted last.

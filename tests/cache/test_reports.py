@@ -5,7 +5,7 @@ import pickle
 import pytest
 
 from cache.fake_origin import Clock, create_cache
-from edge.cache.reports import add_report, follow, take_report, verdicts_of
+from edge.cache.reports import add_report, follow, origin_snapshot, take_report
 from edge.cache.settings import CacheSettings
 from edge.decide.origin_link import Segment
 
@@ -20,7 +20,7 @@ def exchange(sums, *parts):
     for number, part in enumerate(parts):
         add_report(sums, number, pickle.loads(pickle.dumps(take_report(part))))
     for part in parts:
-        follow(part, verdicts_of(sums))
+        follow(part, origin_snapshot(sums))
 
 
 def test_each_count_is_added_once(caches):

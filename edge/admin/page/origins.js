@@ -7,9 +7,9 @@ const STATES = ["down", "frozen", "up", "unused", "drained"]; // by priority
 /** The origins of /v1/origins with their `role` and `state`, those with a problem first. */
 export function describeOrigins(status, { streams = [] }) {
   const origins = status?.origins ?? [];
-  const described = origins.map((one) => {
-    const isBackup = origins.some((other) => other.service === one.service && other.priority < one.priority);
-    return { ...one, role: isBackup ? "backup" : "origin", state: stateOf(one, streams) };
+  const described = origins.map((origin) => {
+    const isBackup = origins.some((other) => other.service === origin.service && other.priority < origin.priority);
+    return { ...origin, role: isBackup ? "backup" : "origin", state: stateOf(origin, streams) };
   });
   return described.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state) || a.priority - b.priority);
 }

@@ -203,8 +203,8 @@ async function probe(base) {
 
 /** The result of the first probe in the list that succeeds before `waited` resolves; "" if none does. */
 async function firstInOrder(probes, waited) {
-  for (const one of probes) {
-    const base = await Promise.race([one, waited]).catch(() => "");
+  for (const pending of probes) {
+    const base = await Promise.race([pending, waited]).catch(() => "");
     if (base) return base;
   }
   return "";

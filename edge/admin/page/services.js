@@ -21,15 +21,15 @@ export class ServiceTable {
   draw({ self, uptime_s: now, served, services = [] }) {
     if (self !== this.node || now < this.samples.at(-1)?.now) this.samples = []; // another node, or a restart
     this.node = self;
-    this.samples.push({ now, served, totals: new Map(services.map((one) => [one.name, one])) });
+    this.samples.push({ now, served, totals: new Map(services.map((service) => [service.name, service])) });
     while (this.samples.length > 2 && this.samples[1].now <= now - WINDOW_S) this.samples.shift();
     this.section.hidden = !services.length;
     const before = this.samples[0];
     setText(this.hitRatio, served ? formatHits(since(served, before.served)) : "–");
-    const recent = services.map((one) => ({ one, ...since(one, before.totals.get(one.name)) }));
+    const recent = services.map((service) => ({ service, ...since(service, before.totals.get(service.name)) }));
     const shown = recent.sort((a, b) => b.requests - a.requests).slice(0, ROWS_MAX);
-    shown.sort((a, b) => services.indexOf(a.one) - services.indexOf(b.one)); // in the order of their file
-    syncKeys(this.rows, shown.map(({ one }) => one.name), () => this.addRow());
+    shown.sort((a, b) => services.indexOf(a.service) - services.indexOf(b.service)); // in the order of their file
+    syncKeys(this.rows, shown.map(({ service }) => service.name), () => this.addRow());
     const hidden = services.length - shown.length;
     setText(this.more, hidden ? `and ${hidden} more with fewer requests` : "");
     for (const row of shown) this.updateRow(row, now - before.now);
@@ -44,11 +44,11 @@ export class ServiceTable {
     return { root, name, figures };
   }
 
-  updateRow({ one, requests, hits, bytes }, seconds) {
-    const { root, name, figures } = this.rows.get(one.name);
+  updateRow({ service, requests, hits, bytes }, seconds) {
+    const { root, name, figures } = this.rows.get(service.name);
     const perSecond = (value) => (seconds > 0 ? (value / seconds).toFixed(1) : "–");
-    set(root, { "data-service": one.name });
-    setText(name, one.name);
+    set(root, { "data-service": service.name });
+    setText(name, service.name);
     setText(figures[0], perSecond(requests));
     setText(figures[1], formatHits({ requests, hits }));
     setText(figures[2], perSecond((8 * bytes) / 1e6));

@@ -50,7 +50,7 @@ function drawAnswer(root, answer) {
 /** Viewers in trouble, or refused ones. */
 function affected({ level, viewers, share, reasons }, period) {
   const total = `${viewers ? count(viewers) : "no"} ${viewers === 1 ? "viewer" : "viewers"}${period}`;
-  const lines = level === "ok" ? [] : limit(reasons.map((one) => `${one.text} (${count(one.viewers)})`));
+  const lines = level === "ok" ? [] : limit(reasons.map((reason) => `${reason.text} (${count(reason.viewers)})`));
   return { level, value: viewers ? percent(share) : "0%", lines: lines.length ? lines : [total], cause: reasons[0] };
 }
 
@@ -64,7 +64,7 @@ function streams({ level, advancing, stuck, command, runbook }) {
 function places(all, reasons) {
   if (!all.length && reasons.length) return { level: "ok", value: "scattered", lines: ["no zone stands out"] };
   if (!all.length) return { level: "ok", value: "nowhere", lines: ["no zone has trouble"] };
-  const level = LEVELS.findLast((one) => all.some((place) => place.level === one));
+  const level = LEVELS.findLast((name) => all.some((place) => place.level === name));
   const reasonOf = (name) => reasons.find(({ reason }) => reason === name);
   const describe = ({ zone, isp, share }) => `${[zone, isp].filter(Boolean).join("/") || "no zone"} ${percent(share)}`;
   const lines = [...new Set(all.map(({ reason }) => reason))].map((name) => {

@@ -47,7 +47,7 @@ export class NodeTable {
   }
 
   sort(id) {
-    const number = COLUMNS.find((one) => one.id === id).number ?? false;
+    const number = COLUMNS.find((column) => column.id === id).number ?? false;
     this.order = { id, descending: this.order.id === id ? !this.order.descending : number };
     this.page = 0;
     this.redraw();
@@ -93,8 +93,8 @@ export class NodeTable {
 
   /** Update the options of the place filter, and keep the selection. */
   updatePlaces(names) {
-    const known = [...this.place.options].slice(1).map((one) => one.value);
-    if (known.length === names.length && known.every((one, index) => one === names[index])) return;
+    const known = [...this.place.options].slice(1).map((option) => option.value);
+    if (known.length === names.length && known.every((name, index) => name === names[index])) return;
     this.place.replaceChildren(this.place.options[0], ...names.map((name) => new Option(name)));
     this.place.value = names.includes(this.filter.place) ? this.filter.place : "";
     this.filter.place = this.place.value;

@@ -31,15 +31,15 @@ export class Timeline {
     const window = Math.min(WINDOW_MAX_S, Math.max(WINDOW_MIN_S, view.uptime_s));
     const from = now - window;
     const at = (time) => (100 * (Math.min(now, Math.max(from, time)) - from)) / window;
-    const marks = view.events.filter((one) => MARKS.includes(one.kind) && one.time > from);
+    const marks = view.events.filter((event) => MARKS.includes(event.kind) && event.time > from);
     const partitions = partitionSpans(view, now);
     this.partitions.replaceChildren(
-      ...partitions.map((one) => span("partition", at(one.from), at(one.to), "partition")),
-      ...marks.map((one) => mark(one, at(one.time))),
+      ...partitions.map((partition) => span("partition", at(partition.from), at(partition.to), "partition")),
+      ...marks.map((event) => mark(event, at(event.time))),
     );
-    this.modes.replaceChildren(...modeSpans(monsoon, now - view.uptime_s).map((one) => modeBar(one, at, now)));
+    this.modes.replaceChildren(...modeSpans(monsoon, now - view.uptime_s).map((period) => modeBar(period, at, now)));
     this.axis.replaceChildren(...ticks(from, now).map((time) => tick(time, at(time))));
-    set(this.root, { "aria-label": describe(monsoon, partitions.filter((one) => one.to > from).length) });
+    set(this.root, { "aria-label": describe(monsoon, partitions.filter((partition) => partition.to > from).length) });
   }
 }
 
@@ -67,18 +67,18 @@ function modeSpans(monsoon, started) {
     ? { mode: first.from, level: first.level_before, reason: "" }
     : { mode: monsoon.mode, level: monsoon.level, reason: monsoon.reason };
   const spans = [{ ...before, from: started }];
-  for (const one of changes) spans.push({ mode: one.to, level: one.level, reason: one.reason, from: one.time });
-  return spans.map((one, index) => ({ ...one, to: spans[index + 1]?.from ?? Infinity }));
+  for (const change of changes) spans.push({ mode: change.to, level: change.level, reason: change.reason, from: change.time });
+  return spans.map((period, index) => ({ ...period, to: spans[index + 1]?.from ?? Infinity }));
 }
 
-function modeBar(one, at, now) {
-  const [left, right] = [at(one.from), at(Math.min(one.to, now))];
-  const label = one.level ? `${one.mode} ${one.level}` : one.mode;
+function modeBar(period, at, now) {
+  const [left, right] = [at(period.from), at(Math.min(period.to, now))];
+  const label = period.level ? `${period.mode} ${period.level}` : period.mode;
   const bar = span("mode", left, right, label);
-  bar.dataset.mode = one.mode;
-  bar.dataset.level = one.level;
-  bar.style.height = `${HEIGHT_MIN + ((100 - HEIGHT_MIN) * one.level) / LEVELS}%`;
-  bar.title = `${one.mode}, level ${one.level}${one.reason ? `: ${one.reason}` : ""}`;
+  bar.dataset.mode = period.mode;
+  bar.dataset.level = period.level;
+  bar.style.height = `${HEIGHT_MIN + ((100 - HEIGHT_MIN) * period.level) / LEVELS}%`;
+  bar.title = `${period.mode}, level ${period.level}${period.reason ? `: ${period.reason}` : ""}`;
   return bar;
 }
 
@@ -98,7 +98,7 @@ function mark(event, left) {
 }
 
 function ticks(from, now) {
-  const interval = TICKS_S.find((one) => (now - from) / one <= TICKS_MAX);
+  const interval = TICKS_S.find((seconds) => (now - from) / seconds <= TICKS_MAX);
   const edge = ((now - from) * TICK_FROM_EDGE) / 100;
   const times = [];
   for (let time = Math.ceil((from + edge) / interval) * interval; time < now - edge; time += interval) times.push(time);

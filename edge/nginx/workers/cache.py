@@ -77,7 +77,7 @@ class WorkerCache:
             observer=observer,
             monsoon=config.monsoon,
         )
-        self.cache.fills.owns = self.owns
+        self.cache.fills.is_local = self.is_local
         self.cache.streams.on_moved = self._on_moved
         self.caps = CapEnforcer(config.node.name, self.snapshot.caps)
         self._moves: list[StreamMoved] = []
@@ -108,7 +108,7 @@ class WorkerCache:
         """The number of the worker that has an object."""
         return worker_of(target, len(self.snapshot.shares))
 
-    def owns(self, target: str) -> bool:
+    def is_local(self, target: str) -> bool:
         """Whether that is this one."""
         return self.worker_of(target) == self.number
 
@@ -131,7 +131,7 @@ class WorkerCache:
         snapshot = replace(self.snapshot, **changed)
         self.snapshot = snapshot
         self.caps.audience = snapshot.caps
-        follow(cache, snapshot.verdicts)
+        follow(cache, snapshot.origins)
         cache.retain(snapshot.retained)
         cache.store.memory.limit(int(self.share * self._settings.memory_bytes))
         cache.bodies.limit(int(self.share * self._settings.in_flight_bytes))
@@ -157,7 +157,7 @@ class WorkerCache:
                 # The worker that fills the playlist renews or ends the move.
                 known = cache.streams.moved.get(stream)
                 playlist = moved.move.playlist
-                fills_it = self.owns(playlist) or bool(
+                fills_it = self.is_local(playlist) or bool(
                     known and known.is_own and known.move.playlist == playlist
                 )
                 cache.streams.follow(stream, moved._replace(is_own=moved.is_own and fills_it))

@@ -9,7 +9,7 @@ from edge.cache.backend import Figures
 from edge.cache.base import PrewarmResult
 from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
-from edge.cache.reports import CacheReport, Verdicts
+from edge.cache.reports import CacheReport, OriginSnapshot
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.origin import Credentials
 from edge.cache.upstream.streams import Moved
@@ -96,7 +96,7 @@ class Snapshot:
     wall_offset_s: float  # the cluster's time minus the monotonic one
     peer_tls: int  # changes when the main process has read `public.tls_ca_file` again
     hot_rates: Mapping[str, float]  # of the streams that need several owners in the zone
-    verdicts: Verdicts
+    origins: OriginSnapshot
     retained: frozenset[str]  # see `NodeCache.retain`
     durations: Mapping[str, float]  # see `edge.cache.durations`
     stuck_streams: frozenset[str]

@@ -4,7 +4,7 @@ import logging
 import math
 import time
 
-from edge.cache.reports import verdicts_of
+from edge.cache.reports import origin_snapshot
 from edge.decide.degradation import is_last_resort
 from edge.decide.popularity import Popularity
 from edge.gossip.node import GossipNode
@@ -106,7 +106,7 @@ class Snapshots:
             hot_rates={
                 stream: rate for stream, rate in rates.items() if rate >= caches.origins.settings.hot_rate
             },
-            verdicts=verdicts_of(caches),
+            origins=origin_snapshot(caches),
             retained=caches.retained,
             durations=dict(caches.live.durations),
             stuck_streams=frozenset(caches.stuck_streams()),

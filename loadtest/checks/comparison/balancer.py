@@ -3,8 +3,8 @@
 import re
 from pathlib import Path
 
-from edge.front.haproxy import haproxy_config
-from edge.front.keepalived import keepalived_config
+from edge.failover.haproxy import haproxy_config
+from edge.failover.keepalived import keepalived_config
 from loadtest.checks.comparison.topology import (
     ADMIN_PORT,
     AGENT_PORT,

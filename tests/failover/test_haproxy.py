@@ -12,7 +12,7 @@ from aiohttp import web
 
 from certificates import Authority
 from edge.demo.reserved_ports import reserve_port
-from edge.front.haproxy import haproxy_config
+from edge.failover.haproxy import haproxy_config
 from needs import needs
 from programs import FREE_PORTS, Node, Process
 from wait import until

@@ -5,7 +5,7 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from edge.front.rendering import render_template
+from edge.failover.rendering import render_template
 from edge.model import ConfigError
 
 IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from edge.front.rendering import render_template
+from edge.failover.rendering import render_template
 from edge.model import Address, ConfigError, is_http_url, is_ip_address
 
 AGENT_PORT = 7783
