@@ -164,3 +164,14 @@ def test_what_viewers_have_cost_limits_a_burst_before_the_node_is_busy():
     for now in range(10):
         capacity.update(Strain(processor=0.4), 1000, now)
     assert capacity.update(Strain(processor=0.45), 1900, 10).capacity == 2000
+
+
+@pytest.mark.parametrize(
+    ("strain", "viewers_min", "viewers_max"),
+    [(Strain(processor=0.95), 15, 20), (Strain(queue_s=0.3), 20, 20), (Strain(processor=0.4), 700, 900)],
+    ids=["busy", "late", "half idle"],
+)
+def test_capacity_with_few_viewers_and_many_renditions(strain, viewers_min, viewers_max):
+    capacity = MeasuredCapacity(queue_max_s=0.25)
+    limits = [capacity.update(strain, 20, now, renditions=200) for now in range(10)]
+    assert viewers_min <= limits[-1].capacity <= viewers_max

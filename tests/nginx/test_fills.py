@@ -218,7 +218,6 @@ async def test_workers_trace_their_fills(site, running, collector):  # noqa: F81
     await until(lambda: node._tracing._sender.of_workers["sent"] == 4)
 
 
-@pytest.mark.nightly
 @pytest.mark.worker_processes
 async def test_a_purge_finds_the_file_of_a_worker_that_hangs_before_its_report(site, running, origin, caplog):
     node, path = await site.start_node(running), SEGMENTS[1]
@@ -334,7 +333,9 @@ async def test_nginx_does_not_repeat_a_request_for_which_it_is_to_serve_stale(si
 
 @pytest.mark.nightly
 @pytest.mark.worker_processes
-async def test_the_disk_tier_gets_the_purges_from_while_its_worker_was_dead(site, running, origin, tmp_path):
+async def test_the_disk_tier_gets_the_purges_from_while_its_worker_was_dead(
+    site, running, origin, tmp_path, caplog
+):
     """Its objects are those of a node without nginx."""
     site.settings["cache__disk_path"] = disk = str(tmp_path / "disk")
     node = await running.start("pune", cache__origin=origin.url, cache__disk_path=disk)
@@ -344,6 +345,7 @@ async def test_the_disk_tier_gets_the_purges_from_while_its_worker_was_dead(site
     await running.stop("pune")
     node = await site.start_node(running)
     assert node.backend.has_earlier_objects
+    assert "one of 3 worker processes fills everything" in caplog.text
     for path in SEGMENTS:
         assert (await site.get(path)).body == b"old"
         origin.serve(path, b"new", MEDIA)

@@ -180,6 +180,7 @@ async def has_status(site, path, *statuses):
     return (await site.get(path)).status in statuses
 
 
+@pytest.mark.worker_processes
 async def test_revoked_seal_gets_no_hit_while_the_node_is_down_nor_after_its_restart(site, signer, running):
     thief, honest = [await stored_segment(site, signer.token(sub=name)) for name in ("thief", "honest")]
     await site.node.revoker.order({"subscribers": ["thief"]})

@@ -76,6 +76,7 @@ class Versions:
             await asyncio.sleep(self._rng.uniform(0, 0.1))
 
 
+@pytest.mark.worker_processes
 async def test_viewers_never_get_purged_versions(site, running, origin):
     node = await site.start_node(running)
     versions = Versions(origin, random.Random(11))

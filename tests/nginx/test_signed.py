@@ -5,18 +5,22 @@ import time
 
 import pytest
 
-from cache.fake_origin import PLAYLIST, SEGMENT
+from cache.fake_origin import ENDED_PLAYLIST, PLAYLIST, SEGMENT
 from edge.config import TOKEN_FIELD
 from edge.nginx.authorize import answer as answer_question
+from edge.public.authorization import Authorizer
+from edge.public.parser import RequestParser
 from edge.public.signing.container import claim_for_prefix, claim_for_uri
 from http_client import Viewer
 from needs import needs
 from nginx.site import Site, only_file
 from public.signing.signer import HOST, Signer
+from public.test_sessions import HLS, MULTIVARIANT
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
 
 PUBLIC, SAME_FOLDER, OTHER_FOLDER = "/free/a.m4s", "/live/v240/8.m4s", "/live/v480/7.m4s"
+HOUR = {"Cache-Control": "max-age=3600"}
 MEDIA = {"Content-Type": "video/mp4", "Cache-Control": "max-age=3600"}
 
 
@@ -63,6 +67,7 @@ def signed(path, token):
     return f"{path}?CMCD=br%3D1&{TOKEN_FIELD}={token}"
 
 
+@pytest.mark.worker_processes
 async def test_requests_without_a_valid_token_are_refused_even_for_hits(viewer, signer, node):
     assert refusal(await viewer.get(SEGMENT)) == "missing"
     for _ in range(2):
@@ -90,6 +95,40 @@ async def test_node_is_asked_once_for_each_token_and_folder(viewer, signer, monk
     assert len(asked) == 1
     assert (await viewer.get(signed(OTHER_FOLDER, token))).status == 200
     assert len(asked) == 2
+
+
+async def test_a_playlist_with_a_token_is_parsed_and_authorized_once(viewer, signer, origin, monkeypatch):
+    """Some of the folders are those of another worker."""
+    paths, calls = [f"/live/{number}/main.m3u8" for number in range(6)], []
+    for kind, name in ((RequestParser, "parse_head"), (Authorizer, "authorize")):
+
+        def count(*arguments, original=getattr(kind, name)):  # noqa: B008
+            calls.append(original.__name__)
+            return original(*arguments)
+
+        monkeypatch.setattr(kind, name, count)
+    for path in paths:
+        origin.serve(path, MULTIVARIANT, HLS)
+        assert b"edge-token=" in (await viewer.get(signed(path, signer.token()))).body
+    assert calls == ["parse_head", "authorize"] * len(paths)
+
+
+@pytest.mark.worker_processes
+async def test_nginx_neither_serves_nor_stores_a_playlist_whose_token_it_has_not_checked(
+    viewer, signer, origin
+):
+    """This one has no URI that gets a token, so it is the same for all viewers, except for their cookies."""
+    origin.serve(PLAYLIST, ENDED_PLAYLIST.replace(b"7.m4s", b"http://ads.example/7.m4s"), HLS | HOUR)
+    asha, ravi = signer.token(sub="asha"), signer.token(sub="ravi")
+    for token in (asha, ravi):
+        answer = await viewer.get(signed(PLAYLIST, token))
+        assert answer.headers["Set-Cookie"].startswith(f"{TOKEN_FIELD}={token};")
+        assert not [name for name in answer.headers if name.endswith("-Id")]
+    for _ in range(2):
+        answer = await viewer.get(PLAYLIST, Cookie=f"{TOKEN_FIELD}={asha}")
+        assert (answer.status, answer.headers.get("Set-Cookie")) == (200, None)
+    for query in (f"{TOKEN_FIELD}=a.b.c", f"{TOKEN_FIELD}=0", f"{TOKEN_FIELD.lower()}=x", "edge-vars=x"):
+        assert (await viewer.get(f"{PLAYLIST}?{query}")).status == 403
 
 
 async def test_token_for_one_object_is_not_valid_for_its_folder(viewer, signer):
