@@ -92,7 +92,9 @@ class Players:
         """Start players at even intervals."""
         began = time.monotonic()
         for started in range(count):
-            await asyncio.sleep(max(0.0, began + within_s * started / count - time.monotonic()))
+            # Even a sleep of 0 s takes a turn of the event loop, so a busy loop would lower the rate.
+            if (wait_s := began + within_s * started / count - time.monotonic()) > 0:
+                await asyncio.sleep(wait_s)
             number = next(_numbers)
             client = Client(f"127.{1 + self._network}.{number // 254 % 256}.{1 + number % 254}", self._tls)
             session = _Session(client, self.results, self._sends_cmcd, self._leave_at_once)
