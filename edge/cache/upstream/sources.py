@@ -48,7 +48,6 @@ class Cluster(NamedTuple):
     tls: ClientTls
     is_remote: Callable[[str], bool] = lambda _: False  # whether the node with a name is in another zone
     is_shielded: bool = False  # whether another zone is the shield
-    is_alone: Callable[[], bool] = lambda: False  # whether this node knows no other one
 
 
 @dataclass(slots=True, eq=False)
@@ -134,23 +133,14 @@ class Sources:
         self.playlists.on_fill(origin, fetch)
         with self._attempting(fetch) as attempts, ExitStack() as turn:
             await self._remedies.links.wait_for_turn(fetch, turn)
-            if self._has_only_origin(fetch):
-                started_at = self._clock()
-                response = await self.playlists.fetch(origin, fetch)
-                now = self._clock()
-                self._health_of(fetch).on_answer(ORIGIN, now - started_at, (), now)
-                return self._follow(fetch, origin, turn, ORIGIN, response)
+            if not self._cluster:
+                return self._follow(fetch, origin, turn, ORIGIN, await self.playlists.fetch(origin, fetch))
             for patience_s in self._ask_next(fetch, origin, attempts):
                 if first := await self._first_response(attempts, patience_s):
                     return self._follow(fetch, origin, turn, *first)
             if first := await self._first_response(attempts, math.inf, last=True):
                 return self._follow(fetch, origin, turn, *first)
             raise UpstreamError(_failure_of(fetch, attempts))
-
-    def _has_only_origin(self, fetch: Fetch) -> bool:
-        """Whether there is no choice of sources. Then the request needs no task and no timer of its own."""
-        cluster = self._cluster
-        return not cluster or (cluster.is_alone() and not (cluster.is_shielded or fetch.only_from))
 
     @contextmanager
     def _attempting(self, fetch: Fetch) -> Iterator[list[_Attempt]]:
