@@ -32,6 +32,9 @@ _RESTART_MAX_S = 10.0
 _BLOCKED_CHECKS = 4
 _CHECK_EVERY_S = 0.5
 _SIZE = struct.Struct("=I")
+# Bodies come and go all the time. By default glibc returns their memory to the kernel, and then faults it in again in
+# pages of 4 KiB. Other C libraries ignore this, and an operator's own value has precedence.
+_MALLOC = f"glibc.malloc.hugetlb=1:glibc.malloc.top_pad={16 << 20}:glibc.malloc.mmap_threshold={8 << 20}"
 
 
 @asynccontextmanager
@@ -42,7 +45,7 @@ async def child_process(module: str, files: Sequence[int]) -> AsyncIterator[int]
     process = subprocess.Popen(  # noqa: ASYNC220, S603  (asyncio cannot wait for children of process 1)
         (sys.executable, "-P", "-m", module, *map(str, files)),
         stdin=subprocess.DEVNULL,
-        env=os.environ | {"PYTHONPATH": os.pathsep.join(filter(None, paths))},
+        env={"GLIBC_TUNABLES": _MALLOC, **os.environ, "PYTHONPATH": os.pathsep.join(filter(None, paths))},
         pass_fds=files,
     )
     try:
