@@ -122,7 +122,8 @@ class Fills:
             fill = self.start(fetch, stale, is_alone=is_alone)
             if isinstance(fill, Failure):
                 return fill
-            outcome = await _wait_for_outcome(fill, fetch.needed)
+            await fill.answered.wait()
+            outcome = await _outcome_of(fill, fetch.needed)
             step = Step.USE if is_alone else next_step(fetch, fill, outcome, purges, is_first=joins == 0)
             if step is Step.USE:
                 return outcome
@@ -319,9 +320,8 @@ def _applies_to(outcome: Outcome, cause: Fetch, other: Fetch) -> bool:
     return is_shared and not cause.only_from and len(cause.cdn_loop.caches) <= len(other.cdn_loop.caches)
 
 
-async def _wait_for_outcome(fill: Fill, needed_bytes: float) -> Outcome:
-    """The outcome, as soon as it can be sent. A body without a size must have `needed_bytes` for that."""
-    await fill.answered.wait()
+async def _outcome_of(fill: Fill, needed_bytes: float) -> Outcome:
+    """The outcome of a fill that has been answered. A body without a size must first have `needed_bytes`."""
     if fill.ended.done():
         return fill.ended.result()
     if fill.streamed and isinstance(body := fill.streamed.response.body, ArrivingBody):

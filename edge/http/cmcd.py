@@ -78,8 +78,11 @@ def parse(argument: str, fields: Iterable[str] = ()) -> Cmcd:
 
 
 def _text(argument: str, fields: Iterable[str]) -> str:
-    text = unquote(argument[: 3 * RAW_MAX], errors="replace") if argument else ",".join(fields)
-    return text[:RAW_MAX]
+    if not argument:
+        return ",".join(fields)[:RAW_MAX]
+    # Most arguments have no other escapes, and `unquote` is slow for each.
+    text = argument[: 3 * RAW_MAX].replace("%3D", "=").replace("%2C", ",").replace("%22", '"')
+    return unquote(text, errors="replace")[:RAW_MAX]
 
 
 def _number(value: str) -> int | None:

@@ -35,6 +35,7 @@ _BEFORE_QUERY = b"\t"  # no stored path contains a tab
 _EXPRESSION_MAX = 4000  # characters; nginx reads no longer ones
 # Characters that a normal path contains as they are, besides those quote() keeps.
 _UNESCAPED = "/:@!$&'()*+,;=~"
+_PLAIN_PATH = re.compile(r"[\w./-]*", re.ASCII)
 
 
 def query_patterns(rule: QueryRule) -> dict[str, str]:
@@ -156,4 +157,6 @@ def encode_path(decoded: bytes | str) -> str:
 
 def is_unambiguous(path: str) -> bool:
     """Whether nginx distinguishes this normal path from all others. To nginx, /a%2Fb and /a//b are /a/b."""
-    return "//" not in path and encode_path(unquote_to_bytes(path)) == path
+    if "//" in path:
+        return False
+    return _PLAIN_PATH.fullmatch(path) is not None or encode_path(unquote_to_bytes(path)) == path

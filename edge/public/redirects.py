@@ -417,12 +417,17 @@ def _path_info(path: str) -> tuple[str, bool]:
     return path.partition("?")[0], kind_of(path) is Kind.PLAYLIST
 
 
+def was_just_moved(raw_query: str) -> bool:
+    """Whether a node has redirected the viewer less than `MOVED_S` ago."""
+    earlier = _MOVED.search(raw_query) if MOVED in raw_query else None
+    return earlier is not None and abs(int(time.time()) - int(earlier[1])) < MOVED_S
+
+
 def mark_as_moved(raw_query: str) -> str | None:
-    """Add the field `MOVED` with the current time; None if the viewer was moved less than `MOVED_S` ago."""
-    now_s = int(time.time())
-    if (earlier := _MOVED.search(raw_query)) and abs(now_s - int(earlier[1])) < MOVED_S:
+    """Add the field `MOVED` with the current time; None if the viewer `was_just_moved`."""
+    if was_just_moved(raw_query):
         return None
-    return f"{_MOVED.sub('', raw_query)}&{MOVED}={now_s}".lstrip("&")
+    return f"{_MOVED.sub('', raw_query)}&{MOVED}={int(time.time())}".lstrip("&")
 
 
 def _with_query(path: str, query: str) -> str:

@@ -153,7 +153,7 @@ class PublicServer:
         if response:
             response.holder = token.grant.holder if token else response.holder
             return front.prepare(request, response) if front else response
-        # Phases `lookup` to `deliver`
+        # The phases of `ObjectPhases`
         if self._objects:
             response = await self._objects.answer(request, token.uri_tokens if token else None)
             if request.key.kind is Kind.PLAYLIST and (role := self._objects.role_of(request, response)):

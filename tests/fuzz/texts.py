@@ -146,9 +146,10 @@ def log(data):
         counter.take_report()
     finally:
         reader.close()
-    counts = reader.take_counts()
-    lines = counts["nginx_log_lines"] + counts["nginx_log_junk"]
-    check(lines <= data.count(b"\n") + data.count(b"]") + 1, "there are more lines than in the file")
+    lines, malformed, _ = reader.take_counts()
+    check(
+        lines + malformed <= data.count(b"\n") + data.count(b"]") + 1, "there are more lines than in the file"
+    )
 
 
 def cmcd(data):

@@ -11,7 +11,7 @@ from edge.nginx.headers import holder_fields
 from edge.nginx.keys import Fill
 from edge.nginx.workers.replies import Reply
 from edge.nginx.workers.transaction import Transaction
-from edge.public.compression import choose_encoding, compressed
+from edge.public.compression import compressed
 from edge.public.redirects import redirect_target
 
 
@@ -49,7 +49,7 @@ async def _write_tokens(transaction: Transaction, response: Response, placeholde
         response.headers["Location"] = location.decode(errors="surrogateescape")
     if isinstance(response.body, bytes):
         response.body = tokens.replace_placeholders(response.body, placeholder)
-        encoding = choose_encoding("gzip" if transaction.request.client is Client.FRONT else "")
+        encoding = "gzip" if transaction.request.client is Client.FRONT else ""
         if smaller := await compressed(encoding, response.body):
             response.headers["Content-Encoding"] = "gzip"
             response.body = smaller

@@ -15,10 +15,10 @@ from edge.public.gate import Decision
 from edge.public.geo import Locator
 from edge.public.redirects import (
     BadRouteRequestError,
-    mark_as_moved,
     parse_route_request,
     place_in_query,
     wants_json,
+    was_just_moved,
 )
 from edge.public.shards import is_reload
 from edge.public.uri_tokens import UriTokens
@@ -70,7 +70,7 @@ class Transaction:
             return key
         assert request.relay
         if Vary.PLACE in vary:
-            key += (locator.place(request), request.relay.is_watching, mark_as_moved(request.query) is None)
+            key += (locator.place(request), request.relay.is_watching, was_just_moved(request.query))
             key += (request.is_routed and place_in_query(request.query), is_reload(request))
         if Vary.SHARD in vary:
             key += (request.relay.shard,)

@@ -9,10 +9,12 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from typing import Annotated, Any, NamedTuple
 
 import msgspec
 from jwt import PyJWS
+from jwt.algorithms import HMACAlgorithm
 from jwt.exceptions import InvalidSignatureError, PyJWTError
 from msgspec import Meta, Struct
 
@@ -45,7 +47,16 @@ _COMPACT = re.compile(r"[\w-]+\.[\w-]+\.[\w-]+", re.ASCII)
 # A lookahead, so that matches can overlap: in a URL, the text before a JWT may also begin with "ey".
 _IN_TEXT = re.compile(r"(?<![\w-])(?=(ey[\w-]++=*+\.(ey[\w-]++)=*+\.))", re.ASCII)
 FOREVER = 2.0**53
-_jws = PyJWS(algorithms=["HS256", "ES256", "EdDSA"])
+
+
+class _Hs256(HMACAlgorithm):
+    """Checks each key once. PyJWT would try to read it as a public key for every token."""
+
+    prepare_key = staticmethod(lru_cache(maxsize=256)(HMACAlgorithm(HMACAlgorithm.SHA256).prepare_key))
+
+
+_jws = PyJWS(algorithms=["ES256", "EdDSA"])
+_jws.register_algorithm("HS256", _Hs256(HMACAlgorithm.SHA256))
 
 
 class TokenError(ValueError):
@@ -164,11 +175,7 @@ def verify_token(token: str, keys: Sequence[Key], config: SigningConfig) -> Gran
     """
     if len(token) > TOKEN_MAX or token.count(".") != 2:
         raise TokenError("malformed")
-    try:
-        header = _jws.get_unverified_header(token)
-        known = msgspec.convert(header, _Header)
-    except (PyJWTError, msgspec.ValidationError, ValueError):
-        raise TokenError("malformed") from None
+    known = _parse_header(token.partition(".")[0])
     if known.crit is not None or not known.b64:
         raise TokenError("claim")
     fits = [key for key in keys if key.algorithm == known.alg and (not known.kid or key.kid == known.kid)]
@@ -194,6 +201,15 @@ def create_token(claims: dict[str, Any], key: Key) -> str:
     """Create a token with these claims."""
     header = {"kid": key.kid} if key.kid else None
     return _jws.encode(msgspec.json.encode(claims), key.sign_key, key.algorithm, header)
+
+
+@lru_cache(maxsize=64)
+def _parse_header(encoded: str) -> _Header:
+    """All tokens of one key have the same header."""
+    try:
+        return msgspec.convert(_jws.get_unverified_header(f"{encoded}.."), _Header)
+    except (PyJWTError, msgspec.ValidationError, ValueError):
+        raise TokenError("malformed") from None
 
 
 def _verify_signature(token: str, keys: Sequence[Key]) -> tuple[bytes, Key]:

@@ -33,7 +33,7 @@ def test_only_a_plain_token_from_the_query_is_written(tmp_path, suffix, in_query
     accepted = AcceptedToken(
         token + suffix, verifier.verify(token), "/live/a.m3u8", verifier, in_query, "", None
     )
-    assert accepted.for_uris(request_for("/live/a.m3u8")) == (token if is_written else "")
+    assert accepted.uri_tokens(request_for("/live/a.m3u8")).for_queries == (token if is_written else "")
 
 
 @pytest.mark.parametrize(
@@ -50,4 +50,4 @@ def test_only_a_plain_token_from_the_query_is_written(tmp_path, suffix, in_query
 def test_a_token_goes_into_paths_after_the_widest_folder_that_it_is_valid_for(pattern, folder):
     path, grant = "/live/final/hd/main.m3u8", Grant(parse_container(f"regex:{pattern}"), 0, 9, 9)
     accepted = AcceptedToken("a.b.c", grant, f"http://a{path}", None, True, "", None)
-    assert accepted.folder_for_path(request_for(path)) == folder
+    assert accepted._widest_folder(request_for(path)) == folder
