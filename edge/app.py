@@ -245,7 +245,7 @@ class Node:
             node=self.gossip,
             traffic=self.traffic,
             lag=self._lag,
-            live=self.cache.live,
+            cache=self.cache,
             front=self.serving.front,
             monsoon=self.monsoon,
             audience=self.serving.audience,

@@ -257,6 +257,10 @@ class LiveStreams:
         """Whether a path is in or below a folder with live media."""
         return folder_above(path, self._live_folders) is not None
 
+    def is_running(self, path: str) -> bool:
+        """Whether a path belongs to a running stream. Whole folders count: viewers may have another node's playlist."""
+        return self.has_live_folder(path) or self.is_watched(path)
+
     def newest(self, target: str) -> str:
         """The key of the last segment in a live playlist; empty if none is known, or players read its parts."""
         return segments[-1] if (segments := self.last_segments(target)) else ""

@@ -5,7 +5,7 @@ import os
 import time
 from collections.abc import Callable
 
-from edge.cache.live import LiveStreams
+from edge.cache.base import NodeCache
 from edge.decide.safe_load import Strain
 from edge.gossip import GossipNode
 from edge.net.lag import LagMeter
@@ -33,7 +33,7 @@ class LoadPublisher:
         *,
         node: GossipNode,
         traffic: Traffic,
-        live: LiveStreams,
+        cache: NodeCache,
         lag: LagMeter,
         front: FrontCache | None,
         monsoon: MonsoonRunner,
@@ -43,7 +43,7 @@ class LoadPublisher:
     ) -> None:
         self._node = node
         self._traffic = traffic
-        self._live = live
+        self._cache = cache
         self._lag = lag
         self._front = front
         self._monsoon = monsoon
@@ -66,7 +66,8 @@ class LoadPublisher:
         while True:
             strain = self._front.strain() if self._front else self._own_strain()
             viewers = self._traffic.viewer_count(time.monotonic())
-            self._audience.on_strain(strain, viewers, self._live.watched_folders())
+            renditions = self._cache.live.watched_folders()
+            self._audience.on_strain(strain, viewers, renditions, has_live=bool(self._cache.live_streams()))
             await asyncio.sleep(MEASURE_EVERY_S)
 
     def _own_strain(self) -> Strain:

@@ -4,7 +4,7 @@ It knows a few facts about its node. What depends on the cluster is a `Question`
 `PublicServer.ask` answers. No request of a running live session at a healthy node leads to one.
 
 The gate also sets priorities. Running sessions never wait here. New ones begin at the rate that these leave time for,
-and recordings wait while the node is behind.
+and recordings wait while a node with live streams is behind.
 """
 
 from collections.abc import Callable
@@ -80,7 +80,7 @@ class GateSnapshot(Struct, frozen=True, gc=False):
 
     is_draining: bool = False
     is_degraded: bool = False  # monsoon mode refuses some requests
-    is_behind: bool = False  # see `SessionRate`
+    delays_recordings: bool = False  # it is behind, and has live streams
     may_be_outdated: bool = False  # this process may lack a purge or a revocation
 
 
@@ -139,7 +139,7 @@ class Gate:
         wait_s = 0.0
         if is_new:  # only now, so that invalid tokens take no turns
             wait_s = self.sessions.enter(request.received_at)
-        elif snapshot.is_behind and is_for_viewer and self._is_recorded_media(request.key):
+        elif snapshot.delays_recordings and is_for_viewer and self._is_recorded_media(request.key):
             wait_s = RECORDING_WAIT_S
         return Decision(Outcome.ASK if questions else Outcome.SERVE, token, None, questions, wait_s)
 
@@ -175,7 +175,7 @@ class Gate:
     def _continues_live_session(self, request: Request) -> bool:
         key = request.key
         if key.kind is not Kind.PLAYLIST:
-            return self.cache.live.is_live(key)
+            return self.cache.live.is_running(key.path) and not self.cache.live.is_recording(key.target)
         role = self._roles.get(without_directives(key.target))
         return role is not None and role.is_live and self.is_watching(request)
 

@@ -59,8 +59,7 @@ class LoadShedder:
             playlist=key.kind is Kind.PLAYLIST,
             live=self._live.content(key.target) is Content.LIVE,
             cached=self._holds(key.target),
-            # Whole folders count, because a viewer may have a newer playlist from another node.
-            running=self._live.has_live_folder(key.path) or self._live.is_watched(key.path),
+            running=self._live.is_running(key.path),
             watching=self._sessions.is_watching(request),
             admitted=self._sessions.ladders.knows(without_directives(key.target)),
             load=self._traffic.viewer_count(now) / capacity if capacity else 0.0,

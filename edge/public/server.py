@@ -177,7 +177,7 @@ class PublicServer:
         if self.features.sessions is None:
             return GateSnapshot(self.draining)
         audience = self.features.sessions.audience
-        return GateSnapshot(self.draining, not audience.policy.admits_all, audience.session_rate.is_behind)
+        return GateSnapshot(self.draining, not audience.policy.admits_all, audience.delays_recordings)
 
     async def ask(self, request: Request, questions: Sequence[Question]) -> Response | None:
         """The response to the questions of a gate in any process; None if none of them leads to one."""

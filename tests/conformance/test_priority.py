@@ -15,7 +15,7 @@ from nginx.site import reported, viewers_of
 from nginx.test_faults import signing
 from public.signing.signer import Signer
 from public.test_sessions import HLS, MAIN
-from wait import until
+from wait import PATIENCE_S, until
 
 RENDITIONS = ("/live/a/index.m3u8", "/live/b/index.m3u8")
 UNSTORED = HLS | {"Cache-Control": "no-cache"}
@@ -29,11 +29,13 @@ def _stream(origin):
         origin.serve(path, MEDIA_PLAYLIST, UNSTORED)
 
 
-async def measure(subject, queue_s):
+async def measure(subject, queue_s, *, has_live=True):
     """Let a node with many viewers find that requests wait so long. Tests do not measure their own process."""
     for _ in range(2):
         await asyncio.sleep(0.01)
-        (await reported(subject.node)).serving.audience.on_strain(Strain(0.1, queue_s), viewers=200)
+        (await reported(subject.node)).serving.audience.on_strain(
+            Strain(0.1, queue_s), 200, has_live=has_live
+        )
     subject.node.serving.on_event()
 
 
@@ -127,3 +129,12 @@ async def test_recordings_and_prefetching_wait_for_live_segments(subject, origin
     assert not origin.counts[MAIN]
     await measure(subject, queue_s=0)
     await until(lambda: origin.counts[MAIN])
+
+
+async def test_recordings_do_not_wait_at_a_node_without_live_streams(subject, origin, monkeypatch):
+    monkeypatch.setattr("edge.public.gate.RECORDING_WAIT_S", 2 * PATIENCE_S)
+    origin.serve("/vod/index.m3u8", ENDED_PLAYLIST, HLS)
+    origin.serve("/vod/7.m4s", b"film")
+    await subject.get("/vod/index.m3u8")
+    await measure(subject, queue_s=1, has_live=False)
+    assert (await asyncio.wait_for(subject.get("/vod/7.m4s"), PATIENCE_S)).body == b"film"

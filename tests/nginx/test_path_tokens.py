@@ -127,8 +127,8 @@ async def test_it_survives_a_new_key_and_ends_with_its_own_without_a_reload(site
         workers = backend(site.node).workers
         await until(
             lambda: (
-                workers.reports[0].version == workers._state.version
-                and workers._state.keys[KeysFile(str(signer.file))] == signer.file.read_bytes()
+                workers.reports[0].version == workers._rules.version
+                and workers._rules.keys[KeysFile(str(signer.file))] == signer.file.read_bytes()
             )
         )
 

@@ -130,7 +130,7 @@ class WorkerServer:
             with self.phases.observer.request(request) as on_response:
                 on_response(decision.refusal)
             return await self._for_nginx(request, decision.refusal)
-        transaction.is_from_cache = True
+        transaction.has_reached_cache = True
         call = GetObject(request, transaction.placeholders, transaction.rules_version)
         if (worker := self.local.worker_of(request.key.path)) == self.local.number:
             return await self.get_object(call)
@@ -187,5 +187,5 @@ class WorkerServer:
         try:
             await connection.send(reply)
         finally:
-            if transaction.is_from_cache and request.client is not Client.FRONT:
+            if transaction.has_reached_cache and request.client is not Client.FRONT:
                 self.counter.requests.count_response(request, response, connection.sent_bytes)

@@ -36,7 +36,7 @@ class Transaction:
     rules_version: int  # with which it was parsed
     tokens: UriTokens | None  # of the viewer
     placeholders: UriTokens | None  # which the folder's worker gets for them
-    is_from_cache: bool = False  # it has reached the phase `lookup` itself
+    has_reached_cache: bool = False  # itself, not as a follower
 
     @property
     def subject(self) -> Hashable:

@@ -54,6 +54,7 @@ from edge.public.parser import RequestParser
 from edge.public.proxies import Proxies
 from edge.public.quality import SAMPLES_PER_S, Sampler
 from edge.public.request_log import RequestLog
+from edge.state.traffic import Batch
 from edge.state.viewers import Sampling
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
@@ -337,11 +338,5 @@ class Worker:
 def _has_news(report: Report, last: Report) -> bool:
     """Whether a report has anything but gauges, or one has changed that the main process waits for."""
     gauges = attrgetter("viewers", "survey", "version", "recorded")
-    counted = (
-        report.counts != Counts()
-        or any(report.arrivals)
-        or report.sent
-        or report.batch.requests
-        or report.batch.size_bytes
-    )
+    counted = report.counts != Counts() or any(report.arrivals) or report.sent or report.batch != Batch()
     return bool(counted or (report.cache and report.cache.has_news)) or gauges(report) != gauges(last)
