@@ -276,7 +276,7 @@ class Fills:
         if target := self._versions.streams.playlist_of(patch.key):
             key = self._services.key_of(target)
             stored = self._store.peek(key.text)
-            if key.service == patch.key.service and not (stored and stored.ttl_s(self._clock()) > 0):
+            if key.service is patch.key.service and not (stored and stored.ttl_s(self._clock()) > 0):
                 self.start(self._versions.describe(Fetch(key, patch.forwarded)), stored)
 
 

@@ -35,13 +35,13 @@ from edge.nginx.shared_folder import SharedFolder, open_folder, touch_alive_file
 from edge.nginx.status import StubStatus
 from edge.nginx.stored_headers import StoredHeaders
 from edge.nginx.strain import StrainMeter
-from edge.nginx.volume import Volume
 from edge.nginx.vouching import Doubt, Vouching
 from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.coordinator import Coordinator
 from edge.nginx.workers.messages import Finish, TokenAddresses
 from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
+from edge.nginx.workers.volume import Volume
 from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
 from edge.public.front import Decider, Forwarding

@@ -178,7 +178,7 @@ async def test_bitrate_cap_is_sent_with_playlists_only(site, running):
 
 
 async def test_nothing_is_stored_on_a_full_volume(site, running, origin, monkeypatch):
-    monkeypatch.setattr("edge.nginx.volume.volume_usage", lambda _: VolumeUsage(1 << 30, 1 << 30))
+    monkeypatch.setattr("edge.nginx.workers.volume.volume_usage", lambda _: VolumeUsage(1 << 30, 1 << 30))
     node = await site.start_node(running)
     await until(lambda: backend(node).figures().gauges["nginx_disk_full"])
     for _ in range(2):

@@ -126,6 +126,21 @@ async def test_workers_edit_the_playlists_of_new_sessions_without_showing_them_t
     assert not [one for one in sent if b"#EXTM3U" in one or b"<MPD" in one]
 
 
+async def test_a_relayed_request_has_the_very_service_of_the_cache(site, running, origin, monkeypatch):
+    """The cache compares services by identity, as before it refreshes the MPD of a patch."""
+    is_own = []
+
+    def lookup(cache, request):
+        is_own.append(request.key.service is cache.services.key_of(request.key.target).service)
+
+    monkeypatch.setattr("edge.cache.cache.EdgeCache.lookup", lookup)
+    node = await site.start_node(running)
+    for worker in range(WORKERS):
+        origin.serve(path := f"{folder_of(worker)}/main.mpd", MPD)
+        await site.get(path)
+    assert (is_own, total(await reported(node), "worker_relayed")) == ([True] * WORKERS, WORKERS - 1)
+
+
 async def test_a_zone_asks_the_origin_once_for_each_segment(origin, running, http, tmp_path):
     paths = [f"/live/{number}/7.m4s" for number in range(12)]
     for path in paths:

@@ -8,7 +8,7 @@ and the `barrier`, by which no response overtakes a purge.
 
 | process | modules |
 | --- | --- |
-| main | `pool` runs the workers; `coordinator` sends `snapshots` and answers; `caches` and `totals` add up reports |
+| main | `pool` runs the workers; `coordinator` sends `snapshots` and answers; `caches`, `totals`, `volume` add up |
 | any worker | `worker` builds it; `main_process` and `links` lead to the other processes |
 | the viewer's worker | `connections`, `transaction`, `access`, `collapsing`, `personal`, `counting` |
 | the folder's worker | `objects`, `cache`, `playlists`, `fill_responder`, `leases` |

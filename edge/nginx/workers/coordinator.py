@@ -17,7 +17,6 @@ from edge.nginx.protocol import ASK_NODE, CACHE_FILL, FOR_NODE
 from edge.nginx.revoked import RevokedFiles
 from edge.nginx.routes import RouteCache
 from edge.nginx.services import ServicesFile
-from edge.nginx.volume import Volume
 from edge.nginx.vouching import Vouching
 from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.channel import Call
@@ -36,6 +35,7 @@ from edge.nginx.workers.messages import (
 )
 from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
+from edge.nginx.workers.volume import Volume
 from edge.public.front import Decider
 from edge.public.gate import Outcome
 from edge.public.objects import log_response

@@ -10,6 +10,8 @@ from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
+from msgspec.structs import replace
+
 from edge.decide.new_sessions import SessionQueue
 from edge.model import ConfigError
 from edge.net.children import receive_message
@@ -255,7 +257,11 @@ class Worker:
     async def _answer(self, call: Call[Any]) -> object:
         await self._main.catch_up()
         match call:
-            case GetObject():
+            case GetObject(request):
+                key = self._local.cache.services.key_of(
+                    request.key.target
+                )  # the message has a copy of the service
+                call.request = replace(request, key=key)
                 return await self._server.get_object(call)
             case NewPlaylist():
                 await self._playlists.receive(call)
