@@ -25,6 +25,8 @@ RELEASED_NAMES = {  # loggers of earlier releases, and those that write their me
     "edge.cache.fills": "edge.cache",
     "edge.cache.fills.fill": "edge.cache.fill",
     "edge.cache.fills.unreachable_nodes": "edge.cache.upstream.peer",
+    "edge.nginx.workers.part": "edge.nginx.workers.cache",
+    "edge.nginx.workers.server": "edge.nginx.workers.connections",
     "edge.public.server": "edge.public.objects",
     "edge.shell": EDGE,
     "edge.shell.admin": "edge.admin.app",
