@@ -330,8 +330,8 @@ class Routes:
         return response
 
 
-def redirect_target(request: Request, services: ServiceIndex) -> str:
-    """The path and query that a request is redirected to at another node.
+def redirect_target(request: Request, services: ServiceIndex, *, is_moved: bool) -> str:
+    """The path and query that a request is redirected to at another node; with the field `MOVED` if it `is_moved`.
 
     Raises:
         BadRouteRequestError: it is for `ROUTE_PATH`, and cannot be answered.
@@ -339,7 +339,7 @@ def redirect_target(request: Request, services: ServiceIndex) -> str:
     if request.raw_path == ROUTE_PATH:
         fields = parse_route_request(request.query)
         return _with_query(_inside(services, request.host, fields.path), fields.rest)
-    query = request.query if request.is_routed else mark_as_moved(request.query) or request.query
+    query = (mark_as_moved(request.query) or request.query) if is_moved else request.query
     return _with_query(request.path_at_nodes, query)
 
 

@@ -76,8 +76,9 @@ async def test_nobody_is_refused_without_admission(subject):
 
 
 @pytest.mark.parametrize("backend", BACKENDS)
+@pytest.mark.parametrize("prefix", ["", "/v1/route"])
 async def test_new_sessions_go_to_another_node_before_their_tokens_are_checked(
-    backend, origin, running, http, tmp_path
+    prefix, backend, origin, running, http, tmp_path
 ):
     signer = Signer(tmp_path)
     settings = signing(signer) | {"cache__origin": origin.url}
@@ -89,7 +90,7 @@ async def test_new_sessions_go_to_another_node_before_their_tokens_are_checked(
             ("a.b.c", 403),
         ):
             target = f"{MAIN}?{TOKEN_FIELD}={token}"
-            location = (await busy.get(target)).headers["Location"]
+            location = (await busy.get(prefix + target)).headers["Location"]
             assert location.startswith(f"{other.url}{target}&edge-moved=")
             moved = location.removeprefix(other.url)
             assert [(await node.get(moved)).status for node in (other, busy)] == [expected, 503]

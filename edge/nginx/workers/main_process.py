@@ -90,7 +90,6 @@ class MainProcess:
 
 def _too_busy() -> Response:
     response = failure_response(503, "this node is too busy to begin a session\n")
-    response.lease = Lease(
-        for_s=0.0, retry_after_s=1
-    )  # or those who have waited would ask one after the other
+    # Without a lease, those who have waited would ask one after the other.
+    response.lease = Lease(for_s=0.0, retry_after_s=1)
     return response

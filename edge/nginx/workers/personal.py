@@ -12,6 +12,7 @@ from edge.nginx.keys import Fill
 from edge.nginx.workers.replies import Reply
 from edge.nginx.workers.transaction import Transaction
 from edge.public.compression import compressed
+from edge.public.gate import Question
 from edge.public.redirects import redirect_target
 
 
@@ -28,7 +29,8 @@ async def personalize(
         return reply
     response = replace(reply.response, headers=dict(reply.response.headers))
     if lease and lease.node_url:
-        response.headers["Location"] = lease.node_url + redirect_target(request, services)
+        is_moved = not request.is_routed or Question.ELSEWHERE in transaction.decision.questions
+        response.headers["Location"] = lease.node_url + redirect_target(request, services, is_moved=is_moved)
     if lease and lease.retry_after_s:
         response.headers["Retry-After"] = str(random.randint(lease.retry_after_s, 2 * lease.retry_after_s))
     if response.has_token:
