@@ -17,7 +17,7 @@ from edge.model import ConfigError
 from loadtest.checks.comparison.deployment import PROGRAMS
 from loadtest.checks.comparison.figures import Result
 from loadtest.checks.comparison.run import Run, plan_rounds, run_together
-from loadtest.checks.comparison.scenarios import SCENARIOS, Parameters
+from loadtest.checks.comparison.scenarios import PEAKS, SCENARIOS, Parameters
 from loadtest.checks.comparison.systems import DEFAULT_SYSTEMS, SYSTEMS
 from loadtest.checks.comparison.table import format_table, with_results
 from loadtest.checks.comparison.verdicts import judge_all, judge_all_monsoon, judge_all_no_worse
@@ -91,7 +91,7 @@ def comparison_command(
     """Compare edge with nginx caches behind HAProxy, with the same viewers and faults. Needs root.
 
     SCENARIO is flash-crowd, node-lost, zone-overload, origin-cut, thin-link, thin-uplink, low-latency,
-    balancer-lost, zone-lost or frozen-origin; without one, all are run.
+    balancer-lost, zone-lost, frozen-origin, peak-2x, peak-5x or peak-beyond; without one, all are run.
     """
     parameters, own_cores = Parameters(**options), len(os.sched_getaffinity(0))
     runs = [
@@ -104,7 +104,7 @@ def comparison_command(
     if write:
         _check_page(
             is_standard=replace(parameters, seconds=_DEFAULT.seconds) == _DEFAULT
-            and not scenarios
+            and set(scenarios) in (set(), set(PEAKS), set(SCENARIOS) - set(PEAKS))
             and not systems
         )
     _check_machine()
@@ -124,21 +124,33 @@ def comparison_command(
         results += run_together(together, parameters, out)
         results.sort(key=lambda one: (list(SCENARIOS).index(one.scenario), list(SYSTEMS).index(one.system)))
         _write_report(results, parameters, out)  # what is done outlasts an interruption
-    table = format_table(results)
-    click.echo(table, nl=False)
+    sections: dict[str, list[Result]] = {}
+    for result in results:
+        sections.setdefault("peaks" if result.peak else "results", []).append(result)
+    click.echo("\n".join(map(format_table, sections.values())), nl=False)
     click.echo(f"Figures and logs are in {out}.", err=True)
     if write:
         runs_of = f"{parameters.seeds} runs of {parameters.seconds} s for each row"
-        note = f"Measured on {datetime.now(UTC).date()}, on {own_cores} cores, with {runs_of}.\n"
-        PAGE.write_text(with_results(PAGE.read_text("utf-8"), f"{table}\n{note}"), "utf-8")
+        _write_page(
+            sections, f"Measured on {datetime.now(UTC).date()}, on {own_cores} cores, with {runs_of}.\n"
+        )
+
+
+def _write_page(sections: dict[str, list[Result]], note: str) -> None:
+    for section, results in sections.items():
+        PAGE.write_text(
+            with_results(PAGE.read_text("utf-8"), f"{format_table(results)}\n{note}", section), "utf-8"
+        )
+    if "results" in sections:
         from loadtest.checks.comparison import plot  # noqa: PLC0415  # matplotlib takes a second to import
 
-        plot.write(results, PAGE.with_suffix(".svg"))
+        plot.write(sections["results"], PAGE.with_suffix(".svg"))
 
 
 def _check_page(*, is_standard: bool) -> None:
     if not is_standard:
-        hint = "leave out scenarios, --system, --seed, --seeds, --demand, --origin-link and --media3"
+        hint = "name the scenarios of a whole table or none, and leave out "
+        hint += "--system, --seed, --seeds, --demand, --origin-link and --media3"
         raise ConfigError("--write", "the page shows all runs with the default parameters", hint)
     if not PAGE.is_file():
         raise ConfigError("--write", f"there is no {PAGE}", "run it in a checkout")

@@ -79,6 +79,7 @@ class Deployment:
         self._ladder = read_ladder()
         self._token = write_cluster_files(folder)
         self._balancers = [host for zone in ZONES for host in trouble.balancers(zone)]
+        self._caches = [host for zone in trouble.zones for host in zone.caches]
         for near, far, rtt_ms in round_trips(trouble.origins):
             hosts.delay(near, far, rtt_ms / 2)
             hosts.delay(far, near, rtt_ms / 2)
@@ -93,8 +94,8 @@ class Deployment:
         else:
             for host in trouble.origins:
                 self._start_edge(host, "origin", f"--bind={host.address}:{PUBLIC_PORT}")
-        for zone in ZONES:
-            hosts.limit(zone.servers, VIEWERS, zone_kbps(self._ladder))
+        for zone in trouble.zones:
+            hosts.limit(zone.servers, VIEWERS, zone_kbps(self._ladder, trouble.zone_capacity))
             for host in zone.caches:
                 self._start_cache(host, zone)
             self._start_balancers(zone)
@@ -132,7 +133,7 @@ class Deployment:
         """Wait until the origin answers, nodes know each other, and load balancers use all caches and zones."""
         self.wait_until(lambda: all(self._origin_counts()), "the origin")
         if self._system.edge_settings is not None:
-            self.wait_until(lambda: all(map(self._knows_all_nodes, CACHES)), "the nodes to join")
+            self.wait_until(lambda: all(map(self._knows_all_nodes, self._caches)), "the nodes to join")
         self.wait_until(lambda: all(map(self._uses_all_servers, self._balancers)), "the health checks")
         self.wait_until(lambda: all(map(self._first_has_address, ZONES)), "keepalived")
 
@@ -167,7 +168,7 @@ class Deployment:
         """Write the statistics of load balancers and the metrics of nodes beside the logs."""
         for host in self._balancers:
             (self.out / f"{host.name}.csv").write_bytes(self._get(host, ADMIN_PORT, "/stats;csv"))
-        for host in CACHES if self._system.edge_settings is not None else ():
+        for host in self._caches if self._system.edge_settings is not None else ():
             (self.out / f"{host.name}.metrics").write_bytes(self._get(host, ADMIN_PORT, "/metrics"))
 
     def _origin_counts(self) -> list[bytes]:
@@ -206,7 +207,7 @@ class Deployment:
         if self._system.edge_settings is None:
             config = plain_cache_config(host, zone, folder, self.trouble.origins)
         else:
-            settings = node_settings(host, zone, self._ladder, self._folder, self.trouble.origins)
+            settings = node_settings(host, zone, self._ladder, self._folder, self.trouble)
             settings |= self._system.edge_settings
             config = render(load(Source.flags(settings)))
             self._start_edge(host, "run", *_flags(settings))
@@ -223,7 +224,7 @@ class Deployment:
     def _knows_all_nodes(self, host: Host) -> bool:
         members = orjson.loads(self._get(host, ADMIN_PORT, "/v1/members") or b"{}").get("members", ())
         usable = [one for one in members if one["status"] == "alive" and one["load"]]
-        return len(usable) == len(CACHES)
+        return len(usable) == len(self._caches)
 
     def _uses_all_servers(self, balancer: Host) -> bool:
         checked = [row for row in self._statistics(balancer) if row["check_status"]]

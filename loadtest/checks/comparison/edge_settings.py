@@ -1,16 +1,16 @@
-"""The settings of the nodes, as the documentation tells an operator to write them; only the origins vary."""
+"""The settings of the nodes, as the documentation tells an operator to write them."""
 
 import base64
 import math
 import secrets
 from pathlib import Path
 
+from loadtest.checks.comparison.scenarios import Trouble
 from loadtest.checks.comparison.topology import (
     ADMIN_PORT,
     AGENT_PORT,
     PUBLIC_PORT,
     VIEWERS,
-    ZONE_CAPACITY,
     ZONES,
     Ladder,
     Zone,
@@ -18,9 +18,10 @@ from loadtest.checks.comparison.topology import (
     zone_kbps,
     zone_url,
 )
-from loadtest.load.nodes.network import Host, Hosts
+from loadtest.load.nodes.network import Host
 
 _GOSSIP_PORT = 7700
+_CAPACITY = 300  # for a third of a core at the lowest bitrate, by docs/sizing.md
 
 
 def write_cluster_files(folder: Path) -> str:
@@ -37,15 +38,16 @@ def write_cluster_files(folder: Path) -> str:
     return token
 
 
-def node_settings(host: Host, zone: Zone, ladder: Ladder, folder: Path, origins: Hosts) -> dict[str, str]:
-    """The settings of one node; `folder` has the files of the cluster, and the first of `origins` is the primary."""
+def node_settings(host: Host, zone: Zone, ladder: Ladder, folder: Path, trouble: Trouble) -> dict[str, str]:
+    """The settings of one node; `folder` has the files of the cluster."""
+    origins = trouble.origins
     ranked = ",".join(f"{url_of(one)};priority={rank}" for rank, one in enumerate(origins, 1))
     return {
         "node.name": host.name,
         "node.zone": host.zone,
         "node.region": host.region,
-        "node.capacity": str(ZONE_CAPACITY // len(zone.caches)),
-        "admission.kbps": str(round(zone_kbps(ladder) / len(zone.caches))),
+        "node.capacity": str(_CAPACITY),
+        "admission.kbps": str(round(zone_kbps(ladder, trouble.zone_capacity) / len(zone.caches))),
         "quality.ladder_kbps": ",".join(str(math.ceil(kbps)) for kbps in ladder.variants_kbps),
         "gossip.bind": f"{host.address}:{_GOSSIP_PORT}",
         "gossip.seeds": ",".join(f"{one.caches[0].address}:{_GOSSIP_PORT}" for one in ZONES),

@@ -38,6 +38,21 @@ class Playback(Struct, frozen=True, kw_only=True):
         total_s = self.watched_s + self.waited_s
         return (self.stalled_s + self.overdue_s) / total_s if total_s else 1.0
 
+    @property
+    def interrupted_share(self) -> float:
+        """The share of the time since the first picture with a stall."""
+        return self.stalled_s / self.watched_s if self.watched_s else 1.0
+
+
+class Peak(Struct, frozen=True, kw_only=True):
+    """What only a run with a peak has."""
+
+    refused: int  # sessions, also those that began at a later attempt
+    crowd_kbps: float  # at the peak, in the troubled zone
+    elsewhere_kbps: float
+    played_share: float  # of the bandwidth of all zones, at the peak
+    back_s: int | None  # from the end of the peak until bitrates are as usual; None: not in this run
+
 
 class Result(Struct, frozen=True, kw_only=True):
     """One scenario with one system, and one seed or the sum of several."""
@@ -52,6 +67,7 @@ class Result(Struct, frozen=True, kw_only=True):
     origin_bytes: int  # sent, with headers and repeated packets
     lateness_p99_ms: float  # of the viewers' timers, in the worst zone
     busy_share: float  # of the machine's processors, in the worst five seconds
+    peak: Peak | None = None
 
     @property
     def is_too_slow(self) -> bool:
@@ -100,9 +116,23 @@ def add_seeds(results: Sequence[Result]) -> list[Result]:
             origin_bytes=round(fmean(one.origin_bytes for one in runs)),
             lateness_p99_ms=max(one.lateness_p99_ms for one in runs),
             busy_share=max(one.busy_share for one in runs),
+            peak=_add_peaks([one.peak for one in runs if one.peak]),
         )
         for (scenario, system), runs in groups.items()
     ]
+
+
+def _add_peaks(peaks: Sequence[Peak]) -> Peak | None:
+    if not peaks:
+        return None
+    times_s = [peak.back_s for peak in peaks if peak.back_s is not None]
+    return Peak(
+        refused=sum(peak.refused for peak in peaks),
+        crowd_kbps=fmean(peak.crowd_kbps for peak in peaks),
+        elsewhere_kbps=fmean(peak.elsewhere_kbps for peak in peaks),
+        played_share=fmean(peak.played_share for peak in peaks),
+        back_s=max(times_s) if len(times_s) == len(peaks) else None,
+    )
 
 
 def _add_groups(groups: Sequence[Playback]) -> Playback:

@@ -12,8 +12,9 @@ import msgspec
 
 from loadtest.checks.comparison.deployment import Deployment, deploy
 from loadtest.checks.comparison.figures import Result, add_playback
+from loadtest.checks.comparison.peaks import measure_peak
 from loadtest.checks.comparison.processors import busiest_share, read_ticks
-from loadtest.checks.comparison.scenarios import Parameters, Scenario
+from loadtest.checks.comparison.scenarios import PEAKS, Parameters, Scenario
 from loadtest.checks.comparison.systems import System
 from loadtest.checks.comparison.topology import CACHES, TROUBLED, ZONES, Zone, other_zones, zone_url
 from loadtest.checks.comparison.viewers import Audience, Files, files_of, write_whole
@@ -34,7 +35,9 @@ def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
     """The runs in their order, in groups that fit the cores; a run that does not fit is alone."""
     rounds: list[list[Run]] = []
     for run in runs:
-        if not rounds or sum(one.system.cores for one in (*rounds[-1], run)) > cores:
+        together = (*rounds[-1], run) if rounds else ()
+        has_one_length = len({one.scenario.name in PEAKS for one in together}) == 1
+        if not has_one_length or sum(one.system.cores for one in together) > cores:
             rounds.append([])
         rounds[-1].append(run)
     return rounds
@@ -54,7 +57,7 @@ def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list
         for one in started:
             one.begin(begin_s)
         samples = []
-        for second in range(parameters.seconds + 1):
+        for second in range(started[0].deployment.trouble.seconds(parameters) + 1):
             time.sleep(max(0.0, begin_s + second - time.time()))
             samples.append(read_ticks())
             for one in started:
@@ -90,6 +93,7 @@ class _StartedRun:
 
     def result(self, busy_share: float) -> Result:
         files = self._files
+        trouble = self.deployment.trouble
         self.deployment.wait_until(lambda: all(one.report.exists() for one in files.values()), "the reports")
         self.deployment.save_statistics()
         reports = {zone: msgspec.json.decode(one.report.read_bytes()) for zone, one in files.items()}
@@ -104,10 +108,12 @@ class _StartedRun:
             origin_bytes=self._origin_bytes,
             lateness_p99_ms=max(one["lateness_ms"]["p99"] for one in reports.values()),
             busy_share=busy_share,
+            peak=measure_peak(reports, trouble, self._parameters) if trouble.is_peak else None,
         )
 
     def _start_viewers(self, zone: Zone) -> Files:
-        before, after = self.deployment.trouble.viewers(zone)
+        trouble = self.deployment.trouble
+        before, after = trouble.viewers(zone)
         audience = Audience(
             url=zone_url(zone),
             backups=tuple(map(zone_url, other_zones(zone))),
@@ -116,9 +122,10 @@ class _StartedRun:
             before=before,
             after=after,
             change_at_s=self._parameters.trouble_at_s,
-            seconds=self._parameters.seconds,
+            seconds=trouble.seconds(self._parameters),
             seed=self._run.seed * len(ZONES) + ZONES.index(zone),
-            media3=self._parameters.media3,
+            media3=trouble.media3(self._parameters),
+            leave_at_s=self._parameters.seconds if trouble.is_peak else None,
         )
         files = files_of(self.deployment.out / f"{zone.viewers.name}.json")
         files.audience.write_bytes(msgspec.json.encode(audience))

@@ -9,7 +9,9 @@ from loadtest.checks.comparison.topology import (
     ORIGIN,
     TROUBLED,
     ZONE_CAPACITY,
+    ZONES,
     Zone,
+    read_ladder,
 )
 from loadtest.load.nodes.network import Hosts
 
@@ -17,6 +19,9 @@ _USUAL = 0.5  # of a zone's bandwidth
 _CROWD_BEFORE, _CROWD = 0.1, 0.8
 _LOW_LATENCY = 0.25  # each of these viewers sends four times as many requests
 _TROUBLE_AT = 0.25  # of the length of a run
+_RECOVERY = 0.6  # of that length, added after a peak
+_PEAK_MEDIA3 = 0.5
+_BEYOND = 1.5  # of the viewers who fit at the lowest bitrate
 TENTH, NO_WORSE = 0.1, 1.0
 
 
@@ -44,6 +49,8 @@ class Trouble:
     demand_before: float = _USUAL  # in each zone
     demand_troubled: float = _USUAL  # afterwards, in the troubled zone
     demand_elsewhere: float = _USUAL
+    zone_capacity: int = ZONE_CAPACITY  # smaller for large crowds, so that two cores can play them
+    is_peak: bool = False  # then the crowd leaves at the end, and the run goes on for the recovery
     is_low_latency: bool = False  # the stream, during the whole run
     is_encoder_frozen: bool = False  # of the primary origin, whose web server still answers
     killed: Hosts = ()  # they lose power, so they do not even refuse connections
@@ -56,6 +63,11 @@ class Trouble:
         """The primary origin first. There is a backup only if the primary's encoder freezes."""
         return (ORIGIN, BACKUP_ORIGIN) if self.is_encoder_frozen else (ORIGIN,)
 
+    @property
+    def zones(self) -> tuple[Zone, ...]:
+        """At a peak, each has only one cache, which leaves processor time for the crowd."""
+        return tuple(zone._replace(caches=zone.caches[:1]) for zone in ZONES) if self.is_peak else ZONES
+
     def balancers(self, zone: Zone) -> Hosts:
         """The hosts with a zone's HAProxy. A second one would be idle unless the first fails alone."""
         return zone.balancer_pair if self.killed == zone.balancer_pair[:1] else (zone.balancer,)
@@ -63,7 +75,15 @@ class Trouble:
     def viewers(self, zone: Zone) -> tuple[int, int]:
         """The viewers of a zone before and after."""
         after = self.demand_troubled if zone == TROUBLED else self.demand_elsewhere
-        return round(self.demand_before * ZONE_CAPACITY), round(after * ZONE_CAPACITY)
+        return round(self.demand_before * self.zone_capacity), round(after * self.zone_capacity)
+
+    def seconds(self, parameters: Parameters) -> int:
+        """The length of a run."""
+        return parameters.seconds + self.is_peak * round(_RECOVERY * parameters.seconds)
+
+    def media3(self, parameters: Parameters) -> float:
+        """The share of the viewers with its rules. A peak has both kinds of players."""
+        return parameters.media3 or self.is_peak * _PEAK_MEDIA3
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +121,22 @@ def _zone_overload(parameters: Parameters) -> Trouble:
     return Trouble(demand_troubled=parameters.demand)
 
 
+def _double_peak(_: Parameters) -> Trouble:
+    return Trouble(is_peak=True, demand_troubled=2, zone_capacity=16)
+
+
+def _fivefold_peak(_: Parameters) -> Trouble:
+    return Trouble(is_peak=True, demand_troubled=5, zone_capacity=10)
+
+
+def _peak_beyond(_: Parameters) -> Trouble:
+    rates_kbps = read_ladder().variants_kbps
+    demand = _BEYOND * rates_kbps[-1] / rates_kbps[0]
+    return Trouble(
+        is_peak=True, demand_before=1 / 3, demand_troubled=demand, demand_elsewhere=demand, zone_capacity=3
+    )
+
+
 def _origin_cut(_: Parameters) -> Trouble:
     return Trouble(cut=(TROUBLED.caches, (ORIGIN,)))
 
@@ -133,5 +169,9 @@ SCENARIOS = {
         Scenario("balancer-lost", NO_WORSE, _balancer_lost, "a load balancer loses power"),
         Scenario("zone-lost", NO_WORSE, _zone_lost, "the zone loses power"),
         Scenario("frozen-origin", TENTH, _frozen_origin, "the primary encoder freezes"),
+        Scenario("peak-2x", NO_WORSE, _double_peak, "twice the zone's bandwidth"),
+        Scenario("peak-5x", NO_WORSE, _fivefold_peak, "five times the zone's bandwidth"),
+        Scenario("peak-beyond", TENTH, _peak_beyond, "too many for any bitrate"),
     )
 }
+PEAKS = tuple(name for name in SCENARIOS if name.startswith("peak-"))

@@ -7,7 +7,15 @@ from edge.model import ConfigError
 from loadtest.checks.comparison.figures import Result, add_seeds
 from loadtest.checks.comparison.scenarios import NO_WORSE, SCENARIOS
 from loadtest.checks.comparison.systems import BASELINE, EDGE, NO_MONSOON
-from loadtest.checks.comparison.verdicts import Verdict, judge, judge_all_monsoon, pairs, worse_figures
+from loadtest.checks.comparison.verdicts import (
+    Verdict,
+    judge,
+    judge_aim,
+    judge_all_monsoon,
+    missed_at_peak,
+    pairs,
+    worse_figures,
+)
 
 _COLUMNS = (  # title, and whether it has numbers
     ("scenario", False),
@@ -21,18 +29,29 @@ _COLUMNS = (  # title, and whether it has numbers
     ("origin MB", True),
     ("aim", False),
 )
-_BEGIN, _END = "<!-- results: `make comparison ARGS=--write` -->\n", "<!-- end of results -->\n"
+_PEAK_COLUMNS = (
+    *_COLUMNS[:5],
+    ("refused", True),
+    ("interrupted", True),
+    ("crowd, kbit/s", True),
+    ("elsewhere", True),
+    ("played", True),
+    ("back, s", True),
+    ("aims", False),
+)
+_BEGIN, _END = "<!-- {}: `make comparison ARGS=--write` -->\n", "<!-- end of {} -->\n"
 
 
 def format_table(results: Sequence[Result]) -> str:
-    """A row for each scenario and system, with aligned columns."""
+    """A row for each scenario and system, with aligned columns. Either all results have a peak, or none."""
     aims = _aims(results)
+    columns = _PEAK_COLUMNS if any(one.peak for one in results) else _COLUMNS
     rows = [
-        [title for title, _ in _COLUMNS],
+        [title for title, _ in columns],
         *(_row(one, aims.get((one.scenario, one.system), "")) for one in add_seeds(results)),
     ]
-    widths = [max(len(row[index]) for row in rows) for index in range(len(_COLUMNS))]
-    layout = [(width, is_number) for width, (_, is_number) in zip(widths, _COLUMNS, strict=True)]
+    widths = [max(len(row[index]) for row in rows) for index in range(len(columns))]
+    layout = [(width, is_number) for width, (_, is_number) in zip(widths, columns, strict=True)]
     rows.insert(1, [":".rjust(width, "-") if is_number else "-" * width for width, is_number in layout])
     lines = (
         (
@@ -44,12 +63,13 @@ def format_table(results: Sequence[Result]) -> str:
     return "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
 
 
-def with_results(page: str, results: str) -> str:
-    """The page with other results between its two marks; raises ConfigError if it has none."""
-    between = re.compile(f"{re.escape(_BEGIN)}.*?{re.escape(_END)}", re.DOTALL)
-    text, count = between.subn(lambda _: f"{_BEGIN}\n{results}\n{_END}", page)
+def with_results(page: str, results: str, section: str = "results") -> str:
+    """The page with other results between the two marks of a section; raises ConfigError if it has none."""
+    begin, end = _BEGIN.format(section), _END.format(section)
+    between = re.compile(f"{re.escape(begin)}.*?{re.escape(end)}", re.DOTALL)
+    text, count = between.subn(lambda _: f"{begin}\n{results}\n{end}", page)
     if not count:
-        raise ConfigError("--write", "the page has no place for results", f"add the lines {_BEGIN + _END!r}")
+        raise ConfigError("--write", "the page has no place for results", f"add the lines {begin + end!r}")
     return text
 
 
@@ -62,6 +82,13 @@ def _aims(results: Sequence[Result]) -> dict[tuple[str, str], str]:
 
 def _in_words(edge: Result, baseline: Result) -> str:
     verdict, aim = judge(NO_WORSE, edge, baseline), SCENARIOS[edge.scenario].aim
+    if edge.peak:
+        verdict = judge_aim(edge, baseline)
+        return (
+            f"missed in {', '.join(missed_at_peak(aim, edge, baseline))}"
+            if verdict is Verdict.MISSED
+            else verdict
+        )
     if verdict is Verdict.MISSED:
         return f"no worse: missed in {', '.join(worse_figures(edge, baseline))}"
     if verdict is Verdict.MET and aim != NO_WORSE:
@@ -77,9 +104,25 @@ def _row(result: Result, aim: str) -> list[str]:
         f"{seen.stalled_share:.2%}",
         f"{seen.failed_starts} of {seen.sessions}",
         f"{seen.start_p50_ms / 1000:.2f} / {seen.start_p95_ms / 1000:.2f}",
-        f"{seen.bitrate_kbps:,.0f}",
+        *_own_cells(result),
+        aim,
+    ]
+
+
+def _own_cells(result: Result) -> list[str]:
+    """Those in which the two tables differ."""
+    if peak := result.peak:
+        return [
+            str(peak.refused),
+            f"{result.everyone.interrupted_share:.2%}",
+            f"{peak.crowd_kbps:,.0f}",
+            f"{peak.elsewhere_kbps:,.0f}",
+            f"{peak.played_share:.0%}",
+            "later" if peak.back_s is None else str(peak.back_s),
+        ]
+    return [
+        f"{result.everyone.bitrate_kbps:,.0f}",
         f"{result.elsewhere.bitrate_kbps:,.0f}",
         f"{result.origin_requests:,}",
         f"{result.origin_bytes / 1e6:.0f}",
-        aim,
     ]

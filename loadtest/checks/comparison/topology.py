@@ -57,7 +57,7 @@ ADDRESSES = (ORIGIN, *(host for zone in ZONES for host in zone.servers), *VIEWER
 
 def other_zones(zone: Zone) -> list[Zone]:
     """All zones except this one, those of its region first."""
-    others = [one for one in ZONES if one != zone]
+    others = [one for one in ZONES if one.name != zone.name]
     return sorted(others, key=lambda one: one.balancer.region != zone.balancer.region)
 
 
@@ -88,6 +88,6 @@ def read_ladder() -> Ladder:
     return Ladder(tuple(variants), sum(one.mean_bps for one in tracks) / 1000)
 
 
-def zone_kbps(ladder: Ladder) -> float:
-    """The bandwidth from a zone to the viewers."""
-    return ZONE_CAPACITY * ladder.variants_kbps[-1]
+def zone_kbps(ladder: Ladder, capacity: int = ZONE_CAPACITY) -> float:
+    """The bandwidth from a zone to the viewers, which so many fill at the highest bitrate."""
+    return capacity * ladder.variants_kbps[-1]

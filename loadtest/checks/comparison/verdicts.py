@@ -12,6 +12,9 @@ RESOLUTION = 0.001  # of the viewers' time, about 1 s in a run; smaller differen
 # Times to start come in steps of a round trip. One more for most viewers must show; the slowest vary by one.
 _START_P50_MS, _START_P95_MS = VIEWER_RTT_MS / 2, VIEWER_RTT_MS
 _BITRATE_MIN = 0.97  # of the other run's; sessions begin at different points of a segment
+_CROWD_GAIN = 1.3  # in bitrate, where other zones have room
+_PLAYED_MIN = 0.85  # of the bandwidth, beyond the limit
+_BACK_MAX_S = 60
 
 
 class Verdict(StrEnum):
@@ -35,6 +38,26 @@ def worse_figures(edge: Result, other: Result) -> list[str]:
     return [name for name, worse in is_worse.items() if worse]
 
 
+def missed_at_peak(aim: float, edge: Result, baseline: Result) -> list[str]:
+    """The aims that `edge` misses at a peak. With `NO_WORSE`, the lowest bitrate fits for all."""
+    ours, theirs = edge.peak, baseline.peak
+    assert ours
+    assert theirs
+    if aim == NO_WORSE:
+        is_missed = {name: name != "time to start" for name in worse_figures(edge, baseline)}
+        is_missed |= {
+            "refusals": ours.refused > 0,
+            "bitrate": ours.crowd_kbps < _CROWD_GAIN * theirs.crowd_kbps,
+        }
+    else:
+        is_missed = {
+            "stalls": edge.everyone.interrupted_share > aim * baseline.everyone.interrupted_share,
+            "played": ours.played_share < _PLAYED_MIN,
+        }
+    is_missed["recovery"] = ours.back_s is None or ours.back_s > _BACK_MAX_S
+    return [name for name, missed in is_missed.items() if missed]
+
+
 def judge(aim: float, edge: Result, baseline: Result) -> Verdict:
     """`edge` must be no worse in any figure; `aim` is its most stalled time, as a multiple of the baseline's."""
     if edge.is_too_slow or baseline.is_too_slow:
@@ -49,6 +72,15 @@ def judge(aim: float, edge: Result, baseline: Result) -> Verdict:
     return Verdict.MET if ours <= aim * theirs else Verdict.MISSED
 
 
+def judge_aim(edge: Result, baseline: Result) -> Verdict:
+    """Whether `edge` meets the aims of its scenario."""
+    aim = SCENARIOS[edge.scenario].aim
+    verdict = judge(aim, edge, baseline)
+    if edge.peak is None or verdict is Verdict.TOO_SLOW:
+        return verdict
+    return Verdict.MISSED if missed_at_peak(aim, edge, baseline) else Verdict.MET
+
+
 def judge_monsoon(edge: Result, without: Result) -> Verdict:
     """Whether monsoon mode makes no figure worse, and costs viewers outside the troubled zone no bitrate."""
     verdict = judge(NO_WORSE, edge, without)
@@ -58,7 +90,7 @@ def judge_monsoon(edge: Result, without: Result) -> Verdict:
 
 def judge_all(results: Sequence[Result]) -> dict[str, Verdict]:
     """For each scenario that has run with both `edge` and the baseline: whether `edge` meets its aim."""
-    return {name: judge(SCENARIOS[name].aim, *pair) for name, pair in pairs(results, BASELINE.name).items()}
+    return {name: judge_aim(*pair) for name, pair in pairs(results, BASELINE.name).items()}
 
 
 def judge_all_no_worse(results: Sequence[Result]) -> dict[str, Verdict]:

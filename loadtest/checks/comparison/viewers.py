@@ -17,12 +17,19 @@ from loadtest.load.drive.run import Setting, drive
 from loadtest.load.scenario.load import parse
 
 _SESSION_S = 60  # mean length; short, so that sessions begin during every fault
-_CROWD_S = 10
+CROWD_S = 10
+LEAVE_S = 2
 _WAIT_S = 600.0  # for the start, and for the end of the other zones
 _SCENARIO = """
 for_s = {seconds}
 audience = {{ peak = {peak}, start = {start}, session_s = {session_s} }}
-event = [{{ kind = "crowd", at_s = {at_s}, share = {end}, over_s = {over_s} }}]
+"""
+_CROWD = """
+[[event]]
+kind = "crowd"
+at_s = {at_s}
+share = {share}
+over_s = {over_s}
 """
 
 
@@ -39,6 +46,7 @@ class Audience(msgspec.Struct, frozen=True, kw_only=True):
     seconds: float
     seed: int
     media3: float = 0.0
+    leave_at_s: float | None = None  # then it returns to `before`
 
 
 class Files(NamedTuple):
@@ -81,11 +89,11 @@ def _setting(audience: Audience) -> Setting:
         seconds=audience.seconds,
         peak=peak,
         start=audience.before / peak,
-        end=audience.after / peak,
-        at_s=audience.change_at_s,
-        over_s=_CROWD_S,
         session_s=_SESSION_S,
     )
+    text += _CROWD.format(at_s=audience.change_at_s, share=audience.after / peak, over_s=CROWD_S)
+    if audience.leave_at_s is not None:
+        text += _CROWD.format(at_s=audience.leave_at_s, share=audience.before / peak, over_s=LEAVE_S)
     return Setting(
         scenario=parse(text, "comparison.toml"),
         urls=(audience.url,),

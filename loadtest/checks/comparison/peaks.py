@@ -1,0 +1,50 @@
+"""The figures of a peak and of the recovery, from the viewers' series."""
+
+from collections.abc import Collection, Mapping
+
+from loadtest.checks.comparison.figures import Peak, Report
+from loadtest.checks.comparison.scenarios import Parameters, Trouble
+from loadtest.checks.comparison.topology import TROUBLED, Zone, other_zones, read_ladder, zone_kbps
+from loadtest.checks.comparison.viewers import CROWD_S, LEAVE_S
+
+_USUAL = 0.75  # of the highest bitrate; new sessions always begin at the lowest
+_WINDOW_S = 4
+
+
+def measure_peak(reports: Mapping[Zone, Report], trouble: Trouble, parameters: Parameters) -> Peak:
+    """The peak lasts from when the whole crowd has come until it begins to leave."""
+    ladder = read_ladder()
+    everyone = reports.values()
+    peak = range(min(parameters.trouble_at_s + CROWD_S, parameters.seconds - 1), parameters.seconds)
+    played_s = _total(everyone, "viewers", peak) - _total(everyone, "stalled", peak)
+    possible_kbit = len(reports) * zone_kbps(ladder, trouble.zone_capacity) * len(peak)
+    left_at_s = parameters.seconds + LEAVE_S
+    usual_after_s = (
+        end_s - left_at_s
+        for end_s in range(left_at_s + _WINDOW_S, trouble.seconds(parameters) + 1)
+        if _kbps(everyone, range(end_s - _WINDOW_S, end_s)) >= _USUAL * ladder.variants_kbps[-1]
+    )
+    return Peak(
+        refused=sum(report["counts"].get("refused_sessions", 0) for report in everyone),
+        crowd_kbps=_kbps([reports[TROUBLED]], peak),
+        elsewhere_kbps=_kbps([reports[zone] for zone in other_zones(TROUBLED)], peak),
+        played_share=played_s * _kbps(everyone, peak) / possible_kbit,
+        back_s=next(usual_after_s, None),
+    )
+
+
+def _total(reports: Collection[Report], name: str, seconds: range) -> float:
+    """The sum of a series. In a long run, each point is the mean of several seconds."""
+    total = 0.0
+    for report in reports:
+        series = report["series"]
+        values = [
+            value for at_s, value in zip(series["t_s"], series[name], strict=True) if int(at_s) in seconds
+        ]
+        total += len(seconds) * sum(values) / max(1, len(values))
+    return total
+
+
+def _kbps(reports: Collection[Report], seconds: range) -> float:
+    media_s = _total(reports, "media_s", seconds)
+    return _total(reports, "media_bytes", seconds) / 125 / media_s if media_s else 0.0
