@@ -233,6 +233,7 @@ class Node:
             cache=self.cache,
             load_shedder=self.serving.load_shedder,
             has_lower=self.serving.caps.ladders.has_lower,
+            scheduled_growth=self.schedule.growth_per_s,
             lag=self._lag,
             events=self.events,
             on_event=self._on_event,

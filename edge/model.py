@@ -261,15 +261,22 @@ class Load(Struct, frozen=True, array_like=True, gc=False):
     streams: Streams  # active viewers, see `edge.state.viewers.VIEWER_TTL_S`
     kbps: Count  # media sent, kilobits per second
     rps: Count  # requests per second
-    capacity: Streams  # maximum number of viewers; 0: the node takes none
+    capacity: Streams  # viewers who fit at the bitrates that they want; 0: the node takes none
     health: Percent  # 100: healthy; 0: must not get viewers
     lag_ms: Count  # event-loop lag, milliseconds
     level: Annotated[int, Meta(ge=0, le=4)] = 0  # level of degradation, 0: none (docs/reference/overload.md)
+    bandwidth_kbps: Count = 0  # 0: unknown
+    capacity_max: Streams = 0  # viewers who fit at the lowest bitrate; 0: no more than `capacity`
 
     @property
     def ratio(self) -> float:
         """Viewers over capacity; 1 for a node without capacity."""
         return self.streams / self.capacity if self.capacity else 1.0
+
+    @property
+    def viewers_max(self) -> int:
+        """How many viewers the node admits at any bitrate."""
+        return max(self.capacity, self.capacity_max)
 
 
 class HotSegment(Struct, frozen=True, array_like=True, gc=False):

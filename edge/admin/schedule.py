@@ -2,6 +2,7 @@
 
 import difflib
 from collections.abc import Callable
+from dataclasses import asdict
 from typing import Any
 
 from edge.decide import capacity
@@ -118,12 +119,14 @@ class ScheduleApi:
         ]
         together = [event, *overlapping]
         needed = sum(self.schedule.needed_streams(concurrent) for concurrent in together)
+        peak = sum(concurrent.peak for concurrent in together)
         zones = capacity.check_zones(together, available, config.scale_up_minutes, config.safe_load)
         shares = capacity.zone_shares(event, available)
         return {
             "needed": self.schedule.needed_streams(event),
             "beside": [other.name for other in overlapping],
             "verdict": _check_json(capacity.check_capacity(needed, available, config.safe_load)),
+            "bitrate": asdict(capacity.check_bitrate(peak, self._view())),
             "zones": {
                 zone: _check_json(check) | {"share": round(shares.get(zone, 0.0), 4)}
                 for zone, check in zones.items()

@@ -236,6 +236,7 @@ def _print_next_steps(folder: Path, state: Path, defaults: list[str], *, nginx: 
         unit += f" {shlex.quote(str(folder / NGINX_UNIT))}"
         terminal = f"edge nginx --config {settings} &\n     {terminal}"
     steps = [
+        "Before a large event, set admission.kbps and node.capacity: by default, a node admits 1,000 viewers.",
         f"Copy {KEY} to the same directory on every other node, then run `edge init` there.",
         f"""Start the node as a service:
      sudo useradd --system edge

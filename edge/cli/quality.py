@@ -35,3 +35,7 @@ def quality(admin: str, token_file: str | None, output: str) -> None:
         f"(limited by {capacity['binding']}); "
         f"refused {capacity['refused']['full']}, redirected {capacity['sent_on']}"
     )
+    if capacity.get("capacity_max", 0) > capacity["capacity"]:
+        out.print(
+            f"{capacity['capacity_max']} fit at the lowest bitrate (limited by {capacity['binding_max']})"
+        )

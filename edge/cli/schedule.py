@@ -167,6 +167,8 @@ def _print_capacity(event: dict[str, Any]) -> None:
             f"{check['share']:.0%}, {format_count(check['needed'])} of {format_count(check['safe'])} safe"
         )
         click.echo(f"  {zone or '-'}: {numbers}: {check['text']}")
+    if bitrate := event.get("bitrate"):  # earlier releases lack it
+        click.echo(f"  {bitrate['text']}")
 
 
 def _format_duration(seconds: float) -> str:

@@ -29,8 +29,8 @@ class AdmissionConfig:
     kbps: Annotated[
         int,
         setting(
-            "Network bandwidth of this node, kbit/s. It limits the number of viewers by their bitrate. 0: "
-            "unknown, only node.capacity counts.",
+            "Network bandwidth of this node, kbit/s. As the cluster fills, bitrates fall until the lowest "
+            "rendition uses it up. 0: unknown, only node.capacity counts.",
             ge=0,
             le=1_000_000_000,
         ),

@@ -71,9 +71,9 @@ class MonsoonConfig:
     ladder_kbps: Annotated[
         int,
         setting(
-            "Bitrate of a rendition that every viewer can play, kbit/s. Bitrates are lowered this far to admit "
-            "more viewers, and to half of it for those who watch. It is the cap of an override to level 1 or 2; "
-            "that of level 3 or 4 is half.",
+            "Bitrate of a rendition that every viewer can play, kbit/s. It is the cap of an override to level 1 "
+            "or 2; that of level 3 or 4 is half. If you change it, or the lowest rendition is unknown, bitrates "
+            "are lowered only this far to admit more viewers, and to half of it for those who watch.",
             ge=50,
             le=1_000_000,
         ),

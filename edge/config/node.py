@@ -64,7 +64,8 @@ class NodeConfig:
     capacity: Annotated[
         int,
         setting(
-            "Concurrent viewers this node can serve. Find it with a load test. 0: send no viewers here.",
+            "Most viewers that this node admits. With admission.kbps, set it for the lowest bitrate of your "
+            "streams. 0: send no viewers here.",
             ge=0,
             le=10_000_000,
         ),

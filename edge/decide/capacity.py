@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from statistics import median
 
+from edge.decide.capacity_cap import MEDIA_SHARE
 from edge.decide.scheduled import ScheduledEvent
 from edge.state.view import ClusterView, NodeView
 
@@ -54,6 +55,14 @@ class CapacityCheck:
         return f"{short}: add {nodes} of {self.node_capacity:,} viewers each"
 
 
+@dataclass(frozen=True, slots=True)
+class BitrateCheck:
+    """The bitrate at which a peak fits."""
+
+    kbps: int | None  # None: some node does not know its bandwidth
+    text: str
+
+
 def cluster_capacity(view: ClusterView, safe_load: float) -> Capacity:
     """Capacity of all live nodes that take viewers, in total and by zone; `safe_load` is the share to count on."""
     zones: dict[str, list[int]] = {}
@@ -85,6 +94,19 @@ def check_capacity(needed: int, capacity: Capacity, safe_load: float) -> Capacit
     node_capacity = capacity.node_capacity
     nodes_to_add = math.ceil(missing / (node_capacity * safe_load)) if missing and node_capacity else 0
     return CapacityCheck(needed, capacity.safe, missing, nodes_to_add, node_capacity)
+
+
+def check_bitrate(peak: int, view: ClusterView) -> BitrateCheck:
+    """The mean bitrate at which so many viewers fit into the bandwidth of the nodes that take viewers."""
+    loads = [node.load.value for node in view.nodes if node.load and node.takes_viewers]
+    if not (loads and all(load.bandwidth_kbps for load in loads)):
+        return BitrateCheck(None, "set admission.kbps on all nodes to see at which bitrate the peak fits")
+    kbps = int(MEDIA_SHARE * sum(load.bandwidth_kbps for load in loads) / max(1, peak))
+    text = f"the peak fits into the bandwidth at a mean of {kbps:,} kbit/s"
+    admitted = sum(load.viewers_max for load in loads)
+    if admitted < peak:
+        text += f", but the nodes admit only {_abbreviate(admitted)} viewers: `edge quality` says why"
+    return BitrateCheck(kbps, text)
 
 
 def check_zones(

@@ -187,6 +187,11 @@ class CdnSelector:
         for state in self.states:
             state.slow = state.kbps is not None and state.kbps < _SLOW_SHARE * best
 
+    @property
+    def has_overflow(self) -> bool:
+        """Whether some CDN is meant for sessions that find no room."""
+        return any(state.cdn.role == "overflow" for state in self.states)
+
     def room_limit(self, load_limit: float) -> float:
         """The load up to which nodes get new sessions: lower than `load_limit` while a CDN gets those without room."""
         return load_limit * (1 - HYSTERESIS) if load_limit in self._overflowing else load_limit
@@ -195,7 +200,7 @@ class CdnSelector:
         """Note whether a node had room for a new session at `room_limit`."""
         if found:
             self._overflowing.discard(load_limit)
-        elif any(state.cdn.role == "overflow" for state in self.states):
+        elif self.has_overflow:
             self._overflowing.add(load_limit)
 
 

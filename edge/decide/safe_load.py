@@ -27,7 +27,6 @@ class NodeLimits:
     """Configured limits of a node."""
 
     viewers: int  # 0: it takes no viewers
-    kbps: int = 0  # bandwidth, kbit/s; 0: unknown
     lag_s: float = 0.25  # event-loop lag from which on it accepts no new viewers
 
 
@@ -37,6 +36,10 @@ class SafeLoad:
 
     capacity: int  # viewers
     limited_by: str  # streams, bandwidth, lag, processor, queue or connections
+
+    def within_bandwidth(self, viewers: float) -> "SafeLoad":
+        """The same, unless the bandwidth is enough only for fewer viewers."""
+        return SafeLoad(_round_to_two_digits(viewers), "bandwidth") if viewers < self.capacity else self
 
 
 class Strain(NamedTuple):
@@ -108,17 +111,12 @@ class MeasuredCapacity:
 def compute_safe_load(
     load: Load, lag_s: float, limits: NodeLimits, measured: SafeLoad | None = None
 ) -> SafeLoad:
-    """Compute the safe load from the current load; `lag_s` is the exact event-loop lag, which is rounded in `load`."""
+    """The safe load with unlimited bandwidth; `lag_s` is the exact event-loop lag, which is rounded in `load`."""
     safe = SafeLoad(limits.viewers, "streams")
     if not load.streams or not limits.viewers:
         return safe
     if measured and measured.capacity < safe.capacity:
         safe = measured
-    if limits.kbps and load.kbps:
-        # At today's bitrate per viewer.
-        viewers = _round_to_two_digits(load.streams * limits.kbps / load.kbps)
-        if viewers < safe.capacity:
-            safe = SafeLoad(viewers, "bandwidth")
     if lag_s >= limits.lag_s:
         viewers = max(load.streams, min(FEW_VIEWERS, int(_LAG_CAPACITY_MIN * limits.viewers)))
         if viewers < safe.capacity:

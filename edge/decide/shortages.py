@@ -91,7 +91,7 @@ def automatic_policy(shortages: Shortages, config: MonsoonConfig) -> Degradation
     return replace(
         policy,
         retain_popular=allowed.retain_popular and (is_partitioned or bool(shortages.outages)),
-        cap_kbps=shortages.cap_kbps and max(shortages.cap_kbps, allowed.cap_kbps or 0),
+        cap_kbps=shortages.cap_kbps,
         shed_recorded=summary.shed_recorded and is_overloaded,
         cached_only=summary.cached_only and is_overloaded,
         session_load_max=summary.session_load_max,  # other nodes send none here at this level either

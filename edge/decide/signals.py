@@ -41,7 +41,7 @@ class LocalSignals:
     probe_success: float = 1.0  # as `Signals.quality`
     thin_link: bool = False
     capped: bool = False
-    stretch: float = 1.0  # the viewers that fit with the cap, over the capacity that the node reports
+    stretch: float = 1.0  # the viewers who fit at the lowest bitrate, over the capacity
 
 
 @dataclass(frozen=True, slots=True)

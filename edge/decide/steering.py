@@ -25,6 +25,7 @@ from edge.decide.degradation import (
     is_last_resort,
     last_resort_reason,
 )
+from edge.decide.fair_share import at_fair_share
 from edge.decide.shards import NodeCapacity, Shard, hash_fraction, rank_for_shard, shard_orders
 from edge.decide.zone_address import merge_by_address
 from edge.model import Status
@@ -163,6 +164,7 @@ class SteeringTable:
     def __init__(self, view: ClusterView, policy: SteeringPolicy) -> None:
         self.view = view
         self._policy = policy
+        view = at_fair_share(view)
         self._me = view.node(view.self_name)
         self._draining: list[NodeView] = []  # alive, but not to be used if there is any other node
         self._regions: dict[str, str] = {}

@@ -15,6 +15,7 @@ from zlib import crc32
 
 from edge.decide.admission import Priority, load_limit
 from edge.decide.capacity import cluster_capacity, zone_shares
+from edge.decide.fair_share import at_fair_share
 from edge.decide.routing import Place, RouteQuery
 from edge.decide.routing.policy import BUSY_SHARE
 from edge.decide.routing.tiers import Layout, NodePlacement, zone_regions
@@ -78,7 +79,7 @@ def sum_zones(view: ClusterView, full_load: float, events: Iterable[ScheduledEve
         full_load: share of its capacity from which on a node gets no new viewers.
         events: that are running or about to begin.
     """
-    nodes = nodes_for_viewers(view)
+    nodes = nodes_for_viewers(at_fair_share(view))
     best = min(map(fitness, nodes), default=0)
     regions = zone_regions(view)
     positions = zone_positions(node.member for node in nodes)

@@ -69,6 +69,7 @@ class MonsoonRunner:
         cache: NodeCache,
         load_shedder: LoadShedder,
         has_lower: Callable[[str], bool],  # whether the players of a media playlist have a lower rendition
+        scheduled_growth: Callable[[], float],  # viewers a second
         lag: LagMeter,
         events: DurableEvents,
         on_event: Callable[[GossipEvent], None],
@@ -78,6 +79,7 @@ class MonsoonRunner:
         self._cache = cache
         self._remedies = cache.remedies
         self._has_lower = has_lower
+        self._scheduled_growth = scheduled_growth
         self._lag = lag
         self._events = events
         self._on_event = on_event
@@ -125,7 +127,8 @@ class MonsoonRunner:
         self.outages.update(now)
         self.links.set_enabled(enabled=level_max > 0)
         links = self._update_links(now)
-        audience.update_cap(now)
+        view = self._node.view()
+        audience.update_cap(view, self._scheduled_growth(), now, may_cap=level_max > 0 and not self._override)
         cap = audience.capacity_cap
         local = LocalSignals(
             self.outages.failed_share,
@@ -133,17 +136,17 @@ class MonsoonRunner:
             self._override,
             self._node.answered(now),
             thin_link=bool(links),
-            capped=cap.kbps is not None and level_max > 0,
-            stretch=audience.stretch,
+            capped=cap.kbps is not None,
+            stretch=max(1.0, audience.safe_load_max.capacity / max(1, audience.safe_load.capacity)),
         )
-        self._signals = collect_signals(self._node.view(), local)
+        self._signals = collect_signals(view, local)
         transition = self._machine.update(self._signals, now)
         shortages = Shortages(
             level=self.level,
             conditions=self._machine.tracker.conditions if level_max and not self._override else {},
             outages=self.outages.streams if level_max else (),
             links=links,
-            cap_kbps=None if self._override else cap.kbps,
+            cap_kbps=cap.kbps,
             cap_relieves=cap.relieves,
             cap_load=cap.load,
         )

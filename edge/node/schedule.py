@@ -109,6 +109,14 @@ class Schedule:
         )
         return sum(self.needed_streams(event) for event in near), zones
 
+    def growth_per_s(self) -> float:
+        """The viewers that running events expect to gain each second; 0 once the cluster has their peaks."""
+        if not (running := self.near(0)):
+            return 0.0
+        viewers = sum(node.load.value.streams for node in self._view().alive if node.load)
+        is_below_peak = viewers < sum(event.peak for event in running)
+        return sum(event.growth_per_minute for event in running) / 60 if is_below_peak else 0.0
+
     def due(self) -> list[str]:
         """Paths that this node should fetch now; those of an event are returned once in each prefetch round."""
         wall_ms = self.wall_ms()

@@ -49,6 +49,7 @@ class Mpd(Struct, frozen=True, gc=False):
     has_other_media: bool = True  # in earlier periods, or without a template
     inits: tuple[str, ...] = ()  # URIs of the initialization segments that new viewers need
     schedules: tuple[Schedule, ...] = ()  # of the first video or audio of each, if it has no `end_s`
+    range_kbps: tuple[int, int] | None = None  # of the lowest and the highest video, with audio
     # From its segment timelines
     end_s: float | None = None  # in the presentation; None: it has none
     longest_s: float = 0.0  # of its last segments

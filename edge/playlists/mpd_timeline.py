@@ -132,6 +132,15 @@ def _read_period(root: ET.Element, element: ET.Element, start_s: float, end_s: f
     return period
 
 
+def _range_kbps(period: _Period) -> tuple[int, int] | None:
+    """Players take one video and one audio representation."""
+    by_kind: dict[bool, list[int]] = {}
+    for template in period.essential:
+        by_kind.setdefault(template.kind.startswith("audio"), []).append(template.kbps)
+    lowest_kbps = sum(map(min, by_kind.values()))
+    return (lowest_kbps, sum(map(max, by_kind.values()))) if lowest_kbps else None
+
+
 def _with_templates(mpd: Mpd, periods: list[_Period], *, has_more: bool) -> Mpd:
     templates = [template for period in periods for template in period.templates]
     return replace(
@@ -141,6 +150,7 @@ def _with_templates(mpd: Mpd, periods: list[_Period], *, has_more: bool) -> Mpd:
             dict.fromkeys(uri for template in templates for uri in (template.numbered, template.init) if uri)
         ),
         inits=tuple(template.init for last in periods[:1] for template in last.templates if template.init),
+        range_kbps=_range_kbps(periods[0]) if periods else None,
         has_other_media=has_more or not templates or not all(map(_has_distinct_number, templates)),
     )
 

@@ -28,6 +28,7 @@ class Template(NamedTuple):
     init: str  # URI of its initialization segment; empty if it has none
     attributes: dict[str, str]
     timeline: ET.Element | None
+    kbps: int  # of the representation; 0: not given
 
     @property
     def is_chunked(self) -> bool:
@@ -78,9 +79,7 @@ def _representations(root: ET.Element, timelines: SegmentTimelines) -> Iterator[
     for period in root.findall("{*}Period")[-_PERIODS_MAX:]:
         for group in period.findall("{*}AdaptationSet"):
             members = group.findall("{*}Representation")[:REPRESENTATIONS_MAX]
-            choices_kbps = [
-                -(-integer(representation.get("bandwidth")) // 1000) for representation in members
-            ]
+            choices_kbps = [_kbps(representation) for representation in members]
             for representation, kbps in zip(members, choices_kbps, strict=True):
                 template = template_of((root, period, group, representation))
                 media = template.numbered
@@ -117,7 +116,11 @@ def template_of(levels: tuple[ET.Element, ...]) -> Template:
         return text and urljoin(base, text.replace("$Bandwidth$", representation.get("bandwidth", "")))
 
     kind = group.get("contentType") or representation.get("mimeType") or group.get("mimeType") or ""
-    return Template(kind, uri("media"), uri("initialization"), attributes, timeline)
+    return Template(kind, uri("media"), uri("initialization"), attributes, timeline, _kbps(representation))
+
+
+def _kbps(representation: ET.Element) -> int:
+    return -(-integer(representation.get("bandwidth")) // 1000)
 
 
 def integer(text: str | None) -> int:

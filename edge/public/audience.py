@@ -1,7 +1,6 @@
 """What one node can offer its viewers now: for how many it has room, and which bitrates they may play."""
 
 import logging
-import math
 import time
 from collections.abc import Collection
 
@@ -10,6 +9,7 @@ from msgspec.structs import replace
 from edge.config import Config
 from edge.decide.capacity_cap import CapacityCap, Usage
 from edge.decide.degradation import REFUSALS, DegradationPolicy
+from edge.decide.fair_share import LOWEST_KBPS, Growth, fair_kbps, loads_with_bandwidth
 from edge.decide.new_sessions import SessionQueue, SessionRate
 from edge.decide.safe_load import (
     MeasuredCapacity,
@@ -22,13 +22,11 @@ from edge.decide.safe_load import (
 from edge.http.request import Request
 from edge.model import Load
 from edge.public.quality import QualityMonitor
+from edge.state.view import ClusterView
 
 log = logging.getLogger(__name__)
 
 _WARN_EVERY_S = 60.0
-_REFUSING_S = 3.0  # after the last refusal
-_STRETCH_STEPS = 8
-_STRETCH_MAX = 8.0  # each value needs a router of its own
 _SHORT_OF = {
     "bandwidth": "they use admission.kbps",
     "lag": "its event loop is late",
@@ -49,14 +47,13 @@ class Audience:
         # Targets of live media playlists whose segments do not fit through the link to the origin.
         self.withdrawn: Collection[str] = ()
         self.safe_load = SafeLoad(config.node.capacity, "streams")
-        self._limits = NodeLimits(
-            viewers=config.node.capacity, kbps=config.admission.kbps, lag_s=config.admission.lag_s
-        )
+        self.safe_load_max = self.safe_load  # at the lowest bitrate
+        self.load = Load(0, 0, 0, config.node.capacity, 0, 0)  # as last published
+        self.fair_kbps = LOWEST_KBPS
+        self._limits = NodeLimits(viewers=config.node.capacity, lag_s=config.admission.lag_s)
+        self._bandwidth_kbps = config.admission.kbps
         self.capacity_cap = CapacityCap(config.monsoon, config.admission.kbps)
-        self.stretch = 1.0  # the viewers that fit with that cap, over the capacity in `safe_load`
-        self._viewers_max = config.admission.kbps // config.monsoon.ladder_kbps  # with a cap
-        self._usage = Usage(0, 0, config.node.capacity)
-        self._refused_at = -math.inf
+        self._growth = Growth()
         self._capacity = MeasuredCapacity(config.admission.lag_s)
         self._measured: SafeLoad | None = None
         self._warn_at = 0.0
@@ -75,47 +72,47 @@ class Audience:
         self.session_rate.update(strain, work_in_viewers(viewers, renditions), arrivals, now)
         self.session_queue.set_rate(self.session_rate.per_s, now)
         self.delays_recordings = has_live and self.session_rate.is_behind
-        if arrivals.turned_away and now >= self._warn_at:
-            self._warn_at = now + _WARN_EVERY_S
-            log.warning(
+        if arrivals.turned_away:
+            self._warn(
                 "more sessions arrive than this node has processor time to begin beside its %d viewers: "
                 "it redirects or refuses the others; add nodes or cores",
                 viewers,
             )
 
     def with_safe_capacity(self, load: Load, lag_s: float) -> Load:
-        """Update the safe load, and return `load` with it as the capacity.
-
-        The room that a cap makes is not reported, so that new viewers prefer nodes that need no cap.
-        """
-        safe = present = compute_safe_load(load, lag_s, self._limits, self._measured)
-        is_refusing = present.limited_by == "bandwidth" and time.monotonic() - self._refused_at < _REFUSING_S
-        self._usage = Usage(load.streams, load.kbps, self._limits.viewers, is_refusing)
-        uncapped = self.capacity_cap.viewers_max if self.policy.cap_kbps else None
-        if uncapped and uncapped < present.capacity:
-            safe = SafeLoad(uncapped, "bandwidth")
-        stretch = min(_STRETCH_MAX, min(present.capacity, self._viewers_max) / max(1, safe.capacity))
-        self.safe_load = safe
-        self.stretch = max(1.0, int(stretch * _STRETCH_STEPS) / _STRETCH_STEPS)
-        if (
-            load.streams >= safe.capacity
-            and safe.limited_by in _SHORT_OF
-            and time.monotonic() >= self._warn_at
-        ):
-            self._warn_at = time.monotonic() + _WARN_EVERY_S
-            log.warning(
+        """Update the safe loads, and return `load` with them as its capacities."""
+        unlimited = compute_safe_load(load, lag_s, self._limits, self._measured)
+        self.safe_load = unlimited.within_bandwidth(self.capacity_cap.viewers)
+        most = self.safe_load_max = unlimited.within_bandwidth(self.capacity_cap.viewers_max)
+        if load.streams >= most.capacity and most.limited_by in _SHORT_OF:
+            self._warn(
                 "this node is full with %d viewers, although node.capacity is %d: %s",
-                load.streams, self._limits.viewers, _SHORT_OF[safe.limited_by],
+                load.streams, self._limits.viewers, _SHORT_OF[most.limited_by],
             )  # fmt: skip
-        return replace(load, capacity=safe.capacity)
+        self.load = replace(
+            load,
+            capacity=self.safe_load.capacity,
+            bandwidth_kbps=self._bandwidth_kbps,
+            capacity_max=most.capacity if most.capacity > self.safe_load.capacity else 0,
+        )
+        return self.load
 
-    def on_refused(self) -> None:
-        """A new session has found no room at any node."""
-        self._refused_at = time.monotonic()
+    def on_refused(self, viewers: int) -> None:
+        """A new session has found no room at any node. Say so if a setting of this one is to blame."""
+        if self.safe_load_max.limited_by != "streams" or not 0 < self._limits.viewers <= viewers:
+            return
+        advice = "to lower bitrates first, set admission.kbps, and node.capacity for the lowest rendition"
+        if self._bandwidth_kbps:
+            advice = "admission.kbps has room for more, so set it for the lowest rendition"
+        self._warn("viewers are refused because node.capacity is %d; %s", self._limits.viewers, advice)
 
-    def update_cap(self, now: float) -> None:
-        """Let `capacity_cap` follow the latest load."""
-        self.capacity_cap.update(self._usage, now)
+    def update_cap(self, view: ClusterView, scheduled_per_s: float, now: float, *, may_cap: bool) -> None:
+        """Let the fair share and `capacity_cap` follow the latest loads, and the growth of scheduled events."""
+        loads = loads_with_bandwidth(view)
+        self.fair_kbps = fair_kbps(loads)
+        growth = self._growth.update(loads, scheduled_per_s, now) if self._bandwidth_kbps else 1.0
+        usage = Usage(self.load.streams, self.load.kbps, self._limits.viewers, growth, may_cap)
+        self.capacity_cap.update(usage, now)
 
     def cap_kbps(self, request: Request) -> int | None:
         """The highest bitrate that a viewer may play, kbit/s; None without a cap."""
@@ -135,6 +132,11 @@ class Audience:
     def zone_cap_kbps(self) -> int | None:
         """The cap for all viewers in the zone of this node."""
         return self._lowest(self.quality.zone_kbps)
+
+    def _warn(self, text: str, *values: object) -> None:
+        if (now := time.monotonic()) >= self._warn_at:
+            self._warn_at = now + _WARN_EVERY_S
+            log.warning(text, *values)
 
     def _lowest(self, quality_kbps: int | None) -> int | None:
         return _lower(_lower(quality_kbps, self.policy.cap_kbps), self.others_cap_kbps)

@@ -10,6 +10,7 @@ from edge.http.request import Request
 from edge.http.response import NO_STORE, Response, Vary
 from edge.model import Member
 from edge.playlists import variables
+from edge.playlists.dash import Mpd
 from edge.playlists.multivariant import allowed_uris, parse_variants, remove_variants
 from edge.playlists.parse import HLS, Format
 from edge.playlists.steered_hls import add_hls_steering
@@ -59,14 +60,17 @@ class Editor:
             return None
         assert form
         ladder = None
+        range_kbps = stored.playlist.range_kbps if isinstance(stored.playlist, Mpd) else None
         if form is Format.MULTIVARIANT and isinstance(body, bytes):
             ladder = read_ladder(without_directives(request.key.target), body)
+            range_kbps = ladder.range_kbps
         needs_node = request.is_routed and not (request.marks and request.marks.node)
         return SessionStart(
             form,
             ladder,
             is_markable=needs_node and self._can_mark(request, response),
             is_steerable=_is_editable(response) and not self._route_of(request, form),
+            range_kbps=range_kbps,
         )
 
     def edit(

@@ -19,6 +19,13 @@ class Ladder(NamedTuple):
     variants: tuple[Variant, ...] = ()  # the playable ones, with targets in place of URIs
     targets: frozenset[str] = frozenset()  # of their media playlists, and those of audio and subtitles
 
+    @property
+    def range_kbps(self) -> tuple[int, int] | None:
+        """The lowest and the highest bitrate. Variants without a picture count only if there are no others."""
+        variants = [variant for variant in self.variants if variant.family.video] or self.variants
+        rates = [variant.kbps for variant in variants if variant.kbps > 0]
+        return (min(rates), max(rates)) if rates else None
+
     def limit_kbps(self, withdrawn: Container[str]) -> int | None:
         """The bitrate just below the lowest variant that is withdrawn; None if none is."""
         return min((variant.kbps - 1 for variant in self.variants if variant.uri in withdrawn), default=None)

@@ -52,7 +52,7 @@ class LoadShedder:
     def shed(self, request: Request) -> Response | None:
         """The response if a request is refused, or for playlists a redirect to another CDN."""
         policy = self.audience.policy
-        capacity = self.audience.safe_load.capacity
+        capacity = self.audience.safe_load_max.capacity
         now = time.monotonic()
         key = request.key
         info = RequestInfo(

@@ -21,6 +21,7 @@ import orjson
 from edge.config import RoutingConfig
 from edge.decide.admission import followers_max
 from edge.decide.cdns import Need
+from edge.decide.fair_share import LOWEST_KBPS, WANTED_KBPS, Offer
 from edge.decide.routing import Place, RouteAnswer, RouteQuery, Router, policy_from_config
 from edge.decide.routing.explain import NO_NODE_AVAILABLE
 from edge.decide.steering import SteeringPolicy
@@ -203,7 +204,8 @@ class Routes:
             return None
         load = node.load.value
         viewers = load.streams + table.pending.get(chosen.node, 0)
-        viewers_max = followers_max(viewers, load.capacity, self.router.policy.full_load)
+        capacity = Offer(WANTED_KBPS if viewers < load.capacity else LOWEST_KBPS).capacity(load)
+        viewers_max = followers_max(viewers, capacity, self.router.policy.full_load)
         return Lease(
             viewers_max=viewers_max, node_url=node_url, counters=(partial(self._add_followers, chosen.node),)
         )
@@ -253,13 +255,15 @@ class Routes:
         now = time.monotonic()
         is_followed = request.method != "HEAD"  # HEAD adds no viewer to a node's load
         with self._observer.route(route.zone) as on_chosen:
-            chosen = self.router.route(route, now) if is_followed else self.router.table(now).route(route)
+            chosen = self.router.table(now).route(route)
             on_chosen(chosen)
         find_cdn = partial(self._find_cdn, request, target)
         found = (
             find_cdn(Need.FAILOVER) if chosen is None else admit(route, chosen, find_cdn) if admit else chosen
         )
         if is_followed and isinstance(found, RouteAnswer):
+            if found is chosen:  # a viewer who is refused must not take the room of the next one
+                self.router.on_sent(route, found, now)
             self.redirects[found.node] = self.redirects.get(found.node, 0) + 1
             if not self._has_zone_address(found.node):  # else the viewer may arrive at another node
                 self.last_paths[found.node] = route.path

@@ -23,6 +23,7 @@ class SessionStart(NamedTuple):
     ladder: Ladder | None  # of a multivariant playlist
     is_markable: bool  # at `/v1/route/<path>`: it can lead its player to paths with marks
     is_steerable: bool
+    range_kbps: tuple[int, int] | None  # of its lowest and its highest rendition, with audio
 
 
 class SteeringPlan(NamedTuple):

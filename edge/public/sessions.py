@@ -1,14 +1,17 @@
 """The phase `admit`: which new sessions start on this node or elsewhere.
 
 A session starts with a multivariant playlist or an MPD. A full node redirects the viewer to a node with capacity, and
-refuses only if there is none. Requests for media playlists and segments belong to sessions that were admitted already;
-they are never refused for lack of capacity. Behind the proxy of a zone address, a session is admitted if any node of
-that address has room: the proxy decides which of them get its requests.
+refuses only if there is none at any bitrate (`edge.decide.fair_share`).
+
+Requests for media playlists and segments belong to sessions that were admitted already; they are never refused for lack
+of capacity. Behind the proxy of a zone address, a session is admitted if any node of that address has room: the proxy
+decides which of them get its requests.
 """
 
 import random
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
@@ -28,6 +31,7 @@ from edge.decide.admission import (
 )
 from edge.decide.cdns import Need
 from edge.decide.degradation import is_last_resort
+from edge.decide.fair_share import LOWEST_KBPS, WANTED_KBPS, Offer
 from edge.decide.routing import UNKNOWN_PLACE, RouteAnswer, RouteQuery, Router
 from edge.decide.zone_address import sharing_address
 from edge.http.cors import CORS, EXPOSE_HEADERS
@@ -42,11 +46,13 @@ from edge.public.redirects import FindCdn, Routes, mark_as_moved, place_in_query
 from edge.public.session_start import Admission, SessionStart
 from edge.public.shards import is_reload
 from edge.public.steering import SteeringApi
+from edge.state.bounded import BoundedDict
 from edge.state.traffic import Traffic
 from edge.state.view import ClusterView
 
 _REFUSAL = "no node has capacity for another viewer; please try again later\n"
 _PRIORITIES = {Content.LIVE: Priority.LIVE, Content.DVR: Priority.DVR, Content.VOD: Priority.VOD}
+_ROUTERS_MAX = 64
 
 Room = TypeVar("Room")  # where a session can start
 
@@ -81,8 +87,8 @@ class Sessions:
         self._steering = steering
         self._config = config
         self._rng = rng
-        # Routers among the nodes below a load limit; the key says whether this node is one of them, and the limit.
-        self._routers: dict[tuple[bool, float], Router] = {}
+        # Routers among the nodes with room, by the arguments of `_find_node`.
+        self._routers = BoundedDict[tuple[bool, float, Offer], Router](_ROUTERS_MAX)
         self.ladders = caps.ladders
         self.refused = {FULL: 0}
         self.redirected = 0  # new sessions that this full node sent to another one
@@ -95,8 +101,13 @@ class Sessions:
         target = without_directives(request.key.target)
         if start.ladder:
             self.ladders.learn(target, start.ladder)
-        found = self._admit(request, target, start.is_markable) if request.method == "GET" else Admission()
+        found: Admission | Response = Admission()
+        is_watching = self.is_watching(request)
+        if request.method == "GET":
+            found = self._admit(request, target, is_markable=start.is_markable, is_watching=is_watching)
         if isinstance(found, Admission):
+            if start.range_kbps and request.method == "GET" and not is_watching:
+                self._count_renditions(start.range_kbps, found.lease)
             if start.ladder:
                 found.listed_kbps = self.caps.below_withdrawn(request, self.audience.listed_kbps(request))
             if start.is_steerable and not found.node:
@@ -107,7 +118,10 @@ class Sessions:
         """A redirect to a node or CDN with room, or else the refusal, for a session that this node has no time for."""
         limit = load_limit(self._priority(without_directives(request.key.target)), self._config.safe_load)
         found = self._find_room(
-            limit, partial(self._redirect, request), partial(self._cdns.find, request=request)
+            limit,
+            self._zone_of(request),
+            partial(self._redirect, request),
+            partial(self._cdns.find, request=request),
         )
         return text_response(302, "", found.headers) if isinstance(found, CdnAnswer) else found
 
@@ -130,7 +144,9 @@ class Sessions:
         if (shared := find_cdn(Need.SHARE)) or not self._config.enabled:
             return shared or chosen
         limit = load_limit(self._priority(query.path), self._config.safe_load)
-        return self._find_room(limit, partial(self._chosen_or_other, query, chosen, is_proxied), find_cdn)
+        return self._find_room(
+            limit, query.zone, partial(self._chosen_or_other, query, chosen, is_proxied), find_cdn
+        )
 
     def refusals(self) -> dict[str, int]:
         """How many requests were refused: for a new session (`full`), and for a bitrate (`capped`)."""
@@ -142,27 +158,32 @@ class Sessions:
             "viewers": self._traffic.viewer_count(time.monotonic()),
             "capacity": self.audience.safe_load.capacity,
             "binding": self.audience.safe_load.limited_by,
+            "capacity_max": self.audience.safe_load_max.capacity,
+            "binding_max": self.audience.safe_load_max.limited_by,
             "refused": self.refusals(),
             "sent_on": self.redirected,
         }
         return self.audience.quality.status() | {"room": room}
 
     def _find_room(
-        self, limit: float, node_below: Callable[[float], Room | None], find_cdn: FindCdn
+        self, limit: float, zone: str, node_below: Callable[[float, Offer], Room | None], find_cdn: FindCdn
     ) -> Room | CdnAnswer | Response:
-        """A node with room to spare, else another CDN, else a node below the load limit, else the refusal.
+        """For a viewer of a zone: a node below a load limit at the fair share, else at any bitrate, else the refusal.
 
-        If a bitrate cap has made room at this node, the limit is that much higher, for others too.
+        A CDN for overflow comes before lower bitrates.
         """
+        now = time.monotonic()
+        zone = zone if self._routes.router.table(now).has_nodes(zone) else ""
         selector = self._cdns.selector
-        spare_limit = selector.room_limit(limit)
-        node = node_below(spare_limit)
-        selector.on_room(limit, found=node is not None)
-        found = node or find_cdn(Need.OVERFLOW) or (node_below(limit) if spare_limit < limit else None)
-        stretch = self.audience.stretch
-        if found := found or (node_below(limit * stretch) if stretch > 1 else None):
-            return found
-        self.audience.on_refused()
+        if selector.has_overflow:
+            node = node_below(selector.room_limit(limit), Offer(WANTED_KBPS, zone))
+            selector.on_room(limit, found=node is not None)
+            if found := node or find_cdn(Need.OVERFLOW):
+                return found
+        for kbps in dict.fromkeys((self.audience.fair_kbps * limit, LOWEST_KBPS)):
+            if node := node_below(limit, Offer(kbps, zone)):
+                return node
+        self.audience.on_refused(self._traffic.viewer_count(now))
         headers = {
             EXPOSE_HEADERS: f"{CORS[EXPOSE_HEADERS]}, Retry-After",
             "Retry-After": str(retry_after_s(self._config.retry_after_s, self._rng)),
@@ -174,8 +195,9 @@ class Sessions:
         count(response, partial(add_to, self.refused, FULL))
         return response
 
-    def _admit(self, request: Request, target: str, is_markable: bool) -> Admission | Response:
-        is_watching = self.is_watching(request)
+    def _admit(
+        self, request: Request, target: str, *, is_markable: bool, is_watching: bool
+    ) -> Admission | Response:
         here = Admission(Lease())
         if request.is_routed:
             return self._admit_routed(request, is_markable=is_markable, is_watching=is_watching) or here
@@ -188,7 +210,9 @@ class Sessions:
         if found is None and self._config.enabled:
             session = Session(watching=False, priority=self._priority(target))
             limit = load_limit(session.priority, self._config.safe_load, self.audience.policy.level)
-            found = self._find_room(limit, partial(self._here_or_redirect, request, session), find_cdn)
+            found = self._find_room(
+                limit, self._zone_of(request), partial(self._here_or_redirect, request, session), find_cdn
+            )
         if isinstance(found, CdnAnswer):
             return text_response(302, "", found.headers)
         found = found or here
@@ -219,50 +243,62 @@ class Sessions:
     def _count_redirected(self, number: int) -> None:
         self.redirected += number
 
+    def _count_renditions(self, range_kbps: tuple[int, int], lease: Lease | None) -> None:
+        add_sessions = partial(self.audience.capacity_cap.add_sessions, *range_kbps)
+        add_sessions(1)
+        if lease:
+            lease.counters += (add_sessions,)
+
     def _chosen_or_other(
-        self, query: RouteQuery, chosen: RouteAnswer, is_proxied: bool, limit: float
+        self, query: RouteQuery, chosen: RouteAnswer, is_proxied: bool, limit: float, offer: Offer
     ) -> RouteAnswer | None:
-        """The chosen node if its load is below a limit, or else another one."""
-        found = chosen if self._has_room(chosen.node, limit) else self._find_node(query, limit, or_this=True)
+        """The chosen node if it has room at the wanted bitrates, for which it was chosen; or else the nearest one."""
+        is_kept = self._has_room(chosen.node, limit, Offer(WANTED_KBPS, offer.zone))
+        found = chosen if is_kept else self._find_node(query, limit, offer, or_this=True)
         stays_here = found and found.url == self._routes.zone_url and not is_proxied
-        if stays_here and not self._has_room(self._view().self_name, limit):
-            return self._find_node(query, limit, or_this=False)
+        if stays_here and not self._has_room(self._view().self_name, limit, offer):
+            return self._find_node(query, limit, offer, or_this=False)
         return found
+
+    def _zone_of(self, request: Request) -> str:
+        return self.audience.quality.place(request).zone
 
     def _view(self) -> ClusterView:
         return self._routes.router.table(time.monotonic()).view
 
-    def _has_room(self, name: str, limit: float) -> bool:
+    def _has_room(self, name: str, limit: float, offer: Offer) -> bool:
         """Whether a node is below a load limit, with the viewers who are on their way there."""
         table = self._routes.router.table(time.monotonic())
         node = table.view.node(name)
-        return node is None or node_has_capacity(node, table.pending.get(name, 0), limit)
+        return node is None or node_has_capacity(offer.applied_to(node), table.pending.get(name, 0), limit)
 
-    def _room_behind_proxy(self, request: Request, limit: float) -> str:
+    def _room_behind_proxy(self, request: Request, limit: float, offer: Offer) -> str:
         """Another node of this zone address that has room, if a proxy can give it the viewer's requests; else ""."""
         others = sharing_address(self._view()) if request.is_proxied else ()
         usable = (node.name for node in others if node.takes_viewers and not is_last_resort(node))
-        return next((name for name in usable if self._has_room(name, limit)), "")
+        return next((name for name in usable if self._has_room(name, limit, offer)), "")
 
     def _here_or_redirect(
-        self, request: Request, session: Session, limit: float
+        self, request: Request, session: Session, limit: float, offer: Offer
     ) -> Admission | Response | None:
         """Admit and count the viewer if this node is below a load limit; else redirect them to one that is."""
         now = time.monotonic()
-        capacity = self.audience.safe_load.capacity
+        view = self._view()
+        me = view.node(view.self_name)
+        capacity = offer.capacity(self.audience.load, me.member.zone if me else "", has_arrived=True)
         if admits(session, viewers := self._traffic.viewer_count(now), capacity, limit):
             self._traffic.add_viewer(request.viewer, request.address, now)
             return Admission(Lease(viewers_max=followers_max(viewers, capacity, limit), starts_session=True))
-        if other := self._room_behind_proxy(request, limit):
+        if other := self._room_behind_proxy(request, limit, offer):
             self._routes.router.add(other, now, 1)
             return Admission(self._routes.lease_for(RouteAnswer(other, self._routes.zone_url, "")))
-        return self._redirect(request, limit)
+        return self._redirect(request, limit, offer)
 
-    def _redirect(self, request: Request, limit: float) -> Response | None:
+    def _redirect(self, request: Request, limit: float, offer: Offer) -> Response | None:
         """A redirect to another node below a load limit; None if there is none, or the viewer was just redirected."""
         query = mark_as_moved(request.query)
-        route = RouteQuery(request.path, self.audience.quality.place(request).zone, viewer=request.viewer)
-        if query is None or (chosen := self._find_node(route, limit, or_this=False)) is None:
+        route = RouteQuery(request.path, self._zone_of(request), viewer=request.viewer)
+        if query is None or (chosen := self._find_node(route, limit, offer, or_this=False)) is None:
             return None
         headers = {
             "Location": f"{chosen.url}{request.path_at_nodes}?{query}",
@@ -273,17 +309,20 @@ class Sessions:
         count(redirect, self._count_redirected)
         return redirect
 
-    def _find_node(self, query: RouteQuery, limit: float, *, or_this: bool) -> RouteAnswer | None:
+    def _find_node(
+        self, query: RouteQuery, limit: float, offer: Offer, *, or_this: bool
+    ) -> RouteAnswer | None:
         """A node below the load limit; this node only if `or_this`."""
         router = self._routes.router
         select = with_capacity if or_this else others_with_capacity
 
         def select_nodes(view: ClusterView) -> ClusterView:
+            view = replace(view, nodes=tuple(map(offer.applied_to, view.nodes)))
             return select(view, router.table(time.monotonic()).pending, limit)
 
-        selected = self._routers.get((or_this, limit))
-        if selected is None:
-            selected = self._routers[or_this, limit] = router.restricted_to(select_nodes)
+        key = (or_this, limit, offer)
+        selected = self._routers.get(key) or router.restricted_to(select_nodes)
+        self._routers.put(key, selected)
         return selected.route(query, time.monotonic())
 
     def _priority(self, target: str) -> Priority:

@@ -99,6 +99,7 @@ def monsoon_runner(bench, events, emitted=None, kubernetes=None):
         cache=cache,
         load_shedder=_load_shedder(bench, cache),
         has_lower=lambda _: False,
+        scheduled_growth=lambda: 0.0,
         lag=LagMeter(),
         events=events,
         on_event=([] if emitted is None else emitted).append,

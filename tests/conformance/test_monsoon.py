@@ -7,7 +7,6 @@ from dataclasses import replace
 
 import pytest
 from aiohttp import ClientError, web
-from msgspec.structs import replace as replace_struct
 
 from cache.fake_origin import ENDED_PLAYLIST
 from edge.decide import origin_link, outages
@@ -186,29 +185,3 @@ async def test_rendition_that_does_not_fit_is_withdrawn_and_returns(subject, ori
     assert not (await subject.node.cache.prewarm("/tv/low/6.m4s")).status
     monkeypatch.setattr(origin_link._Backoff, "pause_s", restore)
     await until(lambda: has_hd(subject, "/tv"))
-
-
-@pytest.mark.parametrize("settings", [{"admission__kbps": "20000", "monsoon__smoothing_s": "60"}])
-async def test_node_lowers_bitrates_before_it_refuses_viewers_for_good(subject, origin, monkeypatch):
-    """Ten viewers use all of the bandwidth, until they follow a cap. Their traffic is a mock."""
-    node, audience = subject.node, subject.node.serving.audience
-    publish(origin, "/tv", live_playlist(2))
-    load = node.traffic.load
-    monkeypatch.setattr(node.traffic, "viewer_count", lambda _: 10)
-    monkeypatch.setattr(
-        node.traffic,
-        "load",
-        lambda *given: replace_struct(load(*given), kbps=10_000 if audience.policy.cap_kbps else 20_000),
-    )
-    await until(lambda: audience.safe_load.capacity == 10)
-    assert audience.policy.cap_kbps is None
-    assert (await subject.get("/tv/main.m3u8", User_Agent="first")).status == 503
-    await until(lambda: audience.stretch == 2)
-    assert (audience.policy.cap_kbps, audience.safe_load.capacity) == (1600, 10)
-    assert shortages(subject)["bandwidth"]["remedy"] == "bitrates are capped at 1600 kbit/s"
-
-    async def is_admitted():
-        answer = await subject.get("/tv/main.m3u8", User_Agent="second")
-        return answer.status == 200 and b"hd/" in answer.body  # so that it can rise later
-
-    await until(is_admitted)

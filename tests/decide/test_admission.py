@@ -94,25 +94,30 @@ def test_rejected_viewers_are_redirected_to_nodes_with_capacity():
     assert [one.name for one in others_with_capacity(cluster, {"b": 1, "g": 5}, 1.0).nodes] == ["g"]
 
 
-LIMITS = NodeLimits(viewers=1000, kbps=1_000_000, lag_s=0.25)
+LIMITS = NodeLimits(viewers=1000, lag_s=0.25)
 
 
 @pytest.mark.parametrize(
     ("streams", "kbps", "lag_s", "limits", "safe_load"),
     [
         (400, 400_000, 0.0, LIMITS, SafeLoad(1000, "streams")),
-        (400, 800_000, 0.0, LIMITS, SafeLoad(500, "bandwidth")),
         (400, 800_000, 0.25, LIMITS, SafeLoad(400, "lag")),
         (3, 3000, 0.5, LIMITS, SafeLoad(100, "lag")),  # so few viewers are not the cause
         (3000, 0, 0.5, NodeLimits(viewers=100_000), SafeLoad(3000, "lag")),
         (0, 50_000, 0.5, LIMITS, SafeLoad(1000, "streams")),
-        (1, 9_000_000, 0.0, LIMITS, SafeLoad(1, "bandwidth")),
         (400, 400_000, 1.0, NodeLimits(viewers=0), SafeLoad(0, "streams")),
         (400, 9_000_000, 0.0, NodeLimits(viewers=1000), SafeLoad(1000, "streams")),
     ],
 )
 def test_safe_load(streams, kbps, lag_s, limits, safe_load):
     assert compute_safe_load(Load(streams, kbps, 0, 1000, 100, 0), lag_s, limits) == safe_load
+
+
+@pytest.mark.parametrize(
+    ("fitting", "expected"), [(1000, (1000, "streams")), (509, (500, "bandwidth")), (0.1, (1, "bandwidth"))]
+)
+def test_bandwidth_limits_the_safe_load(fitting, expected):
+    assert SafeLoad(1000, "streams").within_bandwidth(fitting) == SafeLoad(*expected)
 
 
 @given(st.integers(0, 5000), st.integers(0, 10**7), st.floats(0, 3))

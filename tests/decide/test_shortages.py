@@ -56,7 +56,6 @@ def test_settings_limit_the_remedies():
     short = shortages(1, 400, minority=2, node_load=3)
     assert remedies(short, enabled=False) == remedies(short, level_max=0) == set()
     assert remedies(short, level_max=1) == {"cap_kbps", "stale_s", "wide_prefetch"}
-    assert automatic_policy(short, MonsoonConfig(level_max=1)).cap_kbps == 800
 
 
 @pytest.mark.parametrize(

@@ -259,6 +259,15 @@ def test_a_node_whose_region_reaches_the_others_is_not_cut_off(network):
         assert not any(one.view().partition for one in network.nodes.values())
 
 
+def test_an_idle_node_is_believed_beside_nodes_whose_viewers_want_high_bitrates(network):
+    idle, other, *_ = sorted(names_in(network, "north"))
+    for name, node in network.nodes.items():
+        capacities = {"capacity": 2000} if name == idle else {"capacity": 20, "capacity_max": 600}
+        node.update_load(structs.replace(load(), **capacities), network.now)
+    network.run(4)
+    assert network.nodes[other].view().node(idle).load.value.capacity == 2000
+
+
 def test_nodes_of_another_region_may_have_a_much_larger_capacity(network):
     large = names_in(network, "south")
     for name, one in network.nodes.items():

@@ -8,6 +8,7 @@ import time
 from dataclasses import dataclass, field
 
 import pytest
+from msgspec.structs import replace
 
 from conformance.conftest import started
 from live_demo.browser import longest_stall_s
@@ -58,10 +59,15 @@ class Watcher:
         return next((at - since for at, one in self.fetched if at > since and one <= kbps), float("inf"))
 
 
+@pytest.fixture
+def settings():
+    """The browsers may make the node late, which is not to cap it."""
+    return {"monsoon__enabled": "false", "admission__enabled": "false"}
+
+
 @pytest.fixture(params=["embedded", "nginx"])
-async def subject(request, origin, files, running, http, tmp_path):
-    """A node with each backend, in front of the stream. The browsers may make it late, which is not to cap it."""
-    settings = {"monsoon__enabled": "false", "admission__enabled": "false"}
+async def subject(request, origin, files, running, http, tmp_path, settings):
+    """A node with each backend, in front of the stream."""
     site = Site(tmp_path / "shared", origin.url, http, **settings)
     async with (
         live_ladder(origin, files / "live"),
@@ -142,6 +148,27 @@ async def test_players_step_down_and_return(subject, watchers, cap_s):
         assert cap_s == SHORT_S or one.seconds_until(CAP_KBPS, since) < cap_s, one.name
         assert one.back_s <= RETURN_MAX_S, one.name
         assert set(await one.page.evaluate("errors")) <= {"aborted"}  # by hls.js itself, to step down
+
+
+@pytest.mark.parametrize("subject", ["nginx"], indirect=True)
+@pytest.mark.parametrize("settings", [{"admission__kbps": "300000"}], ids=["bandwidth"])
+@pytest.mark.parametrize("players", [[("hls.js", HLS), ("dash.js", DASH)]], ids=["defaults"])
+async def test_players_make_room_for_a_crowd_and_return(subject, watchers, monkeypatch):
+    """The crowd is a mock in the node's load: it wants four times the bandwidth, and uses 85%."""
+    load = subject.node.traffic.load
+    async with stalls_at_most(1, *(one.page for one in watchers)):
+        since = time.monotonic()
+        with monkeypatch.context() as crowd:
+            crowd.setattr(
+                subject.node.traffic, "load", lambda *given: replace(load(*given), streams=350, kbps=255_000)
+            )
+            await asyncio.sleep(LONG_S)
+        await time_return(watchers, RETURN_MAX_S + 30)
+        await report(watchers, since)
+    for one in watchers:
+        assert one.seconds_until(CAP_KBPS, since) < LONG_S, one.name
+        assert one.back_s <= RETURN_MAX_S, one.name
+        assert set(await one.page.evaluate("errors")) <= {"aborted"}
 
 
 @pytest.mark.parametrize("players", [STAYING + QUICKER], ids=["options"])

@@ -77,6 +77,18 @@ def test_a_released_node_and_todays_form_one_cluster(today, release, released, f
         assert _names(today.admin) == ["released", "stored"]
 
 
+def test_a_released_node_reads_a_load_with_a_bandwidth(released):
+    def capacities():
+        members = ask(old.admin, "/v1/members").json["members"]
+        return {member["load"]["capacity"] for member in members if member["load"]}
+
+    with (
+        node("new", "--admission-kbps", "1000000", "--node-capacity", "77") as new,
+        node("released", seeds=new.gossip, code=released) as old,
+    ):
+        until(lambda: 77 in capacities(), "the released node does not know the load")
+
+
 @pytest.mark.nightly
 def test_purges_go_both_ways_during_a_rolling_update(release, released, origin_url, tmp_path):
     paths = ("/by-new.mp4", "/by-old.mp4", "/" + 600 * "x" + ".mp4", "/while-away.mp4", "/kept.mp4")

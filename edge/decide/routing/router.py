@@ -58,15 +58,15 @@ class Router:
 
     def route(self, query: RouteQuery, now: float) -> RouteAnswer | None:
         """Choose a node, and count the viewer as on their way there; None if no node takes viewers."""
-        table = self.table(now)
-        choice = table.choose(query)
-        if choice is None:
-            return None
-        answer = table.answer_for(query, choice)
+        if answer := self.table(now).route(query):
+            self.on_sent(query, answer, now)
+        return answer
+
+    def on_sent(self, query: RouteQuery, answer: RouteAnswer, now: float) -> None:
+        """Count a viewer who gets an answer of the table."""
         if answer.node != query.previous:
             self._pending.add(answer.node, now)
-            choice.candidates.add(choice.node)
-        return answer
+            self.table(now).add(answer.node)
 
     def add(self, node: str, now: float, viewers: int) -> None:
         """Count more viewers who have got an answer of `route`."""

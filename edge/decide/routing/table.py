@@ -78,6 +78,10 @@ class RoutingTable:
             for candidates in self.candidates:
                 candidates.add(index)
 
+    def has_nodes(self, zone: str) -> bool:
+        """Whether a zone has nodes that serve normally."""
+        return self.candidates[0].has_nodes(zone)
+
     def answer_for(self, query: RouteQuery, choice: Choice) -> RouteAnswer:
         """The answer for a choice, with its reason."""
         node = choice.candidates.nodes[choice.node]

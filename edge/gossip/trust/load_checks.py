@@ -71,9 +71,9 @@ class LoadHistory:
         self.floor = self._find_floor(report)
         self.version = report.version
         self._reports.append((report.at, report.version, load.streams))
-        if cluster_median and self._is_too_large(load.capacity, cluster_median):
+        if cluster_median and self._is_too_large(load.viewers_max, cluster_median):
             return Fault.CAPACITY
-        self.capacity = max(self.capacity, load.capacity)
+        self.capacity = max(self.capacity, load.viewers_max)
         return Fault.SWING if swings else None
 
     def max_streams(self, since: float) -> int:

@@ -179,7 +179,7 @@ class PeerMonitor:
         if self._next_report >= len(names):
             self._next_report = 0
         if self._next_report == 0:
-            capacities = [report.value.capacity for name in names if (report := reports.get(name))]
+            capacities = [report.value.viewers_max for name in names if (report := reports.get(name))]
             self._median_capacity = median_capacity(capacities)
             core.capacity_max = CAPACITY_GROWTH_MAX * self._median_capacity or math.inf
         names = names[self._next_report : self._next_report + _REPORTS_PER_CHECK]

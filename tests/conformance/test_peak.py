@@ -1,0 +1,118 @@
+"""A full cluster lowers bitrates before it refuses anybody, and a crowd leaves other zones their place."""
+
+import asyncio
+import itertools
+import time
+from collections import Counter
+
+import pytest
+from msgspec.structs import replace
+
+from conformance.conftest import BACKENDS
+from conformance.zone import started_zone
+from public.test_sessions import HLS, MAIN, MULTIVARIANT
+from wait import until
+
+DASH = "/live/main.mpd"
+MPD = b"""<MPD type="dynamic" minimumUpdatePeriod="PT2S"><Period start="PT0S">
+<AdaptationSet contentType="video"><Representation bandwidth="236000"/>
+<Representation bandwidth="2936000"/></AdaptationSet>
+<AdaptationSet contentType="audio"><Representation bandwidth="64000"/></AdaptationSet>
+</Period></MPD>"""
+# For 10 viewers at the highest bitrate, and 88 at the lowest.
+SETTINGS = {"admission__kbps": "32100", "monsoon__smoothing_s": "0.5"}
+_SESSIONS = itertools.count()
+
+
+@pytest.fixture(autouse=True)
+def _stream(origin):
+    origin.serve(MAIN, MULTIVARIANT, HLS)
+    origin.serve(DASH, MPD, {"Cache-Control": "no-cache"})
+
+
+class MockAudience:
+    """Stands for the viewers of a node, who play the highest rendition unless there is a cap."""
+
+    def __init__(self, subject, monkeypatch):
+        self.viewers = 0
+        self.node = subject.node
+        self.audience = subject.node.serving.audience
+        load = self.node.traffic.load
+        monkeypatch.setattr(self.node.traffic, "viewer_count", lambda _: self.viewers)
+        monkeypatch.setattr(self.node.traffic, "load", lambda *given: replace(load(*given), kbps=self.kbps))
+
+    @property
+    def kbps(self):
+        return self.viewers * (300 if self.audience.policy.cap_kbps else 3000)
+
+
+async def begin(subject, target=MAIN):
+    return await subject.get(target, CMCD_Session=f'sid="{next(_SESSIONS)}"')
+
+
+@pytest.mark.parametrize("settings", [SETTINGS])
+@pytest.mark.parametrize("path", [MAIN, DASH])
+async def test_nobody_is_refused_until_the_lowest_rendition_does_not_fit(subject, path, monkeypatch):
+    whole = (await begin(subject, path)).body
+    mock = MockAudience(subject, monkeypatch)
+    mock.viewers = 87
+    await until(lambda: mock.audience.policy.cap_kbps == 300)
+    await asyncio.sleep(1)  # the first lease ends
+    assert (await begin(subject, path)).body == whole  # so that its player can rise later
+    room = subject.node.serving.sessions.status()["room"]
+    assert (room["capacity"], room["capacity_max"], room["binding_max"]) == (10, 88, "bandwidth")
+    assert subject.node.monsoon.shortages[0].remedy == "bitrates are capped at 300 kbit/s"
+    assert mock.audience.policy.admits_all
+    mock.viewers = 88
+    answers = [await begin(subject, path) for _ in range(20)]
+    assert {answer.status for answer in answers} == {503}
+    assert len({answer.headers["Retry-After"] for answer in answers}) > 3
+
+
+@pytest.mark.parametrize("settings", [SETTINGS | {"node__capacity": "20"}, {"node__capacity": "20"}])
+async def test_a_count_stays_a_limit_and_the_node_says_so(subject, monkeypatch, caplog):
+    MockAudience(subject, monkeypatch).viewers = 20
+    assert [(await begin(subject)).status for _ in range(2)] == [503, 503]
+    assert caplog.text.count("viewers are refused because node.capacity is 20") == 1
+
+
+@pytest.mark.parametrize("backend", BACKENDS)
+async def test_a_crowd_gets_what_another_zone_can_spare(
+    backend, origin, running, http, tmp_path, monkeypatch
+):
+    async def zones_at(*viewers):
+        """Where a new viewer from each zone is sent; None: nowhere."""
+        for mock, count in zip(mocks, viewers, strict=True):
+            mock.viewers = count
+        await until(
+            lambda: (
+                [(node.load.value.streams, node.load.value.capacity_max) for node in table().view.nodes]
+                == [(count, 88) for count in viewers]
+                and not table().pending
+            )
+        )
+        asked.node.monsoon.update()
+        return [await route(zone) for zone in zones]
+
+    async def route(zone):
+        answer = await begin(asked, f"/v1/route?path={MAIN}&zone={zone}")
+        return by_url.get(answer.headers.get("Location", "").removesuffix(MAIN))
+
+    def table():
+        return asked.node.serving.routes.router.table(time.monotonic())
+
+    zones = ("mumbai", "pune")
+    settings = SETTINGS | {"cache__origin": origin.url}
+    async with started_zone(
+        backend, running, http, tmp_path, ["127.0.0.1"] * 2, zones=zones, **settings
+    ) as subjects:
+        asked = subjects[0]
+        by_url = {subject.url: zone for subject, zone in zip(subjects, zones, strict=True)}
+        await asyncio.gather(*map(begin, subjects))
+        mocks = [MockAudience(subject, monkeypatch) for subject in subjects]
+        assert await zones_at(40, 20) == ["pune", "pune"]
+        assert await zones_at(40, 36) == ["mumbai", "pune"]
+        assert await zones_at(88, 85) == [None, "pune"]
+        assert Counter([await route("mumbai") for _ in range(30)]) == {None: 30}
+        await asyncio.sleep(2 * table().max_age_s)
+        assert await route("pune") == "pune"
