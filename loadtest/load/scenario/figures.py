@@ -21,6 +21,8 @@ FIGURES = {
     "heal-s": "longest time from the end of a partition until its zones are at their levels of before, seconds",
     "login-burst": "log-in calls of the busiest second over the mean of the minute before",
     "growth": "most additional viewers within a minute, as a share of the scenario's peak",
+    "peak-kbps": "with --bandwidth: what the nodes send for each viewer at the peak, kb/s",
+    "congested-share": "with --bandwidth: share of the viewing time at nodes whose link was full, 0–1",
 }
 
 # Figures that only the load test has.

@@ -93,6 +93,11 @@ def _play(run: Run, label: str, console: Console) -> Run:
     help="Send viewers without a node to an overflow CDN with this bound, Gbit/s.",
 )
 @click.option(
+    "--bandwidth",
+    type=click.FloatRange(0.01, 100),
+    help="Of all nodes, over what the viewers want at the peak, e.g. 0.6. Default: unlimited.",
+)
+@click.option(
     "--capacity",
     type=click.IntRange(1, 10_000_000),
     help="Viewers of a node. Default: that of the scenario, or else from measured costs.",
@@ -114,6 +119,7 @@ def sim_command(  # noqa: PLR0917  (click passes each option)
     short: bool,
     windows: bool | None,
     cdn_gbps: float | None,
+    bandwidth: float | None,
     capacity: int | None,
     cores: int | None,
     round_robin: bool,
@@ -127,6 +133,7 @@ def sim_command(  # noqa: PLR0917  (click passes each option)
     fleet = replace(fleet, capacity=capacity or fleet.capacity, cores=cores or fleet.cores)
     packets = not short if windows is None else windows
     setting = create_setting(replace(scenario, fleet=fleet), nodes, seed, short=short, packets=packets)
+    setting = dataclasses.replace(setting, bandwidth=bandwidth or 0.0)
     run = simulate(with_cdn(setting, cdn_gbps) if cdn_gbps else setting, console)
     baseline = simulate_round_robin(run, console) if round_robin else None
     report = create_report(run, datetime.now(UTC).date(), baseline)

@@ -11,6 +11,7 @@ from edge.decide.degradation import policy_for_level
 from loadtest.load.report.files import mean, thin_series
 from loadtest.load.scenario.curve import kbps_per_viewer
 from loadtest.load.scenario.schema import Audience
+from loadtest.simulations.match.bandwidth import FOLLOW_S, Bandwidth, mean_kbps
 from loadtest.simulations.match.fills import Fills
 from loadtest.simulations.match.fleet import Bools, Fleet, Floats, Ints
 from loadtest.simulations.match.viewers import Flow
@@ -20,7 +21,6 @@ _BALANCE_SHARE = 0.99  # of the seconds: the worst of 1 in 100 do not count
 _MINUTE_S = 60
 _PUSH_NOTICE_S = 10  # until phones have received it
 _HOME_CALLS = 10.0  # of a viewer who leaves the player; assumption
-_CAPPED_S = 20.0  # time constant with which players go below a bitrate cap: 90% in 45 s; assumption
 _MEANS = {"viewers", "wanted", "load_mean", "requests_rps", "origin_rps", "egress_gbps"}
 
 
@@ -45,15 +45,15 @@ class SecondFigures:
 class Recorder:
     """Series and sums of one run; the names of series and figures are those in reports."""
 
-    def __init__(self, fleet: Fleet, audience: Audience) -> None:
+    def __init__(self, fleet: Fleet, audience: Audience, bandwidth: Bandwidth | None = None) -> None:
         self.series: dict[str, list[float]] = {}
         self.clipped = self.deferred = 0.0  # sums of those of `Flow`
         self._fleet = fleet
         self._peak = audience.peak
-        self._rungs = [(one.kbps, one.share) for one in audience.rung]
+        self._bandwidth = bandwidth
         self._kbps = kbps_per_viewer(audience)
         caps = [policy_for_level(level, MonsoonConfig()).cap_kbps for level in range(5)]
-        self._capped_kbps = np.array([self._mean_kbps(cap) for cap in caps])  # by level
+        self._capped_kbps = np.array([mean_kbps(audience, cap) for cap in caps])  # by level
         self._load_max = np.zeros(fleet.size)
         self._load_sum = np.zeros(fleet.size)
         self._capped_share = np.zeros(fleet.size)  # of the viewers of each node
@@ -120,6 +120,8 @@ class Recorder:
             f"level_{name}": int(one) for name, one in zip(self._fleet.zones, zone_levels, strict=True)
         }
         points |= {f"nodes_level_{level}": int(node_counts[level]) for level in range(5)}
+        if self._bandwidth:
+            points["congested"] = self._bandwidth.congested
         for name, value in points.items():
             self.series.setdefault(name, []).append(value)
 
@@ -150,7 +152,7 @@ class Recorder:
             "heal-s": heal_s,
             "login-burst": self._login_burst(),
             "growth": max(series["growth"]) / self._peak,
-        }
+        } | self._bandwidth_figures()
 
     def nodes(self) -> list[dict[str, float | str]]:
         """Capacity and load of each node."""
@@ -172,6 +174,16 @@ class Recorder:
         minute = values[bisect_left(times, at_s - _MINUTE_S) : bisect_left(times, at_s)]
         return mean(minute) if minute else 0.0
 
+    def _bandwidth_figures(self) -> dict[str, float]:
+        if self._bandwidth is None:
+            return {}
+        series = self.series
+        viewers, gbps = max(zip(series["viewers"], series["egress_gbps"], strict=True))
+        return {
+            "peak-kbps": 1e6 * gbps / max(viewers, 1.0),
+            "congested-share": sum(series["congested"]) / max(sum(series["viewers"]), 1.0),
+        }
+
     def _balance(self, load: Floats, available: Bools) -> float:
         """The fullest node of a zone over the zone's mean, in the worst zone that is not idle."""
         zone, size = self._fleet.zone[available], len(self._fleet.zones)
@@ -184,18 +196,12 @@ class Recorder:
 
     def _egress_gbps(self, streams: Floats, levels: Ints) -> float:
         capped = levels > 0
-        self._capped_share += (capped.astype(np.float64) - self._capped_share) / _CAPPED_S
+        self._capped_share += (capped.astype(np.float64) - self._capped_share) / FOLLOW_S
         low = np.where(capped, self._capped_kbps[levels], self._capped_kbps[1])
         kbps = self._kbps + (np.minimum(low, self._kbps) - self._kbps) * self._capped_share
-        return float((streams * kbps).sum() / 1e6)
-
-    def _mean_kbps(self, cap_kbps: int | None) -> float:
-        """Mean bitrate if all viewers above a cap use the highest bitrate below it."""
-        if cap_kbps is None:
-            return self._kbps
-        lowest = min(kbps for kbps, _ in self._rungs)
-        allowed = max([kbps for kbps, _ in self._rungs if kbps <= cap_kbps], default=lowest)
-        return sum(min(kbps, allowed) * share for kbps, share in self._rungs)
+        return (
+            min(float((streams * kbps).sum()), self._bandwidth.sent_kbps if self._bandwidth else np.inf) / 1e6
+        )
 
     def _login_burst(self) -> float:
         """Log-in calls of the busiest second over the mean of the minute that ended 10 s before."""

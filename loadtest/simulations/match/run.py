@@ -13,6 +13,7 @@ from loadtest.load.scenario.audience import cities_of, limit_bitrates
 from loadtest.load.scenario.curve import ViewerCurve
 from loadtest.load.scenario.schema import Scenario
 from loadtest.simulations.match.assignment import Assigner, Second
+from loadtest.simulations.match.bandwidth import Bandwidth
 from loadtest.simulations.match.capacity import node_capacity, node_count
 from loadtest.simulations.match.cdn import OverflowCdn
 from loadtest.simulations.match.degradation import Degradation
@@ -44,6 +45,7 @@ class Setting:
     short: bool = False
     windows: tuple[Window, ...] = ()  # that are simulated datagram by datagram
     cdn_gbps: float = 0.0  # bound of an overflow CDN; 0: there is none
+    bandwidth: float = 0.0  # of all nodes, over what the viewers want at the peak; 0: unlimited
 
 
 class Run:
@@ -69,7 +71,10 @@ class Run:
         cdn = OverflowCdn(setting.cdn_gbps, self.fleet, scenario.audience) if setting.cdn_gbps else None
         self.assigner = Assigner(self.fleet, self.viewers, router or ProductionRouter(), segment_s, cdn)
         self.degradation = Degradation(self.fleet, self.faults)
-        self.recorder = Recorder(self.fleet, scenario.audience)
+        self._bandwidth = (
+            Bandwidth(self.fleet, scenario.audience, setting.bandwidth) if setting.bandwidth else None
+        )
+        self.recorder = Recorder(self.fleet, scenario.audience, self._bandwidth)
         age_s = setting.delays.view_age_s
         periods = short(scenario, self.faults.spans, age_s) if setting.short else complete(scenario, age_s)
         self.periods: list[Period] = with_windows(periods, setting.windows)
@@ -147,6 +152,8 @@ class Run:
         }
         second = Second(at_s, state, by_zone, self.degradation.levels, streams)
         self.assigner.assign(second, flow, one_router=one_router)
+        if self._bandwidth:
+            self._bandwidth.update(streams, state.up)
         self.degradation.update(at_s, state, streams, lambda node: self._view(views, node))
         self.loads.add(streams, self.degradation.levels.copy())
         return streams

@@ -24,7 +24,10 @@ def print_results(report: dict[str, Any], console: Console) -> None:
         table.add_column(label, no_wrap=True)
     table.add_column("meaning")
     expected = [one["figure"] for one in report["verdicts"]]
-    shown = [*enumerate(expected), *((None, name) for name in ROUTING_FIGURES if name not in expected)]
+    others = [
+        name for name in (*ROUTING_FIGURES, "peak-kbps", "congested-share") if name in report["figures"]
+    ]
+    shown = [*enumerate(expected), *((None, name) for name in others if name not in expected)]
     for index, name in shown:
         verdict = None if index is None else report["verdicts"][index]
         table.add_row(

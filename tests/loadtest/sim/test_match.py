@@ -210,3 +210,17 @@ def test_lost_packets_and_an_override_reduce_the_bitrate():
 def test_failing_origin_caps_no_bitrate():
     egress = egress_by_s("origin-outage")
     assert egress[390] == pytest.approx(egress[299])
+
+
+@pytest.mark.sim
+@pytest.mark.parametrize(("bandwidth", "is_enough"), [(0.6, True), (0.1, False)])
+def test_the_final_refuses_nobody_while_the_lowest_bitrate_fits(bandwidth, is_enough):
+    run = Run(
+        Setting(
+            load("world-cup-final"), SHORT_NODES, 1, measured_delays(None), short=True, bandwidth=bandwidth
+        )
+    )
+    assert sum(1 for _ in run.play()) == run.seconds
+    found = figures(run)
+    assert (found["refused"] == 0, found["peak"] > 0.99) == (is_enough, is_enough)
+    assert 700 < found["peak-kbps"] < 1230 if is_enough else found["peak-kbps"] < 330
