@@ -17,9 +17,10 @@ from edge.public.ladders import VariantIndex
 from edge.state.bounded import BoundedDict
 
 ABOVE_CAP = 1.15  # players stay at a rendition only if the throughput is a little higher
-BELOW_NEXT = (
-    0.8  # share of the lowest bitrate above the cap; no player chooses a rendition at this throughput
-)
+# Shares of the lowest bitrate above the cap
+BELOW_NEXT = 0.8  # players leave that rendition at this throughput
+# Players of HLS do not rise to it at this one. The higher their estimate stays, the sooner they return after the cap.
+_UP_TO_NEXT = 1.0
 # The share of its duration that a segment takes at most; players need the rest to buffer it and request the next.
 # hls.js stalls at 0.96. dash.js stays at a rendition at 0.9, because an MPD often gives the mean bitrate.
 HLS_SHARE = 0.9
@@ -40,13 +41,14 @@ class _Segment(NamedTuple):
     share: float  # of that, which it may take
     choices_kbps: tuple[int, ...]  # the bitrate of its rendition, then all that its players can change to
     may_pause: bool = False
+    next_share: float = BELOW_NEXT  # while it is within the cap
 
 
-def paced_kbps(cap_kbps: int, choices_kbps: tuple[int, ...]) -> float | None:
+def paced_kbps(cap_kbps: int, choices_kbps: tuple[int, ...], next_share: float = BELOW_NEXT) -> float | None:
     """The highest throughput at which players stay within a cap; None if they have no choice that exceeds it."""
     allowed_kbps = max(cap_kbps, min(choices_kbps))
     above = [kbps for kbps in choices_kbps if kbps > allowed_kbps]
-    return max(ABOVE_CAP * allowed_kbps, BELOW_NEXT * min(above)) if above else None
+    return max(ABOVE_CAP * allowed_kbps, next_share * min(above)) if above else None
 
 
 class Pacer:
@@ -82,7 +84,11 @@ class Pacer:
     def pace(self, target: str, stored: StoredResponse, cap_kbps: int) -> Pace | None:
         """How slowly an object is to be sent; None: as fast as possible."""
         segment = self._segments.get(target) or self._by_template(target)
-        if segment is None or (kbps := paced_kbps(cap_kbps, segment.choices_kbps)) is None:
+        if segment is None:
+            return None
+        is_above = segment.choices_kbps[0] > max(cap_kbps, min(segment.choices_kbps))
+        kbps = paced_kbps(cap_kbps, segment.choices_kbps, BELOW_NEXT if is_above else segment.next_share)
+        if kbps is None:
             return None
         size_bytes = len(stored.body)
         if isinstance(stored.body, Body) and stored.body.size is None:  # it still arrives, in chunks
@@ -90,7 +96,6 @@ class Pacer:
         if size_bytes <= _SMALL_BYTES:
             return None
         duration_s = min(size_bytes / 125 / kbps, segment.share * segment.duration_s)
-        is_above = segment.choices_kbps[0] > max(cap_kbps, min(segment.choices_kbps))
         pause_s = _LONG_PAUSE_SHARE * segment.duration_s if is_above and segment.may_pause else _PAUSE_S
         return Pace(size_bytes, duration_s, min(pause_s, duration_s))
 
@@ -101,7 +106,7 @@ class Pacer:
         for number, listed in enumerate(latest, playlist.end[0] - len(latest)):
             if listed.duration_s and not (listed.byte_range or listed.parts):
                 segment = _Segment(
-                    listed.duration_s, HLS_SHARE, choices_kbps, number % _LONG_PAUSE_EVERY == 0
+                    listed.duration_s, HLS_SHARE, choices_kbps, number % _LONG_PAUSE_EVERY == 0, _UP_TO_NEXT
                 )
                 self._segments.put(linked_target(target, listed.uri), segment)
 

@@ -66,7 +66,7 @@ def test_rate_lets_players_keep_what_is_allowed_and_no_more(cap_kbps, choices_kb
 async def test_segment_takes_less_time_than_it_plays(pune, seconds):
     assert await seconds(pune, MAIN, HIGH, "/live/v720/7.m4s") == 1.8
     assert await seconds(pune, "/live/v720/8.m4s") == 0.9
-    assert await seconds(pune, LOW, "/live/v240/7.m4s") == 0.25
+    assert await seconds(pune, LOW, "/live/v240/7.m4s") == 0.2  # at the bitrate of the next rendition
 
 
 async def test_every_third_segment_above_the_cap_pauses_after_its_head(pune, seconds, http):
