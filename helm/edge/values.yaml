@@ -247,7 +247,7 @@ discovery:
     orders: true
 
 # -- Settings of the program by section, as in its TOML file. `edge run --help` lists them. The chart sets names, addresses
-# and files itself.
+# and files itself. Before a large event, set `admission.kbps`, and `node.capacity` for your lowest bitrate.
 config:
   node:
     # -- Seconds that a terminating pod keeps serving, until no more viewers are sent to it.

@@ -5,6 +5,7 @@ import pytest
 from helm.render import Where, example, render
 
 QUIET = "origin.url=http://a,gossip.existingSecret=ring,monitoring.serviceMonitor.enabled=true"
+QUIET += ",config.admission.kbps=1000000"
 NO_DISCOVERY = "discovery.kubernetes.enabled=false"
 
 
@@ -39,6 +40,8 @@ def test_instructions(values, text):
         (f"{NO_DISCOVERY},config.node.zone=pune", []),
         (NO_DISCOVERY, ["the nodes do not know their zones"]),
         ("gossip.existingSecret=", ["gossip.existingSecret is not set"]),
+        ("config.admission.kbps=0", ["config.admission.kbps is not set, so a pod admits 1000 viewers"]),
+        ("config.admission.kbps=0,extraEnv[0].name=EDGE_ADMISSION_KBPS,extraEnv[0].value=1Gbit/s", []),
         ("replicas=1", ["there is only one replica"]),
         ("origin.url=", ["no origin is configured"]),
         ("origin.url=,origin.servers[0].url=http://a", []),
