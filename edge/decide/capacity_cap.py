@@ -77,13 +77,12 @@ class CapacityCap:
         self._fitted_at = math.inf
         self._above_floor_at = math.inf
 
-    def add_sessions(self, lowest_kbps: int, highest_kbps: int, count: int) -> None:
-        """Note the renditions of sessions that begin. They take the place of as many earlier ones in the means."""
-        weight = count / max(count, self._present_viewers, 1) if self._lowest_kbps else 1.0
-        if self._bandwidth_kbps and not self._lowest_kbps:
+    def set_renditions(self, lowest_kbps: float, highest_kbps: float) -> None:
+        """Note the bitrates between which viewers can choose, as means; 0: unknown."""
+        if self._bandwidth_kbps and lowest_kbps and not self._lowest_kbps:
             self._wanted_kbps = 0.0  # the estimate begins again, at the highest rendition
-        self._lowest_kbps += (lowest_kbps - self._lowest_kbps) * weight
-        self._highest_kbps += (highest_kbps - self._highest_kbps) * weight
+        self._lowest_kbps = lowest_kbps
+        self._highest_kbps = highest_kbps
 
     def update(self, usage: Usage, now: float) -> None:
         """Begin, change or end the cap, and find how many viewers fit."""
@@ -123,13 +122,13 @@ class CapacityCap:
         """The bandwidth that each viewer needs at least.
 
         Playlists state peak bitrates, and some players follow no cap. So it is measured once the cap is at its floor.
+        The reserves stay: on a full link each viewer gets less, which must not look like room for more of them.
         """
         dwells = (now - self._above_floor_at) / self._config.dwell_s
         is_measured = dwells >= (1 if self._viewer_kbps < self._lowest_kbps else _FOLLOW_DWELLS)
-        kbps = max(self._viewer_kbps, self._lowest_kbps / 2) if is_measured else self._lowest_kbps
-        return max(
-            (kbps + _REQUESTS_KBPS) / MEDIA_SHARE, 0 if self._follows_ladder else self._config.ladder_kbps
-        )
+        media_kbps = max(self._viewer_kbps, self._lowest_kbps / 2) if is_measured else self._lowest_kbps
+        kbps = (media_kbps + _REQUESTS_KBPS) / MEDIA_SHARE
+        return max(kbps, 0 if self._follows_ladder else self._config.ladder_kbps)
 
     def _measure(self, usage: Usage, elapsed_s: float) -> None:
         """Estimate what viewers want. A full link hides it, since players adapt: so it is remembered from before."""
@@ -143,14 +142,22 @@ class CapacityCap:
             self._wanted_kbps = max(kbps, self._highest_kbps if self._bandwidth_kbps else 0)
         else:
             kbps = self._viewer_kbps
-            is_busy = 0 < _IDLE_BELOW * self._bandwidth_kbps <= self._present_kbps
-            is_rush = self._bandwidth_kbps and usage.viewers > _RUSH * self._present_viewers
-            fall_s = _WANTED_FALL_BUSY_S if is_busy or is_rush else _WANTED_FALL_S
-            weight = 1 - math.exp(-elapsed_s / (_WANTED_RISE_S if kbps > self._wanted_kbps else fall_s))
+            tau_s = _WANTED_RISE_S if kbps > self._wanted_kbps else self._wanted_fall_s(usage)
+            weight = 1 - math.exp(-elapsed_s / tau_s)
             if self.kbps is None:
                 self._wanted_kbps += (kbps - self._wanted_kbps) * weight
             # A download is forgotten as soon as it ends.
             self._wanted_kbps = min(self._wanted_kbps, max(kbps, self._highest_kbps or math.inf))
+
+    def _wanted_fall_s(self, usage: Usage) -> float:
+        """The fuller the link, the less a low bitrate says about what viewers want."""
+        if not self._bandwidth_kbps:
+            return _WANTED_FALL_S
+        used = self._present_kbps / self._bandwidth_kbps
+        if used >= MEDIA_SHARE:
+            return math.inf
+        is_rush = usage.viewers > _RUSH * self._present_viewers
+        return _WANTED_FALL_BUSY_S if used >= _IDLE_BELOW or is_rush else _WANTED_FALL_S
 
     def _update_cap(self, usage: Usage, budget_kbps: float, now: float) -> None:
         config = self._config

@@ -13,6 +13,7 @@ PROCESSOR_SAFE = 0.8  # share of its time up to which the busiest process, or al
 # Lag and processor time have other causes than viewers, too. Neither lowers the capacity below so many,
 FEW_VIEWERS = 100
 _LAG_CAPACITY_MIN = 0.1  # or, in the case of lag, this share of the configured viewers if that is less.
+REFUSING_DIGITS = 3  # of a capacity from which on viewers are refused; two would waste up to 9%
 _RENDITION_VIEWERS = 4  # filling a rendition costs at least as much as so many viewers
 # Share of the time; below, what a node does anyway outweighs its viewers.
 _ESTIMATE_FROM = 0.3
@@ -37,9 +38,9 @@ class SafeLoad:
     capacity: int  # viewers
     limited_by: str  # streams, bandwidth, lag, processor, queue or connections
 
-    def within_bandwidth(self, viewers: float) -> "SafeLoad":
+    def within_bandwidth(self, viewers: float, digits: int = 2) -> "SafeLoad":
         """The same, unless the bandwidth is enough only for fewer viewers."""
-        return SafeLoad(_round_to_two_digits(viewers), "bandwidth") if viewers < self.capacity else self
+        return SafeLoad(_round_down(viewers, digits), "bandwidth") if viewers < self.capacity else self
 
 
 class Strain(NamedTuple):
@@ -99,7 +100,7 @@ class MeasuredCapacity:
             work_max = PROCESSOR_SAFE / cost
             estimate = max(viewers_min, viewers + work_max - work, viewers * work_max / work)
             if abs(estimate - self._estimate) > _CHANGE_MIN * estimate:
-                self._estimate = _round_to_two_digits(estimate)
+                self._estimate = _round_down(estimate, 2)
         limits = [SafeLoad(self._estimate, "processor")] if self._estimate else []
         if strain.lacks_connections or strain.queue_s >= self._queue_max_s:
             limits.append(
@@ -124,7 +125,7 @@ def compute_safe_load(
     return safe
 
 
-def _round_to_two_digits(viewers: float) -> int:
-    """Round down, since each change is sent to the whole cluster; at least 1, since 0 means no viewers at all."""
-    step: int = 10 ** max(0, len(str(int(viewers))) - 2)
+def _round_down(viewers: float, digits: int) -> int:
+    """To few digits, since each change is sent to the whole cluster; at least 1, since 0 means no viewers at all."""
+    step: int = 10 ** max(0, len(str(int(viewers))) - digits)
     return max(1, int(viewers // step) * step)

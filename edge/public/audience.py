@@ -12,6 +12,7 @@ from edge.decide.degradation import REFUSALS, DegradationPolicy
 from edge.decide.fair_share import LOWEST_KBPS, Growth, fair_kbps, loads_with_bandwidth
 from edge.decide.new_sessions import SessionQueue, SessionRate
 from edge.decide.safe_load import (
+    REFUSING_DIGITS,
     MeasuredCapacity,
     NodeLimits,
     SafeLoad,
@@ -22,6 +23,7 @@ from edge.decide.safe_load import (
 from edge.http.request import Request
 from edge.model import Load
 from edge.public.quality import QualityMonitor
+from edge.state.session_bitrates import SessionBitrates
 from edge.state.view import ClusterView
 
 log = logging.getLogger(__name__)
@@ -53,6 +55,7 @@ class Audience:
         self._limits = NodeLimits(viewers=config.node.capacity, lag_s=config.admission.lag_s)
         self._bandwidth_kbps = config.admission.kbps
         self.capacity_cap = CapacityCap(config.monsoon, config.admission.kbps)
+        self.session_bitrates = SessionBitrates()
         self._growth = Growth()
         self._capacity = MeasuredCapacity(config.admission.lag_s)
         self._measured: SafeLoad | None = None
@@ -83,7 +86,8 @@ class Audience:
         """Update the safe loads, and return `load` with them as its capacities."""
         unlimited = compute_safe_load(load, lag_s, self._limits, self._measured)
         self.safe_load = unlimited.within_bandwidth(self.capacity_cap.viewers)
-        most = self.safe_load_max = unlimited.within_bandwidth(self.capacity_cap.viewers_max)
+        most = unlimited.within_bandwidth(self.capacity_cap.viewers_max, REFUSING_DIGITS)
+        self.safe_load_max = most
         if load.streams >= most.capacity and most.limited_by in _SHORT_OF:
             self._warn(
                 "this node is full with %d viewers, although node.capacity is %d: %s",
@@ -112,6 +116,7 @@ class Audience:
         self.fair_kbps = fair_kbps(loads)
         growth = self._growth.update(loads, scheduled_per_s, now) if self._bandwidth_kbps else 1.0
         usage = Usage(self.load.streams, self.load.kbps, self._limits.viewers, growth, may_cap)
+        self.capacity_cap.set_renditions(*self.session_bitrates.mean_kbps())
         self.capacity_cap.update(usage, now)
 
     def cap_kbps(self, request: Request) -> int | None:

@@ -262,7 +262,7 @@ class Routes:
             find_cdn(Need.FAILOVER) if chosen is None else admit(route, chosen, find_cdn) if admit else chosen
         )
         if is_followed and isinstance(found, RouteAnswer):
-            if found is chosen:  # a viewer who is refused must not take the room of the next one
+            if found is chosen:  # `admit` counts the viewers that it sends to another node
                 self.router.on_sent(route, found, now)
             self.redirects[found.node] = self.redirects.get(found.node, 0) + 1
             if not self._has_zone_address(found.node):  # else the viewer may arrive at another node

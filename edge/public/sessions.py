@@ -107,7 +107,7 @@ class Sessions:
             found = self._admit(request, target, is_markable=start.is_markable, is_watching=is_watching)
         if isinstance(found, Admission):
             if start.range_kbps and request.method == "GET" and not is_watching:
-                self._count_renditions(start.range_kbps, found.lease)
+                self._count_renditions(request, start.range_kbps, found.lease)
             if start.ladder:
                 found.listed_kbps = self.caps.below_withdrawn(request, self.audience.listed_kbps(request))
             if start.is_steerable and not found.node:
@@ -243,11 +243,10 @@ class Sessions:
     def _count_redirected(self, number: int) -> None:
         self.redirected += number
 
-    def _count_renditions(self, range_kbps: tuple[int, int], lease: Lease | None) -> None:
-        add_sessions = partial(self.audience.capacity_cap.add_sessions, *range_kbps)
-        add_sessions(1)
+    def _count_renditions(self, request: Request, range_kbps: tuple[int, int], lease: Lease | None) -> None:
+        start = self.audience.session_bitrates.add(request.address, range_kbps, time.monotonic())
         if lease:
-            lease.counters += (add_sessions,)
+            lease.counters += (start.add_followers,)
 
     def _chosen_or_other(
         self, query: RouteQuery, chosen: RouteAnswer, is_proxied: bool, limit: float, offer: Offer

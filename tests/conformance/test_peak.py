@@ -10,6 +10,9 @@ from msgspec.structs import replace
 
 from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
+from edge.config import TOKEN_FIELD
+from programs import run_edge
+from public.signing.signer import HOST, Signer
 from public.test_sessions import HLS, MAIN, MULTIVARIANT
 from wait import until
 
@@ -41,6 +44,11 @@ class MockAudience:
         monkeypatch.setattr(self.node.traffic, "viewer_count", lambda _: self.viewers)
         monkeypatch.setattr(self.node.traffic, "load", lambda *given: replace(load(*given), kbps=self.kbps))
 
+    async def grow_to(self, viewers):
+        self.viewers = viewers
+        await until(lambda: (self.audience.load.streams, self.audience.load.capacity_max) == (viewers, 88))
+        await asyncio.sleep(1)  # earlier leases end
+
     @property
     def kbps(self):
         return self.viewers * (300 if self.audience.policy.cap_kbps else 3000)
@@ -55,14 +63,15 @@ async def begin(subject, target=MAIN):
 async def test_nobody_is_refused_until_the_lowest_rendition_does_not_fit(subject, path, monkeypatch):
     whole = (await begin(subject, path)).body
     mock = MockAudience(subject, monkeypatch)
-    mock.viewers = 87
+    await mock.grow_to(87)
     await until(lambda: mock.audience.policy.cap_kbps == 300)
-    await asyncio.sleep(1)  # the first lease ends
     assert (await begin(subject, path)).body == whole  # so that its player can rise later
     room = subject.node.serving.sessions.status()["room"]
     assert (room["capacity"], room["capacity_max"], room["binding_max"]) == (10, 88, "bandwidth")
     assert subject.node.monsoon.shortages[0].remedy == "bitrates are capped at 300 kbit/s"
     assert mock.audience.policy.admits_all
+    shown = await run_edge("quality", "--admin", subject.node.member.admin)
+    assert "88 fit at the lowest bitrate (limited by bandwidth)" in shown.output
     mock.viewers = 88
     answers = [await begin(subject, path) for _ in range(20)]
     assert {answer.status for answer in answers} == {503}
@@ -74,6 +83,66 @@ async def test_a_count_stays_a_limit_and_the_node_says_so(subject, monkeypatch, 
     MockAudience(subject, monkeypatch).viewers = 20
     assert [(await begin(subject)).status for _ in range(2)] == [503, 503]
     assert caplog.text.count("viewers are refused because node.capacity is 20") == 1
+
+
+class TestWithTokens:
+    @pytest.fixture
+    def signer(self, tmp_path):
+        return Signer(tmp_path)
+
+    @pytest.fixture
+    def settings(self, signer):
+        return SETTINGS | {
+            "signing__keys_file": str(signer.file),
+            "signing__required_prefixes": "/live/",
+            "signing__authority": HOST,
+        }
+
+    @pytest.mark.parametrize("path", [MAIN, DASH])
+    async def test_as_many_get_in(self, subject, signer, path, monkeypatch):
+        target = f"{path}?{TOKEN_FIELD}={signer.token()}"
+        await begin(subject, target)
+        mock = MockAudience(subject, monkeypatch)
+        await mock.grow_to(87)
+        assert [(await begin(subject, asked)).status for asked in (target, path)] == [200, 403]
+        mock.viewers = 88
+        assert (await begin(subject, target)).status == 503
+
+
+class TestWithOverflowCdn:
+    @pytest.fixture
+    def settings(self, tmp_path):
+        file = tmp_path / "services.toml"
+        file.write_text(
+            '[[cdns]]\nname = "backup"\nurl = "https://cdn.example.com/"\nmax_mbps = 2\nviewer_kbps = 1000\n'
+        )
+        return SETTINGS | {"cache__services_file": str(file)}
+
+    async def test_bitrates_fall_once_it_is_at_its_bound(self, subject, monkeypatch):
+        await until(subject.has_services)
+        await begin(subject)
+        mock = MockAudience(subject, monkeypatch)
+        await mock.grow_to(10)
+        assert [(await begin(subject)).status for _ in range(4)] == [302, 302, 200, 200]
+        await mock.grow_to(88)
+        assert (await begin(subject)).status == 503
+
+
+@pytest.mark.parametrize("backend", BACKENDS)
+async def test_the_viewers_of_a_lost_node_get_in_at_a_lower_bitrate(
+    backend, origin, running, http, tmp_path, monkeypatch
+):
+    settings = SETTINGS | {"cache__origin": origin.url}
+    async with started_zone(backend, running, http, tmp_path, ["127.0.0.1"] * 2, **settings) as subjects:
+        await asyncio.gather(*map(begin, subjects))
+        kept, lost = (MockAudience(subject, monkeypatch) for subject in subjects)
+        await asyncio.gather(kept.grow_to(30), lost.grow_to(30))
+        before_kbps = await until(lambda: kept.audience.policy.cap_kbps)
+        await running.crash(lost.node.member.name)
+        await until(lambda: len(kept.node.gossip.view().alive) == 1)
+        await kept.grow_to(60)
+        assert {(await begin(subjects[0])).status for _ in range(10)} == {200}
+        await until(lambda: kept.audience.policy.cap_kbps < 0.6 * before_kbps)
 
 
 @pytest.mark.parametrize("backend", BACKENDS)

@@ -74,7 +74,7 @@ def test_attempts_to_raise_the_cap_become_rare():
 def knowing_node(lowest_kbps=300, highest_kbps=3000, **options):
     """It has room for 100 viewers at 3000 kbit/s, and has served their multivariant playlist."""
     node = Node(300_000, **options)
-    node.cap.add_sessions(lowest_kbps, highest_kbps, 1)
+    node.cap.set_renditions(lowest_kbps, highest_kbps)
     return node
 
 
@@ -101,6 +101,21 @@ def test_the_true_bitrate_counts_once_all_are_at_the_lowest(ladder, fitting):
     node = knowing_node(ladder=ladder)
     node.serve([3000] * 650, 60)
     assert node.cap.viewers_max == pytest.approx(fitting, rel=0.01)
+
+
+def test_an_audience_that_grows_slowly_past_a_full_link_is_noticed():
+    node = knowing_node(link_kbps=280_000)
+    for viewers in range(90, 115, 2):
+        node.serve([3000] * viewers, 120)
+    assert node.cap.load == pytest.approx(1.14)
+    assert node.cap.kbps
+
+
+def test_a_full_link_does_not_pass_for_modest_viewers():
+    """At so low a bitrate, bodies are only 83% of what a link carries."""
+    node = knowing_node(195, ladder=(195, 3000), link_kbps=0.83 * 300_000)
+    node.serve([3000] * 1300, 60)
+    assert node.cap.viewers_max < 1300
 
 
 def test_no_room_is_promised_for_long_if_players_follow_no_cap():
@@ -136,7 +151,7 @@ def test_a_rendition_that_few_want_leads_to_no_cap():
 def test_viewers_who_begin_at_a_low_bitrate_do_not_pass_for_modest():
     node = Node(300_000)
     node.serve([300], 1)
-    node.cap.add_sessions(300, 3000, 1)
+    node.cap.set_renditions(300, 3000)
     for viewers in range(20, 220, 20):
         node.serve([300] * viewers, 1)
     assert node.cap.viewers == pytest.approx(100, rel=0.05)
@@ -151,14 +166,6 @@ def test_a_download_is_forgotten():
     node.serve([300_000, 3000], 60)
     node.serve([3000] * 80, 30)
     assert (node.cap.kbps, node.cap.viewers) == (None, pytest.approx(100, rel=0.01))
-
-
-def test_streams_count_by_their_sessions():
-    node = knowing_node()
-    node.serve([3000] * 100, 1)
-    node.cap.add_sessions(32, 32, 1)
-    node.serve([3000] * 100, 1)
-    assert node.cap.viewers_max == pytest.approx(825, rel=0.01)
 
 
 def test_a_cap_that_players_cannot_follow_does_not_relieve():

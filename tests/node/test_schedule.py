@@ -9,7 +9,7 @@ from edge.admin.schedule import ScheduleApi
 from edge.decide.scheduled import ScheduledEvent
 from edge.gossip.events import EventRejectedError
 from edge.metrics.operations import schedule_metrics
-from edge.model import ConfigError, EventKind, GossipEvent
+from edge.model import ConfigError, EventKind, GossipEvent, Load
 from gossip.test_node import Bench
 
 PATH = "/live/main.m3u8"
@@ -56,6 +56,14 @@ def test_scheduled_event_with_its_needed_capacity():
     assert told["verdict"]["text"] == "capacity is 30.5 M viewers short: no live node takes viewers"
     [listed] = site.api.status()["events"]
     assert (listed["name"], listed["phase"], listed["paths"]) == ("final", "near", [PATH])
+
+
+@pytest.mark.parametrize(("in_s", "viewers", "per_s"), [(600, 0, 0), (-1, 999, 2), (-1, 1000, 0)])
+def test_growth_is_expected_from_the_start_until_the_peak(in_s, viewers, per_s):
+    site = Site()
+    site.bench.node.update_load(Load(viewers, 0, 0, 2000, 100, 0), 1.0)
+    site.api.add(final(in_s, growth_per_minute=120))
+    assert site.schedule.growth_per_s() == per_s
 
 
 def test_event_can_be_changed_and_withdrawn():

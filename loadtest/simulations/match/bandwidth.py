@@ -7,7 +7,7 @@ import numpy as np
 from edge.config import MonsoonConfig
 from edge.decide.capacity_cap import CapacityCap, Usage
 from edge.decide.fair_share import Growth, Offer, fair_kbps
-from edge.decide.safe_load import SafeLoad
+from edge.decide.safe_load import REFUSING_DIGITS, SafeLoad
 from edge.model import Load
 from loadtest.load.scenario.curve import kbps_per_viewer
 from loadtest.load.scenario.schema import Audience
@@ -42,7 +42,7 @@ class Bandwidth:
         self._caps = [CapacityCap(MonsoonConfig(), int(kbps)) for kbps in self._kbps]
         rates = [math.ceil(rung.kbps) for rung in audience.rung]
         for cap in self._caps:
-            cap.add_sessions(min(rates), max(rates), 1)
+            cap.set_renditions(min(rates), max(rates))
         self._viewer_kbps = np.full(fleet.size, wanted_kbps)
         self._growth = Growth()
         self._loads: list[Load] = []
@@ -74,7 +74,7 @@ class Bandwidth:
         limit = self._limits[node]
         cap.update(Usage(viewers, kbps, limit.capacity, growth), self._now)
         capacity = limit.within_bandwidth(cap.viewers).capacity
-        capacity_max = limit.within_bandwidth(cap.viewers_max).capacity
+        capacity_max = limit.within_bandwidth(cap.viewers_max, REFUSING_DIGITS).capacity
         return Load(
             viewers,
             kbps,

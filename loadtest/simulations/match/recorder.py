@@ -51,6 +51,9 @@ class Recorder:
         self._fleet = fleet
         self._peak = audience.peak
         self._bandwidth = bandwidth
+        self._sizes = (
+            fleet.capacity.copy()
+        )  # with `bandwidth`, the capacities change with each node's estimates
         self._kbps = kbps_per_viewer(audience)
         caps = [policy_for_level(level, MonsoonConfig()).cap_kbps for level in range(5)]
         self._capped_kbps = np.array([mean_kbps(audience, cap) for cap in caps])  # by level
@@ -94,7 +97,7 @@ class Recorder:
             "stale": second.stale,
             "load_mean": float(second.streams.sum() / fleet.capacity.sum()),
             "load_max": float(load.max()),
-            "balance": self._balance(load, second.available),
+            "balance": self._balance(second.streams / self._sizes, second.available),
             "hit_ratio": 1 - fills.misses / fills.requests if fills.requests else 1.0,
             "requests_rps": fills.requests / self._segment_s,
             "origin_rps": fills.origin / self._segment_s,

@@ -1,0 +1,45 @@
+"""The lowest and the highest bitrate of the streams that a node's viewers watch, from its latest sessions."""
+
+from dataclasses import dataclass
+
+from edge.state.bounded import BoundedDict
+from edge.state.networks import client_network
+
+_CLIENTS_MAX = 512
+_AGE_MAX_S = 600.0  # before the latest session
+
+
+@dataclass(slots=True)
+class Start:
+    """A session, and those that were admitted by the same decision."""
+
+    at: float
+    sessions: int = 1
+
+    def add_followers(self, number: int) -> None:
+        """Count more of these."""
+        self.sessions += number
+
+
+class SessionBitrates:
+    """Only a client's latest session with each range counts, so one that begins many gains no weight."""
+
+    def __init__(self) -> None:
+        self._starts = BoundedDict[tuple[str, int, int], Start](_CLIENTS_MAX)
+
+    def add(self, address: str, range_kbps: tuple[int, int], now: float) -> Start:
+        """Note a session with its lowest and its highest rendition."""
+        start = Start(now)
+        self._starts.put((client_network(address), *range_kbps), start)
+        while next(iter(self._starts.values())).at < now - _AGE_MAX_S:
+            self._starts.popitem(last=False)
+        return start
+
+    def mean_kbps(self) -> tuple[float, float]:
+        """Of the lowest renditions, and of the highest; 0 before the first session."""
+        starts = self._starts.items()
+        sessions = max(1, sum(start.sessions for _, start in starts))
+        return (
+            sum(lowest * start.sessions for (_, lowest, _), start in starts) / sessions,
+            sum(highest * start.sessions for (_, _, highest), start in starts) / sessions,
+        )
