@@ -67,6 +67,13 @@ class _Report(msgspec.Struct):
     default=_DEFAULT.origin_link,
     help="In thin-link and thin-uplink: bandwidth over the sum of all renditions.",
 )
+@click.option(
+    "--session-seconds",
+    "session_s",
+    type=click.IntRange(10, 86_400),
+    default=_DEFAULT.session_s,
+    help="Mean time for which a viewer watches.",
+)
 @media3_option
 @click.option(
     "--cores", type=click.IntRange(1), help="Run as much side by side as fits so many.  [default: all]"
@@ -150,7 +157,7 @@ def _write_page(sections: dict[str, list[Result]], note: str) -> None:
 def _check_page(*, is_standard: bool) -> None:
     if not is_standard:
         hint = "name the scenarios of a whole table or none, and leave out "
-        hint += "--system, --seed, --seeds, --demand, --origin-link and --media3"
+        hint += "--system, --seed, --seeds, --demand, --origin-link, --session-seconds and --media3"
         raise ConfigError("--write", "the page shows all runs with the default parameters", hint)
     if not PAGE.is_file():
         raise ConfigError("--write", f"there is no {PAGE}", "run it in a checkout")

@@ -51,6 +51,7 @@ class Peak(Struct, frozen=True, kw_only=True):
     crowd_kbps: float  # at the peak, in the troubled zone
     elsewhere_kbps: float
     played_share: float  # of the bandwidth of all zones, at the peak
+    sent_share: float  # the same for all packets
     back_s: int | None  # from the end of the peak until bitrates are as usual; None: not in this run
 
 
@@ -131,6 +132,7 @@ def _add_peaks(peaks: Sequence[Peak]) -> Peak | None:
         crowd_kbps=fmean(peak.crowd_kbps for peak in peaks),
         elsewhere_kbps=fmean(peak.elsewhere_kbps for peak in peaks),
         played_share=fmean(peak.played_share for peak in peaks),
+        sent_share=fmean(peak.sent_share for peak in peaks),
         back_s=max(times_s) if len(times_s) == len(peaks) else None,
     )
 

@@ -11,11 +11,18 @@ _USUAL = 0.75  # of the highest bitrate; new sessions always begin at the lowest
 _WINDOW_S = 4
 
 
-def measure_peak(reports: Mapping[Zone, Report], trouble: Trouble, parameters: Parameters) -> Peak:
-    """The peak lasts from when the whole crowd has come until it begins to leave."""
+def peak_seconds(parameters: Parameters) -> range:
+    """From when the whole crowd has come until it begins to leave."""
+    return range(min(parameters.trouble_at_s + CROWD_S, parameters.seconds - 1), parameters.seconds)
+
+
+def measure_peak(
+    reports: Mapping[Zone, Report], sent_bytes: int, trouble: Trouble, parameters: Parameters
+) -> Peak:
+    """`sent_bytes` have passed the links to the viewers during the peak."""
     ladder = read_ladder()
     everyone = reports.values()
-    peak = range(min(parameters.trouble_at_s + CROWD_S, parameters.seconds - 1), parameters.seconds)
+    peak = peak_seconds(parameters)
     played_s = _total(everyone, "viewers", peak) - _total(everyone, "stalled", peak)
     possible_kbit = len(reports) * zone_kbps(ladder, trouble.zone_capacity) * len(peak)
     left_at_s = parameters.seconds + LEAVE_S
@@ -29,6 +36,7 @@ def measure_peak(reports: Mapping[Zone, Report], trouble: Trouble, parameters: P
         crowd_kbps=_kbps([reports[TROUBLED]], peak),
         elsewhere_kbps=_kbps([reports[zone] for zone in other_zones(TROUBLED)], peak),
         played_share=played_s * _kbps(everyone, peak) / possible_kbit,
+        sent_share=sent_bytes / 125 / possible_kbit,
         back_s=next(usual_after_s, None),
     )
 

@@ -12,9 +12,9 @@ import msgspec
 
 from loadtest.checks.comparison.deployment import Deployment, deploy
 from loadtest.checks.comparison.figures import Result, add_playback
-from loadtest.checks.comparison.peaks import measure_peak
+from loadtest.checks.comparison.peaks import measure_peak, peak_seconds
 from loadtest.checks.comparison.processors import busiest_share, read_ticks
-from loadtest.checks.comparison.scenarios import PEAKS, Parameters, Scenario
+from loadtest.checks.comparison.scenarios import Parameters, Scenario
 from loadtest.checks.comparison.systems import System
 from loadtest.checks.comparison.topology import CACHES, TROUBLED, ZONES, Zone, other_zones, zone_url
 from loadtest.checks.comparison.viewers import Audience, Files, files_of, write_whole
@@ -36,7 +36,7 @@ def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
     rounds: list[list[Run]] = []
     for run in runs:
         together = (*rounds[-1], run) if rounds else ()
-        has_one_length = len({one.scenario.name in PEAKS for one in together}) == 1
+        has_one_length = len({one.scenario.trouble(Parameters()).recovery for one in together}) == 1
         if not has_one_length or sum(one.system.cores for one in together) > cores:
             rounds.append([])
         rounds[-1].append(run)
@@ -62,6 +62,7 @@ def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list
             samples.append(read_ticks())
             for one in started:
                 one.deployment.check_programs()
+                one.count_links(second)
                 if second == parameters.trouble_at_s:
                     one.deployment.cause_trouble()
         for one in started:
@@ -75,6 +76,7 @@ class _StartedRun:
         self._run, self._parameters = run, parameters
         self._files = {zone: self._start_viewers(zone) for zone in ZONES}
         self._origin_requests = self._origin_bytes = 0
+        self._peak_bytes = 0
 
     def wait_until_ready(self) -> None:
         self.deployment.wait_until_ready()
@@ -86,6 +88,13 @@ class _StartedRun:
         self.deployment.network.count_bytes((self.deployment.trouble.origins, CACHES))
         for one in self._files.values():
             write_whole(one.start, str(begin_s).encode())
+
+    def count_links(self, second: int) -> None:
+        peak = peak_seconds(self._parameters)
+        if second == peak.start:
+            self._peak_bytes -= self.deployment.network.limited_bytes()
+        elif second == peak.stop:
+            self._peak_bytes += self.deployment.network.limited_bytes()
 
     def count_origin(self) -> None:
         self._origin_requests = self.deployment.origin_requests()
@@ -108,7 +117,9 @@ class _StartedRun:
             origin_bytes=self._origin_bytes,
             lateness_p99_ms=max(one["lateness_ms"]["p99"] for one in reports.values()),
             busy_share=busy_share,
-            peak=measure_peak(reports, trouble, self._parameters) if trouble.is_peak else None,
+            peak=measure_peak(reports, self._peak_bytes, trouble, self._parameters)
+            if trouble.is_peak
+            else None,
         )
 
     def _start_viewers(self, zone: Zone) -> Files:
@@ -123,6 +134,7 @@ class _StartedRun:
             after=after,
             change_at_s=self._parameters.trouble_at_s,
             seconds=trouble.seconds(self._parameters),
+            session_s=self._parameters.session_s,
             seed=self._run.seed * len(ZONES) + ZONES.index(zone),
             media3=trouble.media3(self._parameters),
             leave_at_s=self._parameters.seconds if trouble.is_peak else None,

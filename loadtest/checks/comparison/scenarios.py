@@ -20,6 +20,7 @@ _CROWD_BEFORE, _CROWD = 0.1, 0.8
 _LOW_LATENCY = 0.25  # each of these viewers sends four times as many requests
 _TROUBLE_AT = 0.25  # of the length of a run
 _RECOVERY = 0.6  # of that length, added after a peak
+_FULL_RECOVERY = 1.05  # from the lowest bitrate, players may need the whole minute of the aim
 _PEAK_MEDIA3 = 0.5
 _BEYOND = 1.5  # of the viewers who fit at the lowest bitrate
 TENTH, NO_WORSE = 0.1, 1.0
@@ -30,6 +31,7 @@ class Parameters:
     """What a user can change; it applies to all systems."""
 
     seconds: int = 60  # of each run
+    session_s: int = 60  # mean length; short, so that sessions begin during every fault
     seed: int = 1  # the first
     seeds: int = 3  # how many
     demand: float = 1.3  # in zone-overload, as a share of the zone's bandwidth
@@ -50,7 +52,7 @@ class Trouble:
     demand_troubled: float = _USUAL  # afterwards, in the troubled zone
     demand_elsewhere: float = _USUAL
     zone_capacity: int = ZONE_CAPACITY  # smaller for large crowds, so that two cores can play them
-    is_peak: bool = False  # then the crowd leaves at the end, and the run goes on for the recovery
+    recovery: float = 0.0  # for this share of its length, a run goes on after the crowd has left
     is_low_latency: bool = False  # the stream, during the whole run
     is_encoder_frozen: bool = False  # of the primary origin, whose web server still answers
     killed: Hosts = ()  # they lose power, so they do not even refuse connections
@@ -62,6 +64,11 @@ class Trouble:
     def origins(self) -> Hosts:
         """The primary origin first. There is a backup only if the primary's encoder freezes."""
         return (ORIGIN, BACKUP_ORIGIN) if self.is_encoder_frozen else (ORIGIN,)
+
+    @property
+    def is_peak(self) -> bool:
+        """Whether the crowd leaves again."""
+        return self.recovery > 0
 
     @property
     def zones(self) -> tuple[Zone, ...]:
@@ -79,7 +86,7 @@ class Trouble:
 
     def seconds(self, parameters: Parameters) -> int:
         """The length of a run."""
-        return parameters.seconds + self.is_peak * round(_RECOVERY * parameters.seconds)
+        return parameters.seconds + round(self.recovery * parameters.seconds)
 
     def media3(self, parameters: Parameters) -> float:
         """The share of the viewers with its rules. A peak has both kinds of players."""
@@ -122,18 +129,22 @@ def _zone_overload(parameters: Parameters) -> Trouble:
 
 
 def _double_peak(_: Parameters) -> Trouble:
-    return Trouble(is_peak=True, demand_troubled=2, zone_capacity=16)
+    return Trouble(recovery=_RECOVERY, demand_troubled=2, zone_capacity=16)
 
 
 def _fivefold_peak(_: Parameters) -> Trouble:
-    return Trouble(is_peak=True, demand_troubled=5, zone_capacity=10)
+    return Trouble(recovery=_RECOVERY, demand_troubled=5, zone_capacity=10)
 
 
 def _peak_beyond(_: Parameters) -> Trouble:
     rates_kbps = read_ladder().variants_kbps
     demand = _BEYOND * rates_kbps[-1] / rates_kbps[0]
     return Trouble(
-        is_peak=True, demand_before=1 / 3, demand_troubled=demand, demand_elsewhere=demand, zone_capacity=3
+        recovery=_FULL_RECOVERY,
+        demand_before=1 / 3,
+        demand_troubled=demand,
+        demand_elsewhere=demand,
+        zone_capacity=3,
     )
 
 

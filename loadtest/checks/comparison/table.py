@@ -35,6 +35,7 @@ _PEAK_COLUMNS = (
     ("interrupted", True),
     ("crowd, kbit/s", True),
     ("elsewhere", True),
+    ("sent", True),
     ("played", True),
     ("back, s", True),
     ("aims", False),
@@ -117,6 +118,7 @@ def _own_cells(result: Result) -> list[str]:
             f"{result.everyone.interrupted_share:.2%}",
             f"{peak.crowd_kbps:,.0f}",
             f"{peak.elsewhere_kbps:,.0f}",
+            f"{peak.sent_share:.0%}",
             f"{peak.played_share:.0%}",
             "later" if peak.back_s is None else str(peak.back_s),
         ]

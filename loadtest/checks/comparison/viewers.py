@@ -16,7 +16,6 @@ from loadtest.load.drive.coordination import Start
 from loadtest.load.drive.run import Setting, drive
 from loadtest.load.scenario.load import parse
 
-_SESSION_S = 60  # mean length; short, so that sessions begin during every fault
 CROWD_S = 10
 LEAVE_S = 2
 _WAIT_S = 600.0  # for the start, and for the end of the other zones
@@ -44,6 +43,7 @@ class Audience(msgspec.Struct, frozen=True, kw_only=True):
     after: int
     change_at_s: float
     seconds: float
+    session_s: int
     seed: int
     media3: float = 0.0
     leave_at_s: float | None = None  # then it returns to `before`
@@ -89,7 +89,7 @@ def _setting(audience: Audience) -> Setting:
         seconds=audience.seconds,
         peak=peak,
         start=audience.before / peak,
-        session_s=_SESSION_S,
+        session_s=audience.session_s,
     )
     text += _CROWD.format(at_s=audience.change_at_s, share=audience.after / peak, over_s=CROWD_S)
     if audience.leave_at_s is not None:

@@ -136,6 +136,11 @@ class Network:
             ]
         self._run("tc", "-batch", "-", text="\n".join(commands))
 
+    def limited_bytes(self) -> int:
+        """What all links with a limit have carried, with all headers."""
+        queues = json.loads(self._run("tc", "-statistics", "-json", "qdisc", "show"))
+        return sum(int(queue["bytes"]) for queue in queues if queue["kind"] == "tbf")
+
     def delay(self, sources: Hosts, targets: Hosts, one_way_ms: float) -> None:
         """Delay all packets from `sources` to `targets`, in place of earlier delays. Limits and faults apply too.
 

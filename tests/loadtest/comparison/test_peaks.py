@@ -10,7 +10,7 @@ from loadtest.checks.comparison.scenarios import SCENARIOS, Parameters
 from loadtest.checks.comparison.table import format_table
 from loadtest.checks.comparison.topology import ZONES, read_ladder, zone_kbps
 
-GOOD = Peak(refused=0, crowd_kbps=400, elsewhere_kbps=400, played_share=0.86, back_s=20)
+GOOD = Peak(refused=0, crowd_kbps=400, elsewhere_kbps=400, played_share=0.86, sent_share=0.97, back_s=20)
 
 
 @pytest.mark.parametrize(("low_until_s", "back_s"), [(80, 21), (96, None)])
@@ -20,9 +20,13 @@ def test_only_the_peak_counts_and_only_what_is_played(low_until_s, back_s):
     series = {"t_s": range(96), "viewers": [30] * 96, "stalled": [10] * 96, "media_s": [25] * 96}
     series["media_bytes"] = [25 * 125 * kbps for kbps in rates]
     peak = measure_peak(
-        {zone: {"series": series, "counts": {"refused_sessions": 2}} for zone in ZONES}, trouble, Parameters()
+        {zone: {"series": series, "counts": {"refused_sessions": 2}} for zone in ZONES},
+        3 * 35 * 125 * 9000,
+        trouble,
+        Parameters(),
     )
     assert (peak.refused, peak.crowd_kbps, peak.back_s) == (6, 400, back_s)
+    assert peak.sent_share == pytest.approx(9000 / zone_kbps(read_ladder(), trouble.zone_capacity))
     assert peak.played_share == pytest.approx(20 * 400 / zone_kbps(read_ladder(), trouble.zone_capacity))
 
 
