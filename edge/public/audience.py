@@ -85,8 +85,11 @@ class Audience:
     def with_safe_capacity(self, load: Load, lag_s: float) -> Load:
         """Update the safe loads, and return `load` with them as its capacities."""
         unlimited = compute_safe_load(load, lag_s, self._limits, self._measured)
-        self.safe_load = unlimited.within_bandwidth(self.capacity_cap.viewers)
-        most = unlimited.within_bandwidth(self.capacity_cap.viewers_max, REFUSING_DIGITS)
+        cap = self.capacity_cap
+        self.safe_load = unlimited.within_bandwidth(cap.viewers)
+        most = self.safe_load
+        if cap.viewers_max > cap.viewers:
+            most = unlimited.within_bandwidth(cap.viewers_max, REFUSING_DIGITS)
         self.safe_load_max = most
         if load.streams >= most.capacity and most.limited_by in _SHORT_OF:
             self._warn(

@@ -85,6 +85,17 @@ async def test_a_count_stays_a_limit_and_the_node_says_so(subject, monkeypatch, 
     assert caplog.text.count("viewers are refused because node.capacity is 20") == 1
 
 
+@pytest.mark.parametrize(("enabled", "capacity_max"), [("true", 882), ("false", 0)])
+async def test_the_second_capacity_has_three_digits_and_needs_caps(running, enabled, capacity_max):
+    node = await running.start("pune", admission__kbps="321000", monsoon__enabled=enabled)
+    audience = node.serving.audience
+    audience.session_bitrates.add("10.0.0.1", (300, 3000), 0)
+    load = audience.with_safe_capacity(replace(audience.load, streams=10, kbps=30_000), 0)
+    node.monsoon.update()
+    load = audience.with_safe_capacity(load, 0)
+    assert (load.capacity, load.capacity_max) == (100, capacity_max)
+
+
 class TestWithTokens:
     @pytest.fixture
     def signer(self, tmp_path):

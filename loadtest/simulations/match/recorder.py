@@ -51,9 +51,7 @@ class Recorder:
         self._fleet = fleet
         self._peak = audience.peak
         self._bandwidth = bandwidth
-        self._sizes = (
-            fleet.capacity.copy()
-        )  # with `bandwidth`, the capacities change with each node's estimates
+        self._sizes = fleet.capacity.copy()  # `bandwidth` changes the capacities
         self._kbps = kbps_per_viewer(audience)
         caps = [policy_for_level(level, MonsoonConfig()).cap_kbps for level in range(5)]
         self._capped_kbps = np.array([mean_kbps(audience, cap) for cap in caps])  # by level
