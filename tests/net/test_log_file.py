@@ -121,7 +121,13 @@ def test_reader_that_hangs_stops_nobody(opened, tmp_path, monkeypatch):
     assert counts["slow"] >= 10_000 - 200 - 65  # two batches, and what the pipe holds
     log.close()
     os.close(reader)
-    wait_for(lambda: counts.total() == 10_000)
+
+    def is_all_counted():
+        # If there is a second batch, it waits until the pipe has a reader again.
+        os.close(os.open(tmp_path / "pipe", os.O_RDONLY | os.O_NONBLOCK))
+        return counts.total() == 10_000
+
+    wait_for(is_all_counted)
 
 
 def test_path_that_cannot_be_written_is_refused(tmp_path):
