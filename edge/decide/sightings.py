@@ -7,6 +7,7 @@ from typing import NamedTuple
 from edge.decide.stream_moves import Reason
 from edge.decide.timelines import DEAD_TARGETS, Timeline, Version, compare, continues, extends, has_advanced
 
+_DUE = 0.75  # segments; another node may have seen the last one earlier
 _STUCK_TARGETS = 2.5  # by then a move would have helped
 
 
@@ -98,6 +99,15 @@ class Served:
             self.seen_at - self.advanced_at >= self.timeline.lead_s + DEAD_TARGETS * self.timeline.target_s
         )
         return self.problem if is_late or self.problem is not Reason.FROZEN else None
+
+    def is_due(self, now: float) -> bool:
+        """Whether it is live, and should have a new segment by now."""
+        live = self.timeline
+        return (
+            live is not None
+            and live.is_live
+            and now - self.advanced_at >= live.lead_s + _DUE * live.segment_s
+        )
 
     def stuck(self) -> Stuck | None:
         """Why viewers have got nothing new for too long; None if they have, or the playlist is not live."""

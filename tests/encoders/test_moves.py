@@ -7,6 +7,7 @@ import time
 import pytest
 
 from edge.decide.playlist_watch import RETURN_S
+from edge.decide.rendezvous import rank_nodes
 from edge.decide.stream_moves import KEY_PREFIX, MOVE_TTL_S
 from encoders.conftest import origins_of
 from encoders.packager import RENDITIONS, SEGMENT_S, iso
@@ -460,3 +461,21 @@ async def test_a_backup_stands_in_for_subtitles_that_disappear(
     for viewer in video, subtitles:
         viewer.assert_undisturbed(WAIT_MAX_S["hls"])
         assert viewer.sources[-1] == "a"
+
+
+async def test_no_second_request_overtakes_a_node_that_checks_the_backup(start_zones, packagers, http):
+    """The owner holds an overdue playlist for a moment. Any other source would send the frozen one sooner."""
+    primary, backup, _ = packagers
+    nodes = await start_zones(["west", "west", "north"], origins_of(primary, backup))
+    path = "/hls/low/index.m3u8"
+    west = [node for node in nodes[0].gossip.view().nodes if node.member.zone == "west"]
+    asking = rank_nodes(path, west)[1]
+    for node in nodes:
+        await fetch(http, f"{node.member.public}/hls/main.m3u8")
+    await asyncio.sleep((0.5 - primary.encoders["hls"].position()) % 1 * SEGMENT_S)
+    for _ in range(3):
+        await asyncio.sleep(SEGMENT_S)
+        before = await fetch(http, asking.member.public + path)
+    primary.encoders["hls"].freeze()
+    await asyncio.sleep(SEGMENT_S + 0.01)
+    assert (await fetch(http, asking.member.public + path)).body != before.body

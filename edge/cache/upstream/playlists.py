@@ -69,6 +69,12 @@ class PlaylistFetcher:
         if watch.served.trouble and watch not in self._confirming and len(self._confirming) < _CHECKS_MAX:
             self._confirming[watch] = asyncio.create_task(self._confirm(origin, watch))
 
+    def hold_s(self, origin: Origin, fetch: Fetch) -> float:
+        """For how long another node may delay a playlist whose next segment is due, to check the other origins."""
+        if not self._streams.is_playlist(fetch.key) or len(origin.pool.ranked(fetch.source.stream)) < 2:
+            return 0.0
+        return _WAIT_MAX_S if self._streams.watch(fetch.key).served.is_due(origin.clock()) else 0.0
+
     async def close(self) -> None:
         """End all checks."""
         tasks = [*self._checks.values(), *self._confirming.values(), *self._following.values()]

@@ -168,6 +168,7 @@ class Sources:
         health = self._health_of(fetch)
         for_peers = fetch
         patience_s = health.patience_s + fetch.node_hold_s
+        check_s = self.playlists.hold_s(origin, fetch)  # a second source would send the old version sooner
         if self._remedies.links.is_congested(key.service.name):
             patience_s += _CONGESTED_PATIENCE_S
         is_hedge = False  # whether the next source is asked because the last one is slow
@@ -188,7 +189,9 @@ class Sources:
             if not source.cached_only:  # the next nodes neither ask this source, nor wait for it
                 name = source.node or self.origins.client.name
                 for_peers = replace(for_peers, cdn_loop=for_peers.cdn_loop.after(name))
-            yield health.shield.patience_s + fetch.shield_hold_s if source.is_shield else patience_s
+            yield check_s + (
+                health.shield.patience_s + fetch.shield_hold_s if source.is_shield else patience_s
+            )
             if is_hedge := attempt.running and not attempt.circular.done():
                 patience_s *= 2  # the origin itself may be slow
 
