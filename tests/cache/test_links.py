@@ -107,3 +107,21 @@ async def test_recordings_wait_for_the_live_edge_and_for_each_other(cache, origi
     assert origin.counts["/film/2.m4s"] == 0
     first.set()
     assert await asyncio.gather(*viewers) == [BODY] * 3
+
+
+@pytest.mark.parametrize(("growth", "is_thin"), [(2, False), (1, True)], ids=["far", "far and thin"])
+async def test_slow_start_on_a_far_link_is_no_congestion(cache, origin, delhi, growth, is_thin):
+    async def answer(request):
+        response = web.StreamResponse(headers={"Content-Length": str(15 * 14_000)})
+        await asyncio.sleep(0.2)
+        await response.prepare(request)
+        left, window = response.content_length, 14_000
+        while left:
+            await response.write(bytes(window))
+            left, window = left - window, growth * window
+            await asyncio.sleep(0.2)
+        return response
+
+    origin.on(SEGMENT, answer)
+    await read(cache, SEGMENT)
+    assert (cache.remedies.links.is_congested(""), bool(delhi.counts[SEGMENT])) == (is_thin, is_thin)

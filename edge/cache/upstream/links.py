@@ -7,7 +7,7 @@ from contextlib import ExitStack, suppress
 from typing import Any, NamedTuple, Protocol
 
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
-from edge.decide.origin_link import FAST, LATE, SLOW, OriginLink, Segment
+from edge.decide.origin_link import FAST, LATE, SLOW, OriginLink, Segment, is_slow_start
 from edge.http.body import ArrivingBody
 
 _CHECKS = 8  # of a slow segment, within its duration
@@ -157,7 +157,7 @@ class OriginLinks:
         body = response.body
         duration_s = segment.duration_s
         assert isinstance(body, ArrivingBody)
-        await asyncio.wait((body.reading,), timeout=FAST * duration_s)
+        await _wait_while_fast(response, body, duration_s)
         race = None
         has_counted = False
         received = body.received_bytes
@@ -208,7 +208,7 @@ class OriginLinks:
     async def _judge(self, state: OriginLink, response: UpstreamResponse, segment: Segment) -> None:
         """End the detour if a response of the origin is fast."""
         if isinstance(body := response.body, ArrivingBody):
-            await asyncio.wait((body.reading,), timeout=FAST * segment.duration_s)
+            await _wait_while_fast(response, body, segment.duration_s)
             if not body.reading.done() or body.reading.cancelled() or body.reading.exception():
                 return
         if response.status == 200:
@@ -219,6 +219,18 @@ class OriginLinks:
         self._tasks[task] = None
         task.add_done_callback(self._tasks.pop)
         return task
+
+
+async def _wait_while_fast(response: UpstreamResponse, body: ArrivingBody, duration_s: float) -> None:
+    """Wait for a segment for `FAST`, and up to `LATE` while it comes as fast as it can from so far away."""
+    started_at = time.monotonic()
+    delay_s = response.delay_s + (response.age_s or 0.0)  # another node may still be receiving it
+    await asyncio.wait((body.reading,), timeout=FAST * duration_s)
+    while not body.reading.done():
+        elapsed_s = time.monotonic() - started_at
+        if elapsed_s >= LATE * duration_s or not is_slow_start(body.received_bytes, elapsed_s, delay_s):
+            return
+        await asyncio.wait((body.reading,), timeout=duration_s / _CHECKS)
 
 
 async def _receive(way: OtherWay, fetch: Fetch, etag: str) -> bytes:
