@@ -28,6 +28,7 @@ ZONE_URL_TAG = "edge/zone-url"  # with `Member.zone_url`
 ZONE_IPS_TAG = "edge/zone-ips"  # with `Member.zone_ips`
 NODE_IPS_TAG = "edge/node-ips"  # with `Member.node_ips`
 PROTOCOL_TAG = "edge/protocol"  # of nodes that know purge streams, and the marks in paths (`edge.http.marks`)
+PROTOCOL = "2"  # its value; from 2 on, nodes report their `Demand`, and let viewers start before they move
 
 _HOST = re.compile(r"[\w.-]+|[0-9A-Fa-f:.]+(?:%[\w.-]+)?")
 _HTTP_URL = re.compile(
@@ -240,6 +241,11 @@ class Member(Struct, frozen=True, array_like=True):
         return _ip_addresses(self.tags.get(NODE_IPS_TAG, "")) or self.zone_ips
 
     @property
+    def knows_starts(self) -> bool:
+        """Whether it has `PROTOCOL` 2 or later."""
+        return self.tags.get(PROTOCOL_TAG, "1") != "1"
+
+    @property
     def viewer_url(self) -> str:
         """Where new viewers of this node are sent, without a slash at the end."""
         return self.zone_url or self.public.rstrip("/")
@@ -287,6 +293,16 @@ class HotSegment(Struct, frozen=True, array_like=True, gc=False):
 
 
 TopSegments = Annotated[tuple[HotSegment, ...], Meta(max_length=TOP_SEGMENTS)]
+
+
+class Demand(Struct, frozen=True, array_like=True, gc=False):
+    """Where the viewers of one node begin to play. Other nodes prefetch it."""
+
+    streams: TopSegments = ()  # multivariant playlists and MPDs, with the sessions that begin per second
+    rewinds: TopSegments = ()  # segments well behind the live edge, or of no known playlist
+
+
+NO_DEMAND = Demand()
 
 
 class RegionSum(Struct, frozen=True, array_like=True, gc=False):

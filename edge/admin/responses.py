@@ -97,7 +97,14 @@ Monsoon = TypedDict(
     },
 )
 Prewarm = TypedDict(
-    "Prewarm", {"self": str, "trending": list[Object], "announced": list[Object], "counters": Object}
+    "Prewarm",
+    {
+        "self": str,
+        "streams": list[Object],
+        "trending": list[Object],
+        "announced": list[Object],
+        "counters": Object,
+    },
 )
 Quality = TypedDict(
     "Quality", {"self": str, "places": list[Object], "samples": Count, "room": Object}, total=False

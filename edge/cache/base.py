@@ -1,12 +1,14 @@
 """What the rest of a node knows of its cache, whether that is in the same process or divided among workers."""
 
 import asyncio
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
 from edge.cache.backend import Figures
 from edge.cache.counters import CacheCounters
+from edge.cache.linked_paths import Renditions
 from edge.cache.live import LiveStreams
 from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
@@ -19,6 +21,17 @@ from edge.decide.sightings import Stuck
 from edge.decide.stream_checks import StreamCheck
 
 
+class PrewarmOptions(NamedTuple):
+    """How to fetch an object before a viewer requests it."""
+
+    only_from: tuple[str, ...] = ()  # see `Fetch`
+    renditions: Renditions = Renditions.ALL  # for `PrewarmResult.linked`
+    ttl_min_s: float = 0.0  # a copy that expires sooner is revalidated; negative: a stale one will do
+
+
+DEFAULT_PREWARM = PrewarmOptions()
+
+
 class PrewarmResult(NamedTuple):
     """The result of fetching an object before a viewer requests it."""
 
@@ -26,6 +39,14 @@ class PrewarmResult(NamedTuple):
     filled_bytes: int = 0  # 0: it was stored already
     reason: str = ""  # why it is not stored; empty if it is
     linked: Sequence[str] = ()  # what a player requests next, if it is a playlist
+    ttl_s: float = (
+        math.inf
+    )  # until it has to be revalidated; infinite if doing so ahead would not help viewers
+
+    @property
+    def problem(self) -> str:
+        """Why viewers will not find the object; empty if they will."""
+        return self.reason if self.status in (0, 200) else f"status_{self.status}"
 
 
 class NodeCache(ABC):
@@ -53,8 +74,8 @@ class NodeCache(ABC):
         self.on_new_content: Callable[[Purge], object] = lambda _: None
 
     @abstractmethod
-    async def prewarm(self, target: str, only_from: tuple[str, ...] = ()) -> PrewarmResult:
-        """Fill a normal target before a viewer requests it, unless it is fresh; for `only_from` see `Fetch`."""
+    async def prewarm(self, target: str, options: PrewarmOptions = DEFAULT_PREWARM) -> PrewarmResult:
+        """Fill a normal target before a viewer requests it, unless it is fresh."""
 
     @abstractmethod
     async def check_stream(self, path: str) -> StreamCheck:

@@ -9,7 +9,7 @@ from contextlib import nullcontext, suppress
 from msgspec.structs import replace
 
 from edge.cache.backend import Figures
-from edge.cache.base import NodeCache, PrewarmResult
+from edge.cache.base import DEFAULT_PREWARM, NodeCache, PrewarmOptions, PrewarmResult
 from edge.cache.collapse import Fills
 from edge.cache.fill import Filler
 from edge.cache.linked_paths import linked_paths
@@ -67,6 +67,7 @@ class EdgeCache(NodeCache):
         monsoon: MonsoonConfig | None = None,
     ) -> None:
         super().__init__(origins, monsoon or MonsoonConfig(), wall)
+        self._wall = wall
         self.store = TieredStore(origins.settings, self.counters, self._clock, wall)
         self._versions = Versions(self.store, self.live, self.streams, self._clock, self._purge_front)
         self._sources = Sources(
@@ -237,23 +238,33 @@ class EdgeCache(NodeCache):
             body = self.bodies.open(stored.key, body)
         return Response(stored.status, headers, body, stored, stored.cookies)
 
-    async def prewarm(self, target: str, only_from: tuple[str, ...] = ()) -> PrewarmResult:
+    async def prewarm(self, target: str, options: PrewarmOptions = DEFAULT_PREWARM) -> PrewarmResult:
         """See `NodeCache.prewarm`."""
         key = self.services.key_of(target)
         stored = self.store.peek(key.text) or await self.store.load(key.text)
-        if stored and stored.ttl_s(self._clock()) > 0:
-            return _prewarmed(stored)
+        if stored and stored.ttl_s(self._clock()) > options.ttl_min_s:
+            return self._prewarmed(key, stored, options)
         forwarded = dict.fromkeys(map(str.title, key.service.forward_headers))
-        fetch = self._versions.describe(Fetch(key, forwarded, only_from=only_from, is_prefetch=True))
+        fetch = self._versions.describe(Fetch(key, forwarded, only_from=options.only_from, is_prefetch=True))
         fill = self.fills.start(fetch, stored)
         outcome = fill if isinstance(fill, Failure) else await asyncio.shield(fill.ended)
         if isinstance(outcome, Failure):
             return PrewarmResult(0, reason=outcome.value)
         if isinstance(outcome.response.body, LargeBody):  # nobody knows which slices viewers will need
             return PrewarmResult(outcome.response.status, reason="too_large")
-        return _prewarmed(
-            outcome.response, len(outcome.response.body), "" if outcome.stored else "not_stored"
+        return self._prewarmed(key, outcome.response, options)._replace(
+            filled_bytes=0 if outcome.origin_status == 304 else len(outcome.response.body),
+            reason="" if outcome.stored else "not_stored",
         )
+
+    def _prewarmed(self, key: CacheKey, stored: StoredResponse, options: PrewarmOptions) -> PrewarmResult:
+        linked = []
+        if stored.format and stored.status == 200 and isinstance(stored.body, bytes):
+            linked = linked_paths(stored.key, stored.body, options.renditions, self._wall())
+        is_cheap = stored.format or stored.etag or stored.last_modified
+        is_renewed = self.live.has_been_live(key.target) or (is_cheap and stored.lifetime.fresh_s > 0)
+        ttl_s = stored.ttl_s(self._clock()) if is_renewed else math.inf
+        return PrewarmResult(stored.status, linked=linked, ttl_s=ttl_s)
 
     async def check_stream(self, path: str) -> StreamCheck:
         """See `NodeCache.check_stream`."""
@@ -340,11 +351,6 @@ class EdgeCache(NodeCache):
         await self.remedies.links.close()
         await self.origins.close()
         await self.store.close()
-
-
-def _prewarmed(stored: StoredResponse, filled_bytes: int = 0, reason: str = "") -> PrewarmResult:
-    body = stored.body if stored.status == 200 and isinstance(stored.body, bytes) else None
-    return PrewarmResult(stored.status, filled_bytes, reason, linked_paths(stored.key, body))
 
 
 def _variant_key(request: Request, key: CacheKey, first: StoredResponse) -> CacheKey | None:

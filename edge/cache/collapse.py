@@ -317,7 +317,9 @@ def _applies_to(outcome: Outcome, cause: Fetch, other: Fetch) -> bool:
     is_shared = cause.cdn_loop.client in ("", other.cdn_loop.client)
     if isinstance(outcome, FillResult):
         return is_shared or outcome.origin_status < 400 or outcome.origin_status in _ABOUT_OBJECT
-    return is_shared and not cause.only_from and len(cause.cdn_loop.caches) <= len(other.cdn_loop.caches)
+    if cause.only_from or (cause.is_prefetch and outcome is Failure.THIN_LINK):
+        return False
+    return is_shared and len(cause.cdn_loop.caches) <= len(other.cdn_loop.caches)
 
 
 async def _outcome_of(fill: Fill, needed_bytes: float) -> Outcome:

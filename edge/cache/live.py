@@ -4,7 +4,8 @@ Several playlists may list the same segments. One that is behind the others, or 
 """
 
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 from edge.cache.durations import Durations
@@ -29,6 +30,8 @@ _LISTED_MAX = 8  # last segments of a playlist that an origin may lack because i
 _WATCHED_S = 15.0  # after the last request for a segment
 _GROWS_S = 30.0  # after the last version of a playlist whose parts are ranges
 _MPD_SEGMENT_S = 2.0  # if an MPD does not say how long its segments are
+_REWIND_S = 20.0  # a viewer who is so far behind the live edge, and at least `_REWIND_SEGMENTS`, has rewound
+_REWIND_SEGMENTS = 6
 _RELOAD_S = 6.0  # of a blocking reload, until the playlist is known
 
 
@@ -57,6 +60,7 @@ class LiveReport(NamedTuple):
     windows: dict[str, Window]
     folders: list[str]
     durations: dict[str, float]
+    rewinds: dict[str, float]
 
 
 class LiveStreams:
@@ -81,6 +85,7 @@ class LiveStreams:
         self._grows_after = BoundedDict[str, _Growth](PATTERNS_MAX)  # by pattern
         self._mpd_segment_s = BoundedDict[str, float](4 * PATTERNS_MAX)  # by `media_names` of live MPDs
         self._filled_up_to = BoundedDict[str, int](PATTERNS_MAX)  # highest number by pattern, of MPDs
+        self._rewind_before = TrackedDict[str, float](PATTERNS_MAX)  # a number, by pattern
         self.durations = Durations(PATTERNS_MAX)
         # By folder
         self._target_s = BoundedDict[str, float](PATTERNS_MAX)  # of the HLS playlist whose media it has
@@ -166,7 +171,7 @@ class LiveStreams:
         return listed
 
     def _expect(
-        self, path: str, listings: dict[str, Listing], segment_s: float, whole: Iterable[str]
+        self, path: str, listings: dict[str, Listing], segment_s: float, whole: Sequence[str]
     ) -> None:
         """Note what a playlist says of its last and next segments, unless another one has listed them already."""
         for key in whole:
@@ -176,11 +181,26 @@ class LiveStreams:
             if listing is Listing.LISTED or self._whole.get(key, path) == path:
                 self._expected.put(key, Expected(listing, segment_s))
                 self._listed_by.put(key, path)
+        last = {
+            pattern: (number, number - before)
+            for (earlier, before), (pattern, number) in pairwise(sorted(map(split_number, whole)))
+            if earlier == pattern
+        }
+        for pattern, (number, step) in last.items():
+            self._set_newest(pattern, number, step, segment_s)
+
+    def _set_newest(self, pattern: str, number: int, step: int, segment_s: float) -> None:
+        self._rewind_before.put(pattern, number - step * max(_REWIND_SEGMENTS, _REWIND_S / segment_s))
 
     def take_report(self) -> LiveReport:
         """What playlists have said since the last call."""
         folders = list(self._live_folders.take_changes())
-        return LiveReport(self._windows.take_changes(), folders, self.durations.take_changes())
+        return LiveReport(
+            self._windows.take_changes(),
+            folders,
+            self.durations.take_changes(),
+            self._rewind_before.take_changes(),
+        )
 
     def add_report(self, report: LiveReport) -> None:
         """Take over what playlists have told another process."""
@@ -189,12 +209,17 @@ class LiveStreams:
             self._live_folders.put(folder, None)
         for key, duration_s in report.durations.items():
             self.durations.put(key, duration_s)
+        for pattern, number in report.rewinds.items():
+            self._rewind_before.put(pattern, number)
 
     def on_filled(self, key: CacheKey) -> None:
         """An object exists. MPDs have templates in place of lists, so this tells which segments come next."""
-        if key.kind is Kind.SEGMENT and find_media(key.path, self._mpd_segment_s) is not None:
+        if key.kind is Kind.SEGMENT and (segment_s := find_media(key.path, self._mpd_segment_s)):
             pattern, number = split_number(key.target)
-            self._filled_up_to.put(pattern, max(number, self._filled_up_to.get(pattern, 0)))
+            before = self._filled_up_to.get(pattern, 0)
+            self._filled_up_to.put(pattern, max(number, before))
+            if number > before > 0 and key.target not in self._expected:
+                self._set_newest(pattern, number, number - before, segment_s)
 
     def forget(self, prefix: str) -> None:
         """The segments whose paths begin so will be written again."""
@@ -232,6 +257,14 @@ class LiveStreams:
     def is_recording(self, target: str) -> bool:
         """Whether playlists have said that an object is DVR or VOD."""
         return self.content(target) is not Content.LIVE
+
+    def is_rewind(self, target: str) -> bool:
+        """Whether a segment is well behind the live edge, or of no known playlist."""
+        if (content := self.content(target)) is not Content.LIVE:
+            return content is Content.DVR
+        pattern, number = split_number(target)
+        before = self._rewind_before.get(pattern)
+        return not self.has_live_folder(target) if before is None else number < before
 
     def expected(self, key: CacheKey) -> Expected | None:
         """What live playlists say of a segment at their end; None for other objects."""

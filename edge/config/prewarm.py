@@ -13,15 +13,15 @@ class PrewarmConfig:
     enabled: Annotated[
         bool,
         setting(
-            "Fetch segments that are popular on other nodes, and announced paths, before viewers here "
-            "request them (true or false)."
+            "Fetch the starts of streams and popular rewinds before viewers here request them (true or "
+            "false). Announced paths are fetched in any case."
         ),
     ] = True
     rate_min: Annotated[
         float,
         setting(
             "Requests per second in this zone from which on a segment is fetched. Requests in the same "
-            "region or language count half, all others a quarter.",
+            "region or language count half, all others a quarter. A stream needs a fiftieth as many new sessions.",
             ge=0.1,
             le=1e6,
         ),
@@ -29,7 +29,8 @@ class PrewarmConfig:
     kbps: Annotated[
         int,
         setting(
-            "Maximum rate of these fetches, kbit/s. Keep it well below the bandwidth to the origin.",
+            "Maximum rate of these fetches, kbit/s, and as much again for announced paths. "
+            "Keep it well below the bandwidth to the origin.",
             ge=8,
             le=100_000_000,
         ),
@@ -37,12 +38,18 @@ class PrewarmConfig:
     store_share: Annotated[
         float,
         setting(
-            "Share of cache.memory_bytes for prefetched segments that no viewer here has requested yet.",
+            "Share of cache.memory_bytes for prefetched segments that no viewer here has requested yet. "
+            "They count for a minute; announced ones do not.",
             gt=0,
             le=0.5,
         ),
     ] = 0.1
-    concurrency: Annotated[int, setting("Maximum number of simultaneous fetches.", ge=1, le=64)] = 4
+    concurrency: Annotated[
+        int,
+        setting(
+            "Maximum number of simultaneous fetches of segments, and as many of announced paths.", ge=1, le=64
+        ),
+    ] = 4
     prefer: Annotated[
         tuple[str, ...],
         setting(

@@ -9,8 +9,14 @@ from dataclasses import dataclass, replace
 from enum import Enum
 
 from edge.decide.degradation import RESTRICTED_LEVEL, RESTRICTED_LOAD_MAX, is_last_resort
+from edge.decide.fair_share import Offer
 from edge.decide.zone_address import sharing_address
 from edge.state.view import ClusterView, NodeView
+
+# Loads up to which a node serves the start of a session that then moves to another zone. For its own zone's overflow,
+# it uses the margin before bitrates are capped. Viewers of other zones must leave room for its own.
+_START_LOAD = 1.1
+_GUEST_START_LOAD = 0.8
 
 
 class Priority(Enum):
@@ -75,6 +81,25 @@ def others_with_capacity(view: ClusterView, pending: Mapping[str, int], limit: f
     here = {view.self_name, *(node.name for node in sharing_address(view))}
     available = with_capacity(view, pending, limit)
     return replace(available, nodes=tuple(node for node in available.nodes if node.name not in here))
+
+
+def start_capacity(view: ClusterView, chosen: str, fair_kbps: float, *, is_guest: bool) -> int:
+    """Up to how many viewers this node serves the start of a session for which routing has `chosen` another zone."""
+    me = view.node(view.self_name)
+    other = view.node(chosen)
+    if (
+        not (me and me.load and me.takes_viewers and other)
+        or is_last_resort(me)
+        or me.level >= RESTRICTED_LEVEL
+    ):
+        return 0
+    if not all(node.member.knows_starts for node in sharing_address(view)):
+        return 0
+    load = me.load.value
+    if not is_guest:
+        return min(int(_START_LOAD * Offer(fair_kbps).capacity(load)), load.viewers_max)
+    # The other zone counts these viewers only when they arrive.
+    return int(_GUEST_START_LOAD * load.capacity) if other.ratio < _GUEST_START_LOAD else 0
 
 
 def followers_max(viewers: int, capacity: int, limit: float) -> int:

@@ -15,6 +15,7 @@ from fnmatch import fnmatchcase
 from functools import lru_cache
 
 from edge.model import Member, Status, TopSegments
+from edge.state.reports import Report
 from edge.state.view import ClusterView
 
 EVERY_S = 1.0  # minimum interval between two snapshots
@@ -115,7 +116,26 @@ class RecentlyPopular:
 def build_snapshot(view: ClusterView, now: float, prefer: Sequence[str] = ()) -> PopularitySnapshot:
     """Combine the reports of all nodes; the arguments are as for `Popularity`."""
     me = view.node(view.self_name)
-    rows = list(_rows(view, now, me.member if me else None))
+    rows = list(_rows(view, now, lambda _, top: top.value))
+    return PopularitySnapshot(_trends(rows, prefer), _stream_rates(rows, me.member.zone if me else ""))
+
+
+def popular_streams(view: ClusterView, now: float, prefer: Sequence[str] = ()) -> tuple[Trend, ...]:
+    """The streams in which most sessions begin. Their rates are sessions per second."""
+    return _trends(list(_rows(view, now, lambda _, top: top.demand.streams)), prefer)
+
+
+def popular_rewinds(view: ClusterView, now: float, prefer: Sequence[str] = ()) -> tuple[Trend, ...]:
+    """The segments to which most viewers rewind."""
+    return _trends(list(_rows(view, now, _rewinds_in)), prefer)
+
+
+def _rewinds_in(member: Member, top: Report[TopSegments]) -> TopSegments:
+    """Nodes before 0.5.0 do not tell them from other segments."""
+    return top.demand.rewinds if member.knows_starts else top.value
+
+
+def _best_scores(rows: list[_Row], prefer: Sequence[str]) -> list[tuple[str, float]]:
     scores: dict[str, float] = {}
     get_score = scores.get  # looked up once: this loop is hot
     for _, _, _, weight, top in rows:
@@ -127,8 +147,7 @@ def build_snapshot(view: ClusterView, now: float, prefer: Sequence[str] = ()) ->
             if any(fnmatchcase(path, glob) for glob in prefer):
                 scores[path] *= _PREFERRED_FACTOR
     ordered = heapq.nsmallest(TRENDS_MAX, [(-score, path) for path, score in scores.items()])
-    best = [(path, -negative) for negative, path in ordered]
-    return PopularitySnapshot(_trends(rows, best), _stream_rates(rows, me.member.zone if me else ""))
+    return [(path, -negative) for negative, path in ordered]
 
 
 @lru_cache(maxsize=1024)
@@ -141,12 +160,15 @@ def stream_of(path: str) -> str:
     return path[:name_at] + _DIGITS.sub("#", path[name_at:])
 
 
-def _rows(view: ClusterView, now: float, me: Member | None) -> Iterator[_Row]:
+def _rows(
+    view: ClusterView, now: float, paths_in: Callable[[Member, Report[TopSegments]], TopSegments]
+) -> Iterator[_Row]:
+    me = view.node(view.self_name)
     weights: dict[tuple[str, str, str], float] = {}
     for node in view.nodes:
         member = node.member
         top = node.top
-        if top is None or not top.value or member.status not in _COUNTED:
+        if top is None or not (paths := paths_in(member, top)) or member.status not in _COUNTED:
             continue
         outdated_s = now - top.at - STALE_AFTER_S
         share = math.exp(-outdated_s / FADE_S) if outdated_s > 0 else 1.0
@@ -154,8 +176,8 @@ def _rows(view: ClusterView, now: float, me: Member | None) -> Iterator[_Row]:
             continue
         audience = (member.zone, member.region, member.tags.get(LANGUAGES, ""))
         if (weight := weights.get(audience)) is None:
-            weight = weights[audience] = _weight(me, *audience) if me else _WEIGHT_OTHER
-        yield member.name, member.zone, share, share * weight, top.value
+            weight = weights[audience] = _weight(me.member, *audience) if me else _WEIGHT_OTHER
+        yield member.name, member.zone, share, share * weight, paths
 
 
 def _weight(me: Member, zone: str, region: str, languages: str) -> float:
@@ -167,7 +189,8 @@ def _weight(me: Member, zone: str, region: str, languages: str) -> float:
     return _WEIGHT_SIMILAR if shared or (region and region == me.region) else _WEIGHT_OTHER
 
 
-def _trends(rows: list[_Row], best: list[tuple[str, float]]) -> tuple[Trend, ...]:
+def _trends(rows: list[_Row], prefer: Sequence[str]) -> tuple[Trend, ...]:
+    best = _best_scores(rows, prefer)
     zones: dict[str, dict[str, float]] = {path: {} for path, _ in best}
     names: dict[str, list[str]] = {path: [] for path, _ in best}
     get_zones = zones.get

@@ -1,18 +1,27 @@
-"""Which popular segments to fetch before viewers of this node request them.
+"""What to fetch before viewers of this node request it: the starts of rising streams, and popular rewinds.
 
-Segments above the minimum rate come from the zone's owner or the origin, as for a viewer. While links or the origin
-fail, segments above half of that rate are fetched too, but only from reachable nodes that have them cached. If the
-origin is to be spared, that holds for all of them.
+Rewinds above the minimum rate come from the zone's owner or the origin, as for a viewer. While links or the origin
+fail, all segments above half of that rate are fetched too, but only from reachable nodes that have them cached. If the
+origin is to be spared, that holds for rewinds as well.
 """
 
+import math
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from edge.decide.degradation import DegradationPolicy
 from edge.decide.popularity import Trend
+from edge.state.bounded import BoundedDict
 from edge.state.token_bucket import TokenBucket
 from edge.state.view import ClusterView
 
+READY_S = 45.0  # after the last reason to expect viewers of a stream
+READY_MAX = 8  # streams
+_START_RATE_FACTOR = 0.02  # the lowest score of a stream, relative to that of a segment
+_RISE = 1.5  # of its score since it last rose
+_FALL_S = 120.0  # time constant with which that score follows a lower one
+_OVERFLOW_LOAD = 0.8  # a node above it may soon send viewers elsewhere
+_STREAMS_MAX = 256
 _WIDE_RATE_FACTOR = 0.5
 _BURST_S = 2.0
 
@@ -51,12 +60,64 @@ class ByteBudget:
         self._bucket.spend(size_bytes)
 
 
+@dataclass(slots=True)
+class _Rise:
+    score: float = 0.0  # when the stream last rose
+    seen_at: float = -math.inf
+    ready_until: float = -math.inf
+
+
+class ReadyStreams:
+    """The streams whose starts a node keeps in its cache.
+
+    A stream is expected while it rises elsewhere, while sessions of it begin in this zone, and while they begin at a
+    node that is nearly full. An audience that stays elsewhere is no reason.
+
+    Args:
+        rate_min: the lowest score of a segment to fetch.
+    """
+
+    def __init__(self, rate_min: float) -> None:
+        self._score_min = rate_min * _START_RATE_FACTOR
+        self._rises = BoundedDict[str, _Rise](_STREAMS_MAX)
+
+    def update(self, streams: Iterable[Trend], view: ClusterView, now: float) -> list[str]:
+        """The paths to keep ready now, the most popular first."""
+        me = view.node(view.self_name)
+        for trend in streams:
+            if trend.score < self._score_min:
+                break
+            rise = self._rises.get(trend.path) or _Rise()
+            if now - rise.seen_at > _FALL_S:
+                rise.score = 0.0
+            elif trend.score < rise.score:
+                rise.score += (trend.score - rise.score) * (now - rise.seen_at) / _FALL_S
+            rise.seen_at = now
+            if is_rising := trend.score >= _RISE * rise.score:
+                rise.score = trend.score
+            is_here = me is not None and me.member.zone in dict(trend.zones)
+            nodes = filter(None, map(view.node, trend.nodes))
+            if is_rising or is_here or any(node.ratio >= _OVERFLOW_LOAD for node in nodes):
+                rise.ready_until = now + READY_S
+            self._rises.put(trend.path, rise)
+        ready = sorted((-rise.score, path) for path, rise in self._rises.items() if now < rise.ready_until)
+        return [path for _, path in ready[:READY_MAX]]
+
+
+def may_prefetch(view: ClusterView, policy: DegradationPolicy) -> bool:
+    """Whether this node fetches anything that no operator has announced."""
+    me = view.node(view.self_name)
+    return me is not None and me.takes_viewers and not policy.cached_only
+
+
 def select_prefetches(
     trends: Iterable[Trend],
     view: ClusterView,
     policy: DegradationPolicy,
     rate_min: float,
     spares_origin: Callable[[str], bool],
+    *,
+    are_rewinds: bool = True,
 ) -> Iterator[Prefetch]:
     """Yield the popular paths that are worth fetching, most popular first. Some of them may be cached already.
 
@@ -68,17 +129,17 @@ def select_prefetches(
         policy: of the node.
         rate_min: lowest score to fetch, requests per second.
         spares_origin: whether a path must not come from the origin.
+        are_rewinds: False if the paths are worth fetching only while links or the origin fail.
     """
-    me = view.node(view.self_name)
-    if me is None or not me.takes_viewers or policy.cached_only:
+    if not may_prefetch(view, policy):
         return
     reachable = {node.name: None for node in view.nodes if node.takes_viewers}
     for trend in trends:
         if trend.score < rate_min * _WIDE_RATE_FACTOR:
             return
-        is_rare = trend.score < rate_min
+        is_rare = trend.score < rate_min or not are_rewinds
         is_spared = spares_origin(trend.path)
-        if me.name in trend.nodes or (is_rare and not (is_spared or policy.wide_prefetch)):
+        if view.self_name in trend.nodes or (is_rare and not (is_spared or policy.wide_prefetch)):
             continue
         only_cached = is_rare or is_spared
         holders = tuple(name for name in trend.nodes if name in reachable) if only_cached else ()

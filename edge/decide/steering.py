@@ -27,12 +27,13 @@ from edge.decide.degradation import (
 )
 from edge.decide.fair_share import at_fair_share
 from edge.decide.shards import NodeCapacity, Shard, hash_fraction, rank_for_shard, shard_orders
-from edge.decide.zone_address import merge_by_address
+from edge.decide.zone_address import address_name, merge_by_address
 from edge.model import Status
 from edge.state.view import ClusterView, NodeView
 
 # Allowed by both standards; "." alone has a meaning here.
 _PATHWAY_ID = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9._-]*")
+START_S = 12  # until a new player has enough buffer to open connections to another zone
 _IDLE_LOAD = 0.1  # below this load a node hands over no shards
 _TTL_SPREAD = 0.25  # shards poll at intervals that differ by up to this share from the configured one
 # From this load of the steering node on, players poll this much less often.
@@ -85,6 +86,12 @@ class SteeringAnswer:
     def nodes(self) -> tuple[str, ...]:
         """Names of the nodes, in order."""
         return tuple(pathway.node for pathway in self.pathways)
+
+    def starting_at(self, zone_url: str) -> "SteeringAnswer":
+        """The order for the first `START_S` of a viewer who has asked at another zone address."""
+        first = Pathway(address_name(zone_url), zone_url)
+        pathways = tuple(dict.fromkeys((first, *self.pathways)))
+        return SteeringAnswer(pathways, START_S, f"starts at {first.node}, then {self.reason}")
 
 
 class _LoadedNode(NamedTuple):

@@ -78,12 +78,17 @@ def fitness(node: NodeView) -> int:
     return 2 + node.member.status
 
 
+def address_name(url: str) -> str:
+    """The name of a zone address, as a node and as a pathway."""
+    return _NOT_IN_NAMES.sub("-", url.partition("://")[2]).strip("-.")
+
+
 def _merge(nodes: list[NodeView]) -> NodeView:
     """One node with the sums of the fittest ones, and the shortest link."""
     best = min(map(fitness, nodes))
     fittest = [node for node in nodes if fitness(node) == best]
     first = min(fittest, key=lambda node: (node.load is None, node.level))
-    name = _NOT_IN_NAMES.sub("-", first.member.zone_url.partition("://")[2]).strip("-.")
+    name = address_name(first.member.zone_url)
     loads = [node.load.value for node in fittest if node.load]
     report = first.load
     if report:

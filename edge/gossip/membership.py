@@ -291,7 +291,9 @@ class Membership:
             row = LoadRow(member.name, load.version, load.value, load.applied, ids, load.purges)
             core.outbox.send(member.address, encode(Loads([row])))
         if top := core.popularity.get(member.name):
-            core.outbox.send(member.address, encode(Tops([TopRow(member.name, top.version, top.value)])))
+            core.outbox.send(
+                member.address, encode(Tops([TopRow(member.name, top.version, top.value, top.demand)]))
+            )
 
     def _new_suspicion(self, member: Member, now: float) -> Suspicion:
         config = self._core.config

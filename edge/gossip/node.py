@@ -54,7 +54,9 @@ from edge.gossip.trust.signatures import Signatures
 from edge.gossip.version_clock import VersionClock
 from edge.gossip.view_builder import ViewBuilder
 from edge.model import (
+    NO_DEMAND,
     Address,
+    Demand,
     Durable,
     EventKind,
     GossipEvent,
@@ -248,9 +250,9 @@ class GossipNode:
             self._reports_version += 1
             self._ticker.speed_up(now)
 
-    def set_popularity(self, top: TopSegments, now: float) -> None:
-        """Set the segments that are requested most at this node."""
-        if self._publisher.publish_popularity(top, now):
+    def set_popularity(self, top: TopSegments, now: float, demand: Demand = NO_DEMAND) -> None:
+        """Set the segments that are requested most at this node, and where its viewers begin to play."""
+        if self._publisher.publish_popularity(top, demand, now):
             self._reports_version += 1
             self._ticker.speed_up(now)
 

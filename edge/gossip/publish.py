@@ -11,7 +11,7 @@ from edge.gossip.purge_sync import PurgeSync
 from edge.gossip.purges import Purges
 from edge.gossip.regions import is_next_detail
 from edge.gossip.version_clock import VersionClock
-from edge.model import NO_HEALTH, Load, Quality, TopSegments, ViewerHealth
+from edge.model import NO_HEALTH, TOP_SEGMENTS, Demand, Load, Quality, TopSegments, ViewerHealth
 from edge.state.reports import Report
 from edge.wire.messages import (
     LOADS_FRAME,
@@ -82,20 +82,17 @@ class Publisher:
         if last := self._core.loads.get(self._core.name):
             self.publish_load(last.value, now)
 
-    def publish_popularity(self, top: TopSegments, now: float) -> bool:
+    def publish_popularity(self, top: TopSegments, demand: Demand, now: float) -> bool:
         """Publish the most requested segments if they changed, at most every `popularity_every_s`."""
         core = self._core
         last = core.popularity.get(core.name)
-        if now < self._top_not_before or (last and last.value == top):
+        if now < self._top_not_before or (last and (last.value, last.demand) == (top, demand)):
             return False
         self._top_not_before = now + core.config.popularity_every_s
         self._top_version = self._versions.next(self._top_version, now)
-        row = encode(TopRow(core.name, self._top_version, top))
-        while len(row) > _ROW_MAX_BYTES:  # because of very long paths
-            top = top[:-1]
-            row = encode(TopRow(core.name, self._top_version, top))
-        core.popularity.put(core.name, Report(self._top_version, top, now))
-        core.broadcasts.bulk.put(core.name, row, core.retransmit_limit())
+        row = _fitting_top(TopRow(core.name, self._top_version, top, demand))
+        core.popularity.put(core.name, Report(row.version, row.top, now, demand=row.demand))
+        core.broadcasts.bulk.put(core.name, encode(row), core.retransmit_limit())
         return True
 
     def publish_quality(self, now: float) -> bool:
@@ -171,7 +168,7 @@ class Publisher:
             if row.node == core.name:
                 self._top_version = max(self._top_version, row.version)
             elif not core.regions.is_other(row.node) and core.popularity.put(
-                row.node, Report(row.version, row.top, now)
+                row.node, Report(row.version, row.top, now, demand=row.demand)
             ):
                 self._forward(row, core.broadcasts.bulk)
                 count += 1
@@ -245,6 +242,16 @@ class Publisher:
 def _has_stopped(load: Load, before: Report[Load] | None) -> bool:
     """Whether a node has just stopped to accept viewers."""
     return load.health == 0 and before is not None and before.value.health > 0
+
+
+def _fitting_top(row: TopRow) -> TopRow:
+    """A row without its least popular paths, as far as they are too long for a datagram."""
+    length = TOP_SEGMENTS
+    while len(encode(row)) > _ROW_MAX_BYTES:
+        length -= 1
+        demand = Demand(row.demand.streams[:length], row.demand.rewinds[:length])
+        row = replace(row, top=row.top[:length], demand=demand)
+    return row
 
 
 def _fitting(row: QualityRow) -> QualityRow:

@@ -158,7 +158,7 @@ class Sync:
                 told = QualityRow(name, quality.version, quality.value, quality.health)
                 encoded.append(encode(Loads([], [told])))
             if top := core.popularity.get(name):
-                encoded.append(encode(Tops([TopRow(name, top.version, top.value)])))
+                encoded.append(encode(Tops([TopRow(name, top.version, top.value, top.demand)])))
         return encoded
 
     @property

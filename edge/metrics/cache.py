@@ -197,7 +197,8 @@ def prewarm_metrics(prewarm: Prewarmer) -> Iterator[Metric]:
     yield total("failed", "Objects that could not be fetched or stored.")
     yield total("held", "Announced objects that were already stored.")
     yield total("used", "Fetched segments that a viewer later requested.")
-    yield total("unused", "Fetched segments evicted before a viewer requested them.")
+    yield total("used_bytes", "Bytes of the fetched segments that a viewer later requested.")
+    yield total("unused", "Fetched segments that no viewer requested within a minute.")
     yield counter(
         "edge_prewarm_refused",
         "Objects not fetched, or only later, because of a limit.",

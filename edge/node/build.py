@@ -129,6 +129,7 @@ class Serving:
         self.signing = self._create_guard(verifiers, node_urls) if verifiers else None
         locator = Locator(config.routing)
         live = self.cache.live
+        self.traffic.is_rewind = live.is_rewind
         self.places = PlaceGuard(locator, self.services.protection.restricted)
         self.authorizer = Authorizer(self.places, self.signing)
         self.log_lines = dict.fromkeys(log_file.RESULTS, 0)

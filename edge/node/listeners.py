@@ -10,6 +10,7 @@ from edge.config import Config
 from edge.config.dns import address_tags
 from edge.model import (
     PEER_URL_TAG,
+    PROTOCOL,
     PROTOCOL_TAG,
     TAGS_MAX,
     ZONE_URL_TAG,
@@ -95,7 +96,7 @@ def create_member(config: Config, sockets: Sockets) -> Member:
         node.tags | {tag: url for tag, url in urls.items() if url} | address_tags(config.dns, config.public)
     )
     if len(tags) < TAGS_MAX:
-        tags[PROTOCOL_TAG] = "1"
+        tags[PROTOCOL_TAG] = PROTOCOL
     else:
         log.warning(
             "node.tags leaves no room for %s, so other nodes take this one for an earlier version: they put no "

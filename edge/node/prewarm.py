@@ -1,56 +1,61 @@
-"""Prewarming: fetches objects before viewers of this node request them.
+"""Prewarming: starts the jobs that fetch objects before viewers of this node request them.
 
-These are segments that are popular elsewhere, and paths that operators have announced or scheduled. Fetches are limited
-in bytes per second and in stored bytes, and are not counted as viewers' requests. The recently popular segments are
-also remembered, because degraded service keeps them longer.
+A job has one of four reasons:
+
+- An operator has announced or scheduled a path.
+- A stream rises somewhere, so its start is kept fresh.
+- A session of any other stream begins here, so the node fetches ahead of its player.
+- A segment is popular elsewhere.
+
+The recently popular segments are also remembered, because degraded service keeps them longer.
 """
 
 import asyncio
 import logging
+import math
 import time
-from collections import deque
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import asdict
 from functools import partial
+from itertools import chain
 from typing import Any
 
 from edge.cache.backend import Backend
-from edge.cache.base import NodeCache, PrewarmResult
+from edge.cache.base import DEFAULT_PREWARM, NodeCache, PrewarmOptions
+from edge.cache.linked_paths import Renditions
+from edge.cache.segment_names import folder_of
 from edge.config import Config
+from edge.decide.announced import DELAY_MAX_S
 from edge.decide.degradation import DegradationPolicy
-from edge.decide.popularity import Popularity, RecentlyPopular
-from edge.decide.prewarm import ByteBudget, Prefetch, select_prefetches
-from edge.http.keys import BadTargetError, Kind, kind_of
+from edge.decide.popularity import (
+    Popularity,
+    RecentlyPopular,
+    Trend,
+    popular_rewinds,
+    popular_streams,
+    stream_of,
+)
+from edge.decide.prewarm import ReadyStreams, may_prefetch, select_prefetches
 from edge.model import Durable, EventKind
-from edge.node.announcements import Announcements
+from edge.node.announcements import ANNOUNCED_MAX, Announcements
 from edge.node.events import DurableEvents
+from edge.node.prefetch import WAITING, Job, JobRunner
 from edge.node.schedule import Schedule
+from edge.state.bounded import BoundedDict
 from edge.state.traffic import Traffic
 from edge.state.view import ClusterView
 
 log = logging.getLogger(__name__)
 
 UPDATE_EVERY_S = 1.0
-QUEUE_MAX = 1024  # announced objects that wait to be fetched
-_RETRY_S = 30.0
-_FAILED_MAX = 1024  # paths
-_DEPTH = 2  # follow links from a multivariant playlist to media playlists, and from these to segments
+_SOON_S = 3.0  # a prefetch for viewers who are on their way is of no use later
+_COLD_S = 10.0  # without a new session of a stream
+_STARTED_MAX = 4096  # streams
+_JOBS_MAX = 128  # that are neither announced nor keep a stream ready
+_UNUSED_MAX = 3  # rewound segments of a rendition that nobody here plays
 _TRENDS_SHOWN = 20
-
-
-@dataclass(slots=True)
-class PrewarmCounters:
-    """Totals since the start. Each is a metric, `edge_prewarm_<name>_total`."""
-
-    fetched: int = 0  # objects
-    fetched_bytes: int = 0
-    failed: int = 0  # objects that could not be fetched or stored
-    held: int = 0  # announced objects that were cached already
-    used: int = 0  # fetched segments that a viewer of this node requested later
-    unused: int = 0  # fetched segments that left the cache without a request
-    # Prefetches that were not started, by the limit that was reached.
-    refused: dict[str, int] = field(default_factory=lambda: {"budget": 0, "store": 0, "queue": 0, "busy": 0})
 
 
 class Prewarmer:
@@ -84,30 +89,28 @@ class Prewarmer:
         self._backend = backend
         self._traffic = traffic
         self._policy = policy
-        self._is_behind = is_behind
         self._schedule = schedule
         self._config = config.prewarm
         self._peer_fill = config.cache.peer_fill
-        self._unused_max_bytes = config.prewarm.store_share * config.cache.memory_bytes
-        self._budget = ByteBudget(config.prewarm.kbps * 1000 / 8)
+        self._runner = JobRunner(config, cache, backend, is_behind)
+        self._ready_streams = ReadyStreams(config.prewarm.rate_min)
         self._recently_popular = RecentlyPopular(config.monsoon.stale_s)
         self.announcements = Announcements(view, events, config.prewarm.events, wall)
-        self._announced: deque[tuple[Prefetch, int]] = deque()  # with the number of links to follow
-        self._popular: deque[Prefetch] = deque()
-        self._planned_policy: DegradationPolicy | None = None  # for which `_popular` was selected
-        self._limit = ""  # the limit that stops fetches at the moment; a key of `PrewarmCounters.refused`
-        self._unused: dict[str, int] = {}  # bytes of fetched segments without a request, by path
-        self._failed: dict[str, float] = {}  # by path: when it may be tried again
-        self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._tasks: dict[Job, asyncio.Task[None]] = {}
+        # By path
+        self._announced = BoundedDict[str, Job](ANNOUNCED_MAX)
+        self._ready: dict[str, Job] = {}
+        self._others: dict[str, Job] = {}
+        self._started_at = BoundedDict[str, float](_STARTED_MAX)  # of the last session
         self._changed = asyncio.Event()
         self._running = True
-        self.counters = PrewarmCounters()
+        self.counters = self._runner.counters
         events.subscribe(EventKind.SCHEDULE, "", self._on_event)
 
     @property
     def unused_bytes(self) -> int:
         """Bytes that were fetched and are stored, but not yet requested."""
-        return sum(self._unused.values())
+        return sum(segment.size_bytes for segment in self._runner.unused.values())
 
     async def run(self) -> None:
         """Call `update` every `UPDATE_EVERY_S`, and whenever an announced path is due, until cancelled."""
@@ -126,47 +129,53 @@ class Prewarmer:
             await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
     def update(self) -> None:
-        """Select what to fetch now, and start as many fetches as the limits allow."""
+        """Start and end jobs."""
         now = time.monotonic()
         policy = self._policy()
         schedule = self._schedule
         self._recently_popular.update(self._popularity.snapshot(now), now)
         self._cache.retain(self._recently_popular if policy.retain_popular else ())
-        self._update_unused()
+        self._runner.update_unused(self._traffic.was_requested, now)
         due = self.announcements.due()
         if schedule:
             due += schedule.due()
-            self._budget.scale(schedule.budget_factor())
+            self._runner.scale_budgets(schedule.budget_factor())
         for path in dict.fromkeys(due):
-            self._enqueue(path, _DEPTH)
-        if self._limit:
-            self.counters.refused[self._limit] += len(self._popular)
-        self._popular = deque(self._select_popular(now, policy))
-        self._planned_policy = policy
-        self._start_fetches()
+            self._fetch_announced(path, now)
+        if self._config.enabled:
+            streams = popular_streams(self._view(), now, self._config.prefer)
+            self._keep_ready(streams, policy, now)
+            self._fetch_popular(streams, policy, now)
+
+    def fetch_ahead(self, stream: str) -> None:
+        """A session begins here with a multivariant playlist or an MPD: fetch what its player requests next."""
+        now = time.monotonic()
+        is_cold = now >= self._started_at.get(stream, -math.inf) + _COLD_S and stream not in self._ready
+        self._started_at.put(stream, now)
+        if is_cold and self._config.enabled and may_prefetch(self._view(), self._policy()):
+            self._fetch_soon(stream, PrewarmOptions(renditions=Renditions.FIRST, ttl_min_s=-math.inf), now)
 
     def status(self) -> dict[str, Any]:
-        """Popular segments, announcements and counters, for `/v1/prewarm`."""
-        counters = self.counters
-        trends = self._popularity.snapshot(time.monotonic()).trends[:_TRENDS_SHOWN]
+        """Popular streams and segments, announcements and counters, for `/v1/prewarm`."""
+        now = time.monotonic()
+        streams = popular_streams(self._view(), now, self._config.prefer)[:_TRENDS_SHOWN]
+        segments = self._popularity.snapshot(now).trends[:_TRENDS_SHOWN]
         return {
             "self": self._view().self_name,
+            "streams": [_to_json(trend, 2) | {"ready": trend.path in self._ready} for trend in streams],
             "trending": [
-                {
-                    "path": trend.path,
-                    "rate": round(trend.rate, 1),
-                    "score": round(trend.score, 1),
-                    "zones": {zone: round(rate, 1) for zone, rate in trend.zones},
-                    "nodes": len(trend.nodes),
-                    "held": self._backend.holds(trend.path),
-                }
-                for trend in trends
+                _to_json(trend, 1) | {"held": self._backend.holds(trend.path)} for trend in segments
             ],
-            "announced": self.announcements.to_json(),
-            "counters": {name: getattr(counters, name) for name in PrewarmCounters.__slots__},
+            "announced": [entry | self._progress(entry) for entry in self.announcements.to_json()],
+            "counters": asdict(self.counters),
             "unused_bytes": self.unused_bytes,
             "retained": len(self._recently_popular),
         }
+
+    def _progress(self, announcement: dict[str, Any]) -> dict[str, Any]:
+        job = self._announced.get(announcement["path"]) if announcement["begun"] else None
+        problems = Counter(job.problems.values() if job else ())
+        return {"stored": problems.pop("", 0), "waiting": problems.pop(WAITING, 0), "failed": dict(problems)}
 
     def _on_event(self, _event: Durable) -> None:
         """Call `update` soon: a new announcement or scheduled event may be due."""
@@ -177,112 +186,85 @@ class Prewarmer:
         waits = (self.announcements.next_s(), schedule.next_s() if schedule else None)
         return min([UPDATE_EVERY_S, *(wait_s for wait_s in waits if wait_s is not None)])
 
-    def _update_unused(self) -> None:
-        """Remove from `_unused` the segments that viewers have requested, and those that left the cache."""
-        for path in list(self._unused):
-            if self._traffic.was_requested(path):
-                self.counters.used += 1
-            elif not self._backend.holds(path):
-                self.counters.unused += 1
-            else:
-                continue
-            del self._unused[path]
+    def _fetch_announced(self, path: str, now: float) -> None:
+        self._cancel(self._announced.get(path))
+        job = Job(path, DEFAULT_PREWARM, now + DELAY_MAX_S, is_announced=True, problems={path: WAITING})
+        self._announced.put(path, self._start(job))
 
-    def _enqueue(self, path: str, link_depth: int) -> None:
-        if len(self._announced) >= QUEUE_MAX:
-            self.counters.refused["queue"] += 1
-        else:
-            self._announced.append((Prefetch(path, "announced"), link_depth))
+    def _keep_ready(self, streams: Sequence[Trend], policy: DegradationPolicy, now: float) -> None:
+        view = self._view()
+        paths = self._ready_streams.update(streams, view, now)
+        if not may_prefetch(view, policy):
+            paths = []
+        for path in self._ready.keys() - paths:
+            self._cancel(self._ready.pop(path))
+        for path in paths:
+            if path not in self._ready:
+                self._ready[path] = self._start(Job(path, PrewarmOptions(renditions=Renditions.LOWEST)))
 
-    def _select_popular(self, now: float, policy: DegradationPolicy) -> list[Prefetch]:
-        """Popular segments that are not cached here and have not just failed."""
-        if not self._config.enabled:
-            return []
-        for path in [path for path, retry_at in self._failed.items() if retry_at <= now]:
-            del self._failed[path]
-        selected = []
-        trends = self._popularity.snapshot(now).trends
-        for prefetch in select_prefetches(
-            trends, self._view(), policy, self._config.rate_min, self._spares_origin
-        ):
-            if prefetch.holders and not self._peer_fill:
-                continue
-            with suppress(BadTargetError):
-                key = self._cache.services.key_of(prefetch.path)
-                path = key.target
-                if key.service.prewarm and not (
-                    path in self._failed or path in self._tasks or self._backend.holds(path)
-                ):
-                    selected.append(Prefetch(path, prefetch.reason, prefetch.holders))
-        return selected
-
-    def _start_fetches(self) -> None:
-        """Start as many fetches as the limits allow, announced objects first.
-
-        Announced objects wait while their origin is spared.
-        """
-        policy = self._policy()
-        now = time.monotonic()
-        if policy != self._planned_policy:  # it may allow other sources; `update` selects again
-            self._popular.clear()
-        while self._running and ((announced := self._next_announced()) or self._popular):
-            self._limit = self._reached_limit(now)
-            if self._limit or len(self._tasks) >= self._config.concurrency:
-                return
-            if announced:
-                self._announced.remove(announced)
-            prefetch, link_depth = announced or (self._popular.popleft(), 0)
-            if prefetch.path not in self._tasks:
-                self._tasks[prefetch.path] = task = asyncio.create_task(self._fetch(prefetch, link_depth))
-                task.add_done_callback(partial(self._on_fetched, prefetch.path))
-        self._limit = ""
-
-    def _next_announced(self) -> tuple[Prefetch, int] | None:
-        return next(
-            (announced for announced in self._announced if not self._spares_origin(announced[0].path)), None
+    def _fetch_popular(self, streams: Sequence[Trend], policy: DegradationPolicy, now: float) -> None:
+        """Fetch the popular segments that are not cached here and have not just failed."""
+        runner = self._runner
+        view = self._view()
+        select = partial(
+            select_prefetches,
+            view=view,
+            policy=policy,
+            rate_min=self._config.rate_min,
+            spares_origin=runner.spares_origin,
         )
+        rewinds = select(popular_rewinds(view, now, self._config.prefer))
+        segments = select(self._popularity.snapshot(now).trends, are_rewinds=False)
+        for prefetch in chain(rewinds, segments):
+            path = self._cache.services.text_of(prefetch.path)
+            if not path or runner.has_failed(path) or self._backend.holds(path):
+                continue
+            if self._peer_fill if prefetch.holders else self._may_be_rewound(path, streams):
+                self._fetch_soon(path, PrewarmOptions(only_from=prefetch.holders), now)
 
-    def _spares_origin(self, path: str) -> bool:
-        try:
-            return self._cache.remedies.spares_origin(self._cache.services.key_of(path))
-        except BadTargetError:
+    def _may_be_rewound(self, path: str, streams: Sequence[Trend]) -> bool:
+        """Whether viewers here may want a segment: they play its rendition, or new ones would begin with it."""
+        if self._cache.live.is_watched(path):
+            return True
+        rendition = stream_of(path)
+        jobs = [
+            segment.job for other, segment in self._runner.unused.items() if stream_of(other) == rendition
+        ]
+        jobs += [job for other, job in self._others.items() if stream_of(other) == rendition]
+        is_of_stream = any(path.startswith(f"{folder_of(stream.path)}/") for stream in streams)
+        if is_of_stream and not any(job.keeps_fresh for job in jobs):
             return False
+        return sum(job.options == DEFAULT_PREWARM and not job.is_announced for job in jobs) < _UNUSED_MAX
 
-    def _reached_limit(self, now: float) -> str:
-        if self._is_behind():
-            return "busy"
-        if not self._budget.has_bytes(now):
-            return "budget"
-        return "store" if self.unused_bytes >= self._unused_max_bytes else ""
+    def _fetch_soon(self, path: str, options: PrewarmOptions, now: float) -> None:
+        if len(self._others) >= _JOBS_MAX:
+            self.counters.refused["queue"] += 1
+        elif path not in self._others:
+            self._others[path] = self._start(Job(path, options, now + _SOON_S))
 
-    def _on_fetched(self, path: str, task: asyncio.Task[None]) -> None:
-        del self._tasks[path]
-        if task.cancelled():
-            return
-        if error := task.exception():
-            log.error("prewarming %s failed", path, exc_info=error)
-        self._start_fetches()
+    def _start(self, job: Job) -> Job:
+        if self._running:
+            self._tasks[job] = asyncio.create_task(self._runner.run(job))
+            self._tasks[job].add_done_callback(partial(self._on_end, job))
+        return job
 
-    async def _fetch(self, prefetch: Prefetch, link_depth: int) -> None:
-        """Fetch an object, and enqueue what its playlist links to, up to `link_depth` links away."""
-        path = prefetch.path
-        result = await self._cache.prewarm(path, tuple(prefetch.holders))
-        self._count(path, result)
-        for linked in result.linked if link_depth else ():
-            self._enqueue(linked, link_depth - 1)
+    def _cancel(self, job: Job | None) -> None:
+        if job in self._tasks:
+            self._tasks[job].cancel()
 
-    def _count(self, path: str, result: PrewarmResult) -> None:
-        counters = self.counters
-        counters.fetched_bytes += result.filled_bytes
-        self._budget.spend(result.filled_bytes)
-        if result.reason or result.status != 200:
-            counters.failed += 1
-            if len(self._failed) >= _FAILED_MAX:
-                self._failed.clear()
-            self._failed[path] = time.monotonic() + _RETRY_S
-        elif result.filled_bytes:
-            counters.fetched += 1
-            if kind_of(path) is Kind.SEGMENT:  # viewers' requests are counted for segments only
-                self._unused[path] = result.filled_bytes
-        else:
-            counters.held += 1
+    def _on_end(self, job: Job, task: asyncio.Task[None]) -> None:
+        del self._tasks[job]
+        if self._others.get(job.path) is job:
+            del self._others[job.path]
+        if not task.cancelled() and (error := task.exception()):
+            log.error("prewarming %s failed", job.path, exc_info=error)
+
+
+def _to_json(trend: Trend, digits: int) -> dict[str, Any]:
+    return {
+        "path": trend.path,
+        "rate": round(trend.rate, digits),
+        "score": round(trend.score, digits),
+        "zones": {zone: round(rate, digits) for zone, rate in trend.zones},
+        "nodes": len(trend.nodes),
+    }

@@ -87,5 +87,5 @@ class LoadPublisher:
         )
         load = self._audience.with_safe_capacity(self._traffic.load(vitals, now), lag_s)
         self._node.update_load(load, now)
-        self._node.set_popularity(self._traffic.top(now), now)
+        self._node.set_popularity(self._traffic.top(now), now, self._traffic.demand(now))
         self._pump()

@@ -1,9 +1,10 @@
-"""The last periods of a live MPD: where they end, and the URIs of the segments there."""
+"""The periods of an MPD: where they end, and the URIs of the segments there and of those that players begin with."""
 
 import math
 import re
 from collections.abc import Iterator
-from itertools import islice
+from itertools import islice, zip_longest
+from operator import attrgetter
 from typing import NamedTuple
 from xml.etree import ElementTree as ET
 
@@ -14,6 +15,7 @@ from edge.playlists.dates import unix_time
 from edge.playlists.representations import REPRESENTATIONS_MAX, Template, integer, template_of
 from edge.playlists.segment_timelines import SegmentTimelines, Tail
 
+START_SEGMENTS = 3  # that a player loads at once when it starts
 _READ_MAX = 16  # periods
 _LAG_SEGMENTS = 8
 _DUE_MAX = 32
@@ -74,11 +76,59 @@ def due_uris(mpd: Mpd, now: float) -> tuple[list[str], bool]:
         return [], False
     count = int((now - began - schedule.start_s) / schedule.segment_s)
     first = count - min(_DUE_MAX, _LAG_SEGMENTS + int(mpd.delay_s / schedule.segment_s))
-    uris = [
-        _uri(schedule.media, schedule.number + index, schedule.time + index * schedule.duration)
-        for index in reversed(range(max(0, first), count))
-    ]
+    uris = [_scheduled_uri(schedule, index) for index in reversed(range(max(0, first), count))]
     return uris, first >= 0
+
+
+def start_uris(mpd: Mpd, body: bytes, now: float, *, only_lowest: bool) -> list[str]:
+    """The initialization segments and segments with which a player begins at a Unix time; none without templates."""
+    timelines = SegmentTimelines(body)
+    now_s = now - unix_time(mpd.available_from) if mpd.end_s is None else mpd.end_s
+    try:
+        _, periods, has_more = _read_periods(timelines.outline)
+        begun = [period for period in periods if period.start_s < now_s] if mpd.live else periods[-1:]
+        if not begun or (has_more and not mpd.live):
+            return []
+        period = begun[0]
+        lowest = [min(kind, key=attrgetter("kbps")) for kind in _by_kind(period)]
+        tracks = [
+            [template.init, *_start_segments(mpd, period._replace(essential=[template]), timelines, now_s)]
+            for template in (lowest if only_lowest else period.essential)
+        ]
+    except (ET.ParseError, ValueError, LookupError):
+        return []
+    return [uri for uris in zip_longest(*tracks) for uri in uris if uri]
+
+
+def _start_segments(mpd: Mpd, period: _Period, timelines: SegmentTimelines, now_s: float) -> list[str]:
+    """The URIs of the first segments that a player loads of the only representation in a period."""
+    [template] = period.essential
+    if template.is_chunked or not _IDENTIFIER.search(template.media):
+        return []
+    if not mpd.live and template.timeline is not None:
+        first = integer(template.attributes.get("startNumber", "1"))
+        starts = timelines.first_starts(template.timeline, START_SEGMENTS)
+        return [_uri(template.media, number, time) for number, time in enumerate(starts, first)]
+    if tracks := list(_tracks(period, timelines)):
+        return list(reversed(_with_segments(mpd, period.start_s, tracks).listed))
+    if (schedule := _schedule(period, timelines)) is None:
+        return []
+    end_s = schedule.end_s
+    first = 0
+    if mpd.live:
+        # The newest segment is left out: an encoder that lags may still be writing it.
+        end_s = min(end_s, now_s - 2 * schedule.segment_s)
+        behind_s = mpd.delay_s or (START_SEGMENTS + 1) * schedule.segment_s
+        first = max(0, int((now_s - behind_s - schedule.start_s) / schedule.segment_s))
+    return [
+        _scheduled_uri(schedule, index)
+        for index in range(first, first + START_SEGMENTS)
+        if schedule.start_s + index * schedule.segment_s < end_s
+    ]
+
+
+def _scheduled_uri(schedule: Schedule, index: int) -> str:
+    return _uri(schedule.media, schedule.number + index, schedule.time + index * schedule.duration)
 
 
 def _spans(outline: bytes) -> list[_Span]:
@@ -132,13 +182,18 @@ def _read_period(root: ET.Element, element: ET.Element, start_s: float, end_s: f
     return period
 
 
-def _range_kbps(period: _Period) -> tuple[int, int] | None:
-    """Players take one video and one audio representation."""
-    by_kind: dict[bool, list[int]] = {}
+def _by_kind(period: _Period) -> list[list[Template]]:
+    """The video and the audio representations. Players take one of each."""
+    by_kind: dict[bool, list[Template]] = {}
     for template in period.essential:
-        by_kind.setdefault(template.kind.startswith("audio"), []).append(template.kbps)
-    lowest_kbps = sum(map(min, by_kind.values()))
-    return (lowest_kbps, sum(map(max, by_kind.values()))) if lowest_kbps else None
+        by_kind.setdefault(template.kind.startswith("audio"), []).append(template)
+    return list(by_kind.values())
+
+
+def _range_kbps(period: _Period) -> tuple[int, int] | None:
+    rates_kbps = [[template.kbps for template in kind] for kind in _by_kind(period)]
+    lowest_kbps = sum(map(min, rates_kbps))
+    return (lowest_kbps, sum(map(max, rates_kbps))) if lowest_kbps else None
 
 
 def _with_templates(mpd: Mpd, periods: list[_Period], *, has_more: bool) -> Mpd:

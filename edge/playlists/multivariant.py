@@ -34,7 +34,7 @@ def parse_variants(text: str) -> tuple[Variant, ...]:
     """The variants of a multivariant playlist, in their order; those without a URI are left out."""
     streams = parse_multivariant(text).streams
     return tuple(
-        Variant(stream.uri, _kbps(stream), stream.tag == VARIANT, _family(stream))
+        Variant(stream.uri, _kbps(stream), stream.tag == VARIANT, family_of(stream))
         for stream in streams
         if stream.uri and stream.tag in (VARIANT, IFRAME_VARIANT)
     )
@@ -65,7 +65,8 @@ def remove_variants(text: str, allowed: Container[str]) -> str:
     return "\n".join(line for number, line in enumerate(text.split("\n")) if number not in removed)
 
 
-def _family(stream: Stream) -> Family:
+def family_of(stream: Stream) -> Family:
+    """That of a variant."""
     attributes = stream.attributes
     codecs = {_decoder(codec) for codec in attributes.text("CODECS").lower().split(",")} - {""}
     video = ",".join(sorted(codecs - _AUDIO - _TEXT))

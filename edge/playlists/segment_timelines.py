@@ -68,6 +68,18 @@ class SegmentTimelines:
             self._tails[index] = _tail(entries, _patterns(before + inside))
         return self._tails[index]
 
+    def first_starts(self, timeline: ET.Element, count: int) -> list[int]:
+        """When the first segments of a timeline begin, unless it has patterns. It raises the same as `tail`."""
+        starts = list[int]()
+        at = 0
+        for text in self._pieces[int(timeline.text or "")].split(b"<S ", count + 1)[1 : count + 1]:
+            entry = _entry(b" " + text, {})
+            at = at if entry.start is None else entry.start
+            for _ in range(min(count, entry.segments or count) if entry.durations[0] else 0):
+                starts.append(at)
+                at += entry.durations[0]
+        return starts[:count]
+
 
 def _patterns(text: bytes) -> _Patterns:
     patterns = _Patterns()

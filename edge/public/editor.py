@@ -13,7 +13,7 @@ from edge.playlists import variables
 from edge.playlists.dash import Mpd
 from edge.playlists.multivariant import allowed_uris, parse_variants, remove_variants
 from edge.playlists.parse import HLS, Format
-from edge.playlists.steered_hls import add_hls_steering
+from edge.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
 from edge.playlists.steered_mpd import add_mpd_steering, with_base_and_location
 from edge.playlists.uris import Hosts, follows_its_base, has_absolute_uris, map_mpd_bases, map_uris
 from edge.public.ladders import read_ladder
@@ -29,6 +29,7 @@ EDITED_MAX_BYTES = 4 * 1024 * 1024  # a longer playlist stays as it is: it would
 _OF_ORIGINAL = ("ETag", "Last-Modified", "Accept-Ranges")  # fields that do not fit a changed playlist
 _LEAVES_FOLDER = re.compile(r"^/|^https?:|\.\.")
 _VERSIONS_MAX = 1024
+_TRIAL = SteeringPlan(SteeringInfo("/", (Pathway("node", "http://node"),)), "/", (), "")
 CAPPED = "capped"
 
 
@@ -48,6 +49,7 @@ class Editor:
         self.counts = Counter[str]()  # of playlists: `CAPPED`, and the formats of those with steering
         self._node_urls = node_urls
         self._leaves_folder = BoundedDict[int, bool](_VERSIONS_MAX)  # by hash, which bytes remember
+        self._steerable = BoundedDict[int, bool](_VERSIONS_MAX)
         # Behind a proxy that removes a prefix, an absolute path leads here only with that prefix, and at its host.
         self._root = member.viewer_url.encode() if split_url(member.viewer_url)[1] else b""
         self._has_zone_address = member.zone_url != ""
@@ -65,12 +67,17 @@ class Editor:
             ladder = read_ladder(without_directives(request.key.target), body)
             range_kbps = ladder.range_kbps
         needs_node = request.is_routed and not (request.marks and request.marks.node)
+        is_steerable = _is_editable(response) and not self._route_of(request, form)
+        may_move = is_steerable and self._has_zone_address and not is_reload(request)
         return SessionStart(
             form,
             ladder,
             is_markable=needs_node and self._can_mark(request, response),
-            is_steerable=_is_editable(response) and not self._route_of(request, form),
+            is_steerable=is_steerable,
             range_kbps=range_kbps,
+            can_move=may_move and isinstance(body, bytes) and self._takes_steering(body, form),
+            is_shared=not stored.personal,
+            is_reloaded=isinstance(stored.playlist, Mpd) and stored.playlist.live,
         )
 
     def edit(
@@ -144,6 +151,12 @@ class Editor:
             and with_base_and_location(response.body, "") is not None
         )
 
+    def _takes_steering(self, body: bytes, form: Format) -> bool:
+        """Playlists that name hosts or variables do not. Each version is tried only once."""
+        if (found := self._steerable.get(digest := hash(body))) is None:
+            self._steerable.put(digest, found := _steered(body, form, _TRIAL) is not None)
+        return found
+
     def _without_capped(self, response: Response, body: bytes, cap_kbps: int | None) -> bytes:
         """A multivariant playlist without the renditions above a cap; `body` itself if it has none."""
         if cap_kbps is None:
@@ -159,13 +172,7 @@ class Editor:
         self, response: Response, body: bytes, form: Format, plan: SteeringPlan | None
     ) -> bytes:
         """A multivariant playlist or an MPD with content steering; `body` itself if it gets none."""
-        if plan is None:
-            return body
-        if form is Format.MPD:
-            steered = add_mpd_steering(body, plan.path, plan.info, plan.reload_uris)
-        else:
-            steered = add_hls_steering(body, plan.path, plan.info)
-        if steered is None:
+        if plan is None or (steered := _steered(body, form, plan)) is None:
             return body
         self._count(response, "dash" if form is Format.MPD else "hls")
         if response.lease:
@@ -287,6 +294,12 @@ class Editor:
 
     def _own_hosts(self, request: Request) -> Hosts:
         return Hosts(self._node_urls(), (request.host.lower(), *request.key.service.hosts))
+
+
+def _steered(body: bytes, form: Format, plan: SteeringPlan) -> bytes | None:
+    if form is Format.MPD:
+        return add_mpd_steering(body, plan.path, plan.info, plan.reload_uris)
+    return add_hls_steering(body, plan.path, plan.info)
 
 
 def _has_normal_path(request: Request) -> bool:

@@ -173,7 +173,7 @@ class Routes:
         A zone address takes the whole session. A node without one gets only the media, by a mark in their URIs.
         """
         if chosen.url == self.zone_url:
-            is_moved = self._is_at_own_url(request)  # which ends with this machine
+            is_moved = self.is_at_own_url(request)  # which ends with this machine
         else:
             is_moved = self._has_zone_address(chosen.node) or bool(self.zone_url and not is_markable)
         target = _with_query(request.path_at_nodes, request.query)
@@ -222,7 +222,7 @@ class Routes:
         """
         me = self._member()
         query = mark_as_moved(request.query)
-        if me is None or query is None or not self._is_at_own_url(request):
+        if me is None or query is None or not self.is_at_own_url(request):
             return None
         place = Place(me.zone, me.region, me.isp)
         route = _route_query(request.path, place, "", request.viewer)
@@ -279,7 +279,7 @@ class Routes:
     def _has_zone_address(self, name: str) -> bool:
         return name in self.router.table(time.monotonic()).with_zone_address
 
-    def _is_at_own_url(self, request: Request) -> bool:
+    def is_at_own_url(self, request: Request) -> bool:
         """Whether the viewer has used a host that leads only to this node."""
         me = self._member()
         host = request.host

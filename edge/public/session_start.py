@@ -24,6 +24,9 @@ class SessionStart(NamedTuple):
     is_markable: bool  # at `/v1/route/<path>`: it can lead its player to paths with marks
     is_steerable: bool
     range_kbps: tuple[int, int] | None  # of its lowest and its highest rendition, with audio
+    can_move: bool  # at a zone address: content steering can be added for certain
+    is_shared: bool  # other viewers get the same one from the cache
+    is_reloaded: bool  # by its player, as a live MPD is
 
 
 class SteeringPlan(NamedTuple):

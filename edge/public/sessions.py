@@ -1,7 +1,8 @@
 """The phase `admit`: which new sessions start on this node or elsewhere.
 
 A session starts with a multivariant playlist or an MPD. A full node redirects the viewer to a node with capacity, and
-refuses only if there is none at any bitrate (`edge.decide.fair_share`).
+refuses only if there is none at any bitrate (`edge.decide.fair_share`). A redirect to another zone costs four round
+trips, so a zone address with room for the start serves it, and steers the viewer there afterwards.
 
 Requests for media playlists and segments belong to sessions that were admitted already; they are never refused for lack
 of capacity. Behind the proxy of a zone address, a session is admitted if any node of that address has room: the proxy
@@ -23,10 +24,12 @@ from edge.decide.admission import (
     Session,
     admits,
     followers_max,
+    has_capacity,
     load_limit,
     node_has_capacity,
     others_with_capacity,
     retry_after_s,
+    start_capacity,
     with_capacity,
 )
 from edge.decide.cdns import Need
@@ -36,13 +39,13 @@ from edge.decide.routing import UNKNOWN_PLACE, RouteAnswer, RouteQuery, Router
 from edge.decide.zone_address import sharing_address
 from edge.http.cors import CORS, EXPOSE_HEADERS
 from edge.http.keys import without_directives
-from edge.http.request import Request
+from edge.http.request import Request, client_name
 from edge.http.response import FULL, Lease, Response, add_to, count, text_response
 from edge.net.text import printable
 from edge.public.audience import Audience
 from edge.public.caps import CapEnforcer
 from edge.public.cdns import CdnAnswer, CdnRedirects
-from edge.public.redirects import FindCdn, Routes, mark_as_moved, place_in_query
+from edge.public.redirects import FindCdn, Routes, mark_as_moved, place_in_query, was_just_moved
 from edge.public.session_start import Admission, SessionStart
 from edge.public.shards import is_reload
 from edge.public.steering import SteeringApi
@@ -90,6 +93,9 @@ class Sessions:
         # Routers among the nodes with room, by the arguments of `_find_node`.
         self._routers = BoundedDict[tuple[bool, float, Offer], Router](_ROUTERS_MAX)
         self.ladders = caps.ladders
+        self.on_start: Callable[[str], None] = lambda _: (
+            None
+        )  # gets the target with which a session begins here
         self.refused = {FULL: 0}
         self.redirected = 0  # new sessions that this full node sent to another one
 
@@ -104,13 +110,15 @@ class Sessions:
         found: Admission | Response = Admission()
         is_watching = self.is_watching(request)
         if request.method == "GET":
-            found = self._admit(request, target, is_markable=start.is_markable, is_watching=is_watching)
+            found = self._admit(request, target, start, is_watching=is_watching)
+            if start.is_shared and not (is_watching and start.is_reloaded):
+                self._count_start(request, target, found)
         if isinstance(found, Admission):
             if start.range_kbps and request.method == "GET" and not is_watching:
                 self._count_renditions(request, start.range_kbps, found.lease)
             if start.ladder:
                 found.listed_kbps = self.caps.below_withdrawn(request, self.audience.listed_kbps(request))
-            if start.is_steerable and not found.node:
+            if start.is_steerable and not (found.node or found.steering):
                 found.steering = self._steering.plan(request, start.format)
         return found
 
@@ -120,9 +128,11 @@ class Sessions:
         found = self._find_room(
             limit,
             self._zone_of(request),
-            partial(self._redirect, request),
+            partial(self._find_other, request),
             partial(self._cdns.find, request=request),
         )
+        if isinstance(found, RouteAnswer):
+            return self._redirect(request, found)
         return text_response(302, "", found.headers) if isinstance(found, CdnAnswer) else found
 
     def is_watching(self, request: Request) -> bool:
@@ -196,11 +206,11 @@ class Sessions:
         return response
 
     def _admit(
-        self, request: Request, target: str, *, is_markable: bool, is_watching: bool
+        self, request: Request, target: str, start: SessionStart, *, is_watching: bool
     ) -> Admission | Response:
         here = Admission(Lease())
         if request.is_routed:
-            return self._admit_routed(request, is_markable=is_markable, is_watching=is_watching) or here
+            return self._admit_routed(request, start, is_watching=is_watching) or here
         if is_watching:
             if not request.relay:
                 self._traffic.add_viewer(request.viewer, request.address, time.monotonic())
@@ -211,7 +221,10 @@ class Sessions:
             session = Session(watching=False, priority=self._priority(target))
             limit = load_limit(session.priority, self._config.safe_load, self.audience.policy.level)
             found = self._find_room(
-                limit, self._zone_of(request), partial(self._here_or_redirect, request, session), find_cdn
+                limit,
+                self._zone_of(request),
+                partial(self._here_or_redirect, request, start, session),
+                find_cdn,
             )
         if isinstance(found, CdnAnswer):
             return text_response(302, "", found.headers)
@@ -221,13 +234,21 @@ class Sessions:
         return found
 
     def _admit_routed(
-        self, request: Request, *, is_markable: bool, is_watching: bool
+        self, request: Request, start: SessionStart, *, is_watching: bool
     ) -> Admission | Response | None:
         """At `/v1/route/<path>`, the load of the chosen node counts. None if no node is chosen."""
         if request.marks and request.marks.node:
             return None
         routes = self._routes
-        if is_watching and routes.zone_url and place_in_query(request.query) == UNKNOWN_PLACE:
+        is_markable = start.is_markable
+        # A viewer of another zone may be known here only because of an earlier start.
+        is_guest = start.can_move and self._steering.enabled and self._is_of_other_zone(request)
+        if (
+            is_watching
+            and routes.zone_url
+            and place_in_query(request.query) == UNKNOWN_PLACE
+            and not is_guest
+        ):
             return None
         if is_watching and not is_markable:
             return None
@@ -235,6 +256,8 @@ class Sessions:
         found = routes.begin_session(request, admit)
         if not isinstance(found, RouteAnswer):
             return found
+        if started := self._start_before_move(request, start, found):
+            return started
         if redirect := routes.move_session(request, found, is_markable=is_markable):
             return redirect
         node = found.node if is_markable and found.url != routes.zone_url else ""
@@ -242,6 +265,19 @@ class Sessions:
 
     def _count_redirected(self, number: int) -> None:
         self.redirected += number
+
+    def _count_start(self, request: Request, target: str, found: Admission | Response) -> None:
+        """Also if the viewer is sent elsewhere, since that is where the stream has to be ready."""
+        client = client_name(request.address, request.headers.get("User-Agent", ""))
+
+        def add(sessions: int) -> None:
+            self._traffic.record_starts(target, time.monotonic(), sessions, client)
+
+        add(1)
+        if found.lease:
+            found.lease.counters += (add,)
+        if isinstance(found, Admission):
+            self.on_start(target)
 
     def _count_renditions(self, request: Request, range_kbps: tuple[int, int], lease: Lease | None) -> None:
         start = self.audience.session_bitrates.add(request.address, range_kbps, time.monotonic())
@@ -278,7 +314,7 @@ class Sessions:
         return next((name for name in usable if self._has_room(name, limit, offer)), "")
 
     def _here_or_redirect(
-        self, request: Request, session: Session, limit: float, offer: Offer
+        self, request: Request, start: SessionStart, session: Session, limit: float, offer: Offer
     ) -> Admission | Response | None:
         """Admit and count the viewer if this node is below a load limit; else redirect them to one that is."""
         now = time.monotonic()
@@ -291,14 +327,47 @@ class Sessions:
         if other := self._room_behind_proxy(request, limit, offer):
             self._routes.router.add(other, now, 1)
             return Admission(self._routes.lease_for(RouteAnswer(other, self._routes.zone_url, "")))
-        return self._redirect(request, limit, offer)
+        chosen = self._find_other(request, limit, offer)
+        return chosen and (self._start_before_move(request, start, chosen) or self._redirect(request, chosen))
 
-    def _redirect(self, request: Request, limit: float, offer: Offer) -> Response | None:
-        """A redirect to another node below a load limit; None if there is none, or the viewer was just redirected."""
-        query = mark_as_moved(request.query)
-        route = RouteQuery(request.path, self._zone_of(request), viewer=request.viewer)
-        if query is None or (chosen := self._find_node(route, limit, offer, or_this=False)) is None:
+    def _start_before_move(
+        self, request: Request, start: SessionStart, chosen: RouteAnswer
+    ) -> Admission | None:
+        """Admit a viewer until they are steered to the `chosen` zone address; None if that is not possible."""
+        routes = self._routes
+        if not start.can_move or chosen.url == routes.zone_url or routes.is_at_own_url(request):
             return None
+        now = time.monotonic()
+        view = self._view()
+        capacity = start_capacity(
+            view, chosen.node, self.audience.fair_kbps, is_guest=self._is_of_other_zone(request)
+        )
+        limit = load_limit(self._priority(without_directives(request.key.target)), self._config.safe_load)
+        viewers = self._traffic.viewer_count(now)
+        if not (has_capacity(viewers, capacity, limit) and (other := view.node(chosen.node))):
+            return None
+        if (steering := self._steering.plan(request, start.format, other.member)) is None:
+            return None
+        self._traffic.add_viewer(request.viewer, request.address, now)
+        if lease := routes.lease_for(chosen):
+            lease.viewers_max = min(lease.viewers_max, followers_max(viewers, capacity, limit))
+            lease.starts_session = True
+        return Admission(lease, steering=steering)
+
+    def _is_of_other_zone(self, request: Request) -> bool:
+        """Whether the viewer's zone has nodes, and is not that of this one."""
+        table = self._routes.router.table(time.monotonic())
+        me = table.view.node(table.view.self_name)
+        zone = self._routes.locator.place(request, place_in_query(request.query)).zone
+        return me is not None and zone != me.member.zone and table.has_nodes(zone)
+
+    def _find_other(self, request: Request, limit: float, offer: Offer) -> RouteAnswer | None:
+        """Another node below a load limit; None if there is none, or the viewer was just redirected."""
+        route = RouteQuery(request.path, self._zone_of(request), viewer=request.viewer)
+        return None if was_just_moved(request.query) else self._find_node(route, limit, offer, or_this=False)
+
+    def _redirect(self, request: Request, chosen: RouteAnswer) -> Response:
+        query = mark_as_moved(request.query) or request.query
         headers = {
             "Location": f"{chosen.url}{request.path_at_nodes}?{query}",
             "Edge-Route": printable(f"{chosen.node}; this node is full; {chosen.reason}"),

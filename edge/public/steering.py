@@ -1,6 +1,7 @@
 """Content steering: the manifests at `/v1/steering/`, and the references to them in playlists.
 
 GET /v1/steering/{hls|dash}/{zone}/{shard}   the order of nodes for one shard of a zone's viewers; "-": no zone
+GET /v1/steering/{hls|dash}/{zone}/{shard}/start   the zone address that is asked comes first, until the next manifest
 
 The manifest depends only on the path, so nginx may cache it. The fields that players add to the query (`_HLS_pathway`,
 `_HLS_throughput`, `_DASH_*`) only tell how good other CDNs are. A viewer learns its shard from the multivariant
@@ -21,6 +22,7 @@ from edge.http.cors import CORS, EXPOSE_HEADERS
 from edge.http.request import STEERING_PREFIX, Request
 from edge.http.response import NO_STORE, Lease, Response, Vary, text_response
 from edge.http.tokens import token_in_uri
+from edge.model import Member
 from edge.playlists.parse import Format
 from edge.playlists.steered_hls import DEFAULT_PATHWAY, Pathway, SteeringInfo, clone_base_id
 from edge.public.cdns import CdnRedirects
@@ -34,6 +36,7 @@ STEERING_HEADER = "Edge-Steering"  # explains the order of the nodes
 CACHED_MAX = 1024  # manifests
 FORMATS = ("hls", "dash")
 _NO_ZONE = "-"
+_START = "/start"
 _HEADERS = CORS | NO_STORE | {EXPOSE_HEADERS: f"{STEERING_HEADER}, Retry-After"}
 _RETRY_AFTER_S = 1
 _REFUSALS = {
@@ -50,11 +53,13 @@ class ManifestId(NamedTuple):
 
     format: str
     shard: Shard
+    is_start: bool = False
 
     @property
     def path(self) -> str:
         """The raw path of the manifest."""
-        return f"{STEERING_PREFIX}{self.format}/{quote(self.shard.zone, safe='') or _NO_ZONE}/{self.shard.number}"
+        zone = quote(self.shard.zone, safe="") or _NO_ZONE
+        return f"{STEERING_PREFIX}{self.format}/{zone}/{self.shard.number}{_START if self.is_start else ''}"
 
 
 class SteeringApi:
@@ -94,7 +99,9 @@ class SteeringApi:
         """The response to a request for a path below `STEERING_PREFIX`."""
         if not self.enabled:
             return self._refuse("ended")
-        if (manifest_id := _parse(request.raw_path)) is None:
+        if (manifest_id := _parse(request.raw_path)) is None or (
+            manifest_id.is_start and not self._zone_url()
+        ):
             return self._refuse("malformed")
         if not self._is_known(manifest_id.shard):
             return self._refuse("unknown")
@@ -109,19 +116,24 @@ class SteeringApi:
         # Only the normal path is stored by caches in front, so that all players share one copy.
         return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path, lease=lease)
 
-    def plan(self, request: Request, form: Format) -> SteeringPlan | None:
-        """The steering for a multivariant playlist or an MPD; None if it gets none."""
+    def plan(self, request: Request, form: Format, later: Member | None = None) -> SteeringPlan | None:
+        """The steering for a multivariant playlist or an MPD; None if it gets none.
+
+        With `later`, the viewer starts at this zone address, and then moves to that of another node.
+        """
         if not (self.enabled and request.key.service.steering):
             return None
         # Routing has chosen a zone address for the viewer, perhaps because the nearest one was full.
         zone = "" if self._zone_url() else self._locator.place(request).zone
+        zone = later.zone if later else zone
         shard = Shard(
             zone if self.shards.table.has_zone(zone) and zone else self._own_zone(),
             shard_number(request, self.shards.policy.shards, self._rng),
         )
-        manifest_id = ManifestId("dash" if form is Format.MPD else "hls", shard)
-        if (steering := self.shards.order(shard)) is None:
+        manifest_id = ManifestId("dash" if form is Format.MPD else "hls", shard, is_start=later is not None)
+        if (order := self.shards.order(shard)) is None or (later and order.pathways[0].url != later.zone_url):
             return None
+        steering = order.starting_at(self._zone_url()) if later else order
         # All pathways of an MPD share its segment templates, so another CDN would get the token in them.
         shares_token = form is Format.MPD and token_in_uri(request) != ""
         fallbacks = () if shares_token else self._fallbacks(shard, request.path)
@@ -132,14 +144,14 @@ class SteeringApi:
         return SteeringPlan(
             SteeringInfo(server_uri, pathways + fallbacks, self._clone_bases(pathways)),
             path,
-            tuple(url + target for url in self._mpd_servers(steering)),
+            tuple(url + target for url in self._mpd_servers(order)),
             _reason_header(manifest_id, steering),
         )
 
     def _server_uri(self, manifest_id: ManifestId, steering: SteeringAnswer) -> str:
         """Where a player gets its first manifest. Not in a `data:` URI, which Media3 and strict pages cannot load."""
         preferred = steering.pathways[0].url
-        if manifest_id.format == "dash":
+        if manifest_id.format == "dash" and not manifest_id.is_start:
             server = self._server or preferred  # dash.js resolves a relative URL by that of its page
         elif self._zone_url():
             server = preferred  # the player needs that connection anyway
@@ -164,8 +176,9 @@ class SteeringApi:
         cdns = tuple(fallback.ident for fallback in self._fallbacks(manifest_id.shard))
         cached = self._cache.get(manifest_id)
         if not (cached and cached[0] is steering and cached[1] == (reload_uri, *cdns)):
-            body = orjson.dumps(manifest(steering, reload_uri, cdns, with_ports=manifest_id.format == "dash"))
-            cached = (steering, (reload_uri, *cdns), body, _reason_header(manifest_id, steering))
+            order = steering.starting_at(self._zone_url()) if manifest_id.is_start else steering
+            body = orjson.dumps(manifest(order, reload_uri, cdns, with_ports=manifest_id.format == "dash"))
+            cached = (steering, (reload_uri, *cdns), body, _reason_header(manifest_id, order))
             self._cache.put(manifest_id, cached)
         return cached[2:]
 
@@ -177,13 +190,14 @@ class SteeringApi:
         return shard.number < self.shards.policy.shards and self.shards.table.has_zone(shard.zone)
 
     def _reload_uri(self, manifest_id: ManifestId, steering: SteeringAnswer) -> str:
-        """Where players request the next manifest: here, or at the preferred node while this one drains.
+        """Where players request the next manifest: here, or at the preferred node after a start or a drain.
 
         Shaka Player cannot use a relative URL.
         """
         node = self._this_node()
-        here = node.member.viewer_url if node and node.takes_viewers else steering.pathways[0].url
-        return (self._server or here) + manifest_id.path
+        stays = node and node.takes_viewers and not manifest_id.is_start
+        url = node.member.viewer_url if node and stays else steering.pathways[0].url
+        return (self._server or url) + manifest_id._replace(is_start=False).path
 
     def _clone_bases(self, pathways: tuple[Pathway, ...]) -> tuple[Pathway, ...]:
         """One URL for each port and scheme, if possible that of this node."""
@@ -248,14 +262,14 @@ def _host(url: str) -> str:
 
 def _parse(path: str) -> ManifestId | None:
     """The manifest at a raw path; None if no manifest has such a path."""
-    parts = path.removeprefix(STEERING_PREFIX).split("/")
+    parts = path.removeprefix(STEERING_PREFIX).removesuffix(_START).split("/")
     if len(parts) != 3 or parts[0] not in FORMATS:
         return None
     zone = unquote(parts[1])
     number = parts[2]
     if not (number.isascii() and number.isdigit() and len(number) <= 3):
         return None
-    return ManifestId(parts[0], Shard("" if zone == _NO_ZONE else zone, int(number)))
+    return ManifestId(parts[0], Shard("" if zone == _NO_ZONE else zone, int(number)), path.endswith(_START))
 
 
 def _reason_header(manifest_id: ManifestId, steering: SteeringAnswer) -> str:

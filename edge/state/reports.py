@@ -5,7 +5,7 @@ from typing import Generic, Protocol, TypeVar
 
 from msgspec import Struct
 
-from edge.model import NO_HEALTH, ViewerHealth
+from edge.model import NO_DEMAND, NO_HEALTH, Demand, ViewerHealth
 
 Value = TypeVar("Value")
 
@@ -34,6 +34,7 @@ class Report(Struct, Generic[Value], frozen=True, gc=False):
     applied: int = 0  # for loads: digest of the durable events that the node has applied
     purges: int = 0  # and of the purges
     health: ViewerHealth = NO_HEALTH  # for playback quality
+    demand: Demand = NO_DEMAND  # for popularity
 
 
 class ReportTable(Generic[Value]):

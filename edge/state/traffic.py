@@ -1,11 +1,12 @@
 """Traffic of this node: viewers, request rates and the most requested segments."""
 
 import heapq
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from itertools import islice
 
-from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, HotSegment, Load, TopSegments
+from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, Demand, HotSegment, Load, TopSegments
+from edge.state.bounded import BoundedDict
 from edge.state.decaying_sum import RATE_TAU_S, DecayingSum
 from edge.state.token_use import TokenUse
 from edge.state.viewers import Sampling, Viewers, ViewerSample
@@ -14,6 +15,9 @@ SEGMENTS_MAX = 1024
 _LAG_STEPS_MS = (0, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000)
 CLIENTS_MIN = 3  # a query that fewer clients use may be the token of one viewer, and is not reported
 MIN_RATE = 0.05  # segments with less than one request in 20 s are not reported
+_START_UNIT_S = (
+    10.0  # time passes so much more slowly for the rates of sessions, which are rarer than requests
+)
 
 
 class HotSegments:
@@ -116,6 +120,10 @@ class Traffic:
         self._requests = DecayingSum()
         self._bits = DecayingSum()
         self._segments = HotSegments()
+        self._rewinds = HotSegments()
+        self._starts = HotSegments()
+        self.is_rewind: Callable[[str], bool] = lambda _: False  # see `LiveStreams.is_rewind`
+        self._known_rewinds = BoundedDict[str, bool](SEGMENTS_MAX)  # its answers since the last `demand`
         self.requests_total = 0
         self.bytes_total = 0
         self.tokens = TokenUse()  # of the requests that this process answers to viewers
@@ -147,8 +155,8 @@ class Traffic:
         self._bits.add(8 * size_bytes, now)
         self.requests_total += 1
         self.bytes_total += size_bytes
-        if segment is not None and len(segment.encode()) <= PATH_MAX_BYTES:
-            self._segments.add(segment, now, 1, (client,))
+        if segment is not None:
+            self._add_segment(segment, now, 1, (client,))
 
     def record_batch(self, batch: Batch, now: float) -> None:
         """Count all requests of a batch, but not their viewers."""
@@ -157,8 +165,12 @@ class Traffic:
         self.requests_total += batch.requests
         self.bytes_total += batch.size_bytes
         for segment, count in batch.segments.items():
-            if len(segment.encode()) <= PATH_MAX_BYTES:
-                self._segments.add(segment, now, count, batch.clients.get(segment, ()))
+            self._add_segment(segment, now, count, batch.clients.get(segment, ()))
+
+    def record_starts(self, stream: str, now: float, count: int, client: str) -> None:
+        """Count new sessions, by the target of their multivariant playlist or MPD."""
+        if len(stream.encode()) <= PATH_MAX_BYTES:
+            self._starts.add(stream, now / _START_UNIT_S, count, (client,))
 
     def set_viewers(self, process: int, count: int, arrived: Iterable[str] = ()) -> None:
         """Set how many viewers another process counts. Those who have `arrived` there count here no longer."""
@@ -215,6 +227,23 @@ class Traffic:
     def top(self, now: float) -> TopSegments:
         """Return the most requested segments."""
         return self._segments.top(now)
+
+    def demand(self, now: float) -> Demand:
+        """Return where viewers begin to play."""
+        self._known_rewinds.clear()
+        starts = self._starts.top(now / _START_UNIT_S)
+        streams = tuple(HotSegment(hot.path, round(hot.rate / _START_UNIT_S, 2)) for hot in starts)
+        return Demand(streams, self._rewinds.top(now))
+
+    def _add_segment(self, segment: str, now: float, count: int, clients: Iterable[str]) -> None:
+        if len(segment.encode()) > PATH_MAX_BYTES:
+            return
+        self._segments.add(segment, now, count, clients)
+        if (is_rewind := self._known_rewinds.get(segment)) is None:
+            is_rewind = self.is_rewind(segment)
+            self._known_rewinds.put(segment, is_rewind)
+        if is_rewind:
+            self._rewinds.add(segment, now, count, clients)
 
 
 def round_to_two_digits(value: float) -> int:

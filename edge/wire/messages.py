@@ -12,9 +12,11 @@ import msgspec
 from msgspec import Meta, Struct
 
 from edge.model import (
+    NO_DEMAND,
     NO_HEALTH,
     SIGNATURE_BYTES,
     Count,
+    Demand,
     Durable,
     KeyIds,
     Label,
@@ -156,6 +158,7 @@ class TopRow(Struct, frozen=True, array_like=True, gc=False):
     node: Name
     version: Count
     top: TopSegments
+    demand: Demand = NO_DEMAND
 
 
 class Tops(Struct, frozen=True, array_like=True, tag=7):
@@ -326,10 +329,14 @@ def encode_row(row: LoadRow) -> bytes:
 
 
 def encode(message: object) -> bytes:
-    """Encode a message or a part of one. An empty signature of a claim is left out."""
+    """Encode a message or a part of one. An empty signature of a claim is left out, and so is an empty demand."""
     encoded = _encoder.encode(message)
     if type(message) is Claim and not message.signature:
         return encoded.removesuffix(_EMPTY_LAST_FIELD) + b"]"
+    if type(message) is TopRow and message.demand == NO_DEMAND:
+        return encoded.removesuffix(b",[[],[]]]") + b"]"
+    if type(message) is Tops:
+        return b",".join(map(encode, message.rows)).join(TOPS_FRAME)
     return encoded
 
 

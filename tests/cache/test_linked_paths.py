@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.cache.linked_paths import LINKED_MAX, linked_paths
+from edge.cache.linked_paths import LINKED_MAX, Renditions, linked_paths
 from edge.http.keys import normal_target
 from edge.playlists.dash import PARSED_MAX_BYTES
 
@@ -13,8 +13,12 @@ SEGMENTS = "".join(f"#EXTINF:2,\n{number}.m4s?token=x\n" for number in range(6))
 MAP = '#EXT-X-MAP:URI="init.mp4"\n'
 
 
-def follow(text, key="/live/v240/playlist.m3u8"):
-    return linked_paths(key, text.encode())
+def follow(text, key="/live/v240/playlist.m3u8", renditions=Renditions.ALL):
+    return linked_paths(key, text.encode(), renditions, now=101)
+
+
+def names(text, renditions=Renditions.LOWEST):
+    return " ".join(path[1:] for path in follow(text, "/main", renditions))
 
 
 def test_a_multivariant_playlist_links_its_variants_and_renditions():
@@ -58,3 +62,57 @@ def test_the_number_of_links_is_limited():
 def test_all_links_are_normal_paths(lines):
     for path in follow("\n".join(["#EXTM3U", *lines])):
         assert normal_target(path) == path
+
+
+def test_the_lowest_rendition_has_a_picture_and_the_default_audio():
+    text = """#EXTM3U
+#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="a",NAME="en",URI="en"
+#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="a",NAME="hi",DEFAULT=YES,URI="hi"
+#EXT-X-STREAM-INF:BANDWIDTH=64000,CODECS="mp4a.40.2"\nradio
+#EXT-X-STREAM-INF:BANDWIDTH=900000,CODECS="avc1.4d,mp4a.40.2",AUDIO="a"\nfirst
+#EXT-X-STREAM-INF:BANDWIDTH=200000,CODECS="hvc1.1,mp4a.40.2",AUDIO="a"\nhevc
+#EXT-X-STREAM-INF:BANDWIDTH=300000,CODECS="avc1.42,mp4a.40.2",AUDIO="a"\nlow
+"""
+    assert (names(text), names(text, Renditions.FIRST)) == ("low hi", "low hi first")
+
+
+@pytest.mark.parametrize(
+    ("lines", "expected"),
+    [
+        ("".join(f"#EXTINF:1.5,\n{number}\n" for number in range(9)), "init.mp4 5 6 7 8"),
+        ("#EXTINF:2,\n1\n#EXT-X-GAP\n#EXTINF:2,\n2\n#EXTINF:2,\n{$name}\n", "init.mp4 1"),
+        ("#EXTINF:2,\n#EXT-X-BYTERANGE:9@0\nfilm.mp4\n#EXT-X-ENDLIST\n", "init.mp4"),
+        ('#EXTINF:2,\n1\n#EXT-X-PART:DURATION=1,URI="2.0"\n', "init.mp4"),
+    ],
+    ids=["short segments", "gap and variable", "one file", "parts"],
+)
+def test_only_what_a_player_requests_whole(lines, expected):
+    assert names(HEAD + MAP + lines) == expected
+
+
+LIVE = 'type="dynamic" availabilityStartTime="1970-01-01T00:00:00Z"'
+BY_NUMBER = 'media="$RepresentationID$$Number$" duration="2">'
+BY_TIME = (
+    'media="$RepresentationID$$Time$"><SegmentTimeline><S t="10" d="3"/><S d="2" r="5"/></SegmentTimeline>'
+)
+
+
+@pytest.mark.parametrize(
+    ("root", "template", "numbers"),
+    [
+        ('mediaPresentationDuration="PT60S"', BY_NUMBER, (1, 2, 3)),
+        ('mediaPresentationDuration="PT3S"', BY_NUMBER, (1, 2)),
+        ("", BY_TIME, (10, 13, 15)),
+        (LIVE, BY_TIME, (19, 21, 23)),
+        (LIVE, BY_NUMBER, (47, 48, 49)),
+        (f'{LIVE} suggestedPresentationDelay="PT20S"', BY_NUMBER, (41, 42, 43)),
+        (LIVE, f'availabilityTimeComplete="false" {BY_NUMBER}', ()),
+    ],
+)
+def test_an_mpd_links_its_start(root, template, numbers):
+    text = f"""<MPD {root}><Period start="PT0S">
+<SegmentTemplate initialization="$RepresentationID$" {template}</SegmentTemplate>
+<AdaptationSet contentType="video"><Representation id="hd" bandwidth="9000"/><Representation id="v" bandwidth="2000"/>
+</AdaptationSet><AdaptationSet contentType="audio"><Representation id="a"/></AdaptationSet></Period></MPD>"""
+    assert names(text) == " ".join(f"v{number} a{number}" for number in ("", *numbers))
+    assert names(text, Renditions.ALL).count("hd") == 1 + len(numbers)

@@ -182,6 +182,6 @@ async def test_rendition_that_does_not_fit_is_withdrawn_and_returns(subject, ori
     assert b"hd/" not in (await subject.get("/tv/main.m3u8", User_Agent="new")).body
     assert (await subject.get("/tv/low/7.m4s")).body == BODY
     assert await has_hd(subject, "/news")
-    assert not (await subject.node.cache.prewarm("/tv/low/6.m4s")).status
+    assert not (await subject.node.cache.prewarm("/tv/low/2.m4s")).status
     monkeypatch.setattr(origin_link._Backoff, "pause_s", restore)
     await until(lambda: has_hd(subject, "/tv"))

@@ -120,7 +120,7 @@ async def test_recordings_and_prefetching_wait_for_live_segments(subject, origin
     origin.serve("/vod/7.m4s", b"film")
     await subject.get("/vod/index.m3u8")
     await measure(subject, queue_s=1)
-    subject.node.prewarm._enqueue(MAIN, 0)
+    subject.node.prewarm.announcements.announce({"path": MAIN})
     subject.node.prewarm.update()
     started_at = time.monotonic()
     recording = asyncio.create_task(subject.get("/vod/7.m4s"))

@@ -18,6 +18,9 @@ from cache.fake_origin import SEGMENT
 from cluster import reserve_address
 from conformance.conftest import BACKENDS, started
 from conformance.proxies import SpreadingProxy
+from conformance.test_peak import SETTINGS as PEAK
+from conformance.test_peak import MockAudience
+from edge.decide.zone_address import address_name
 from http_client import fetch
 from nginx.site import Site, nodes_for_viewers
 from public.test_sessions import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
@@ -329,3 +332,43 @@ async def test_absolute_paths_and_redirects_of_the_origin_stay_in_a_routed_sessi
     for _ in range(2):
         url = location_of(await get(url, "b"))
         assert url == f"{pune.url}/v1/route/edge-node=delhi-0/live/own.mpd"
+
+
+@pytest.mark.parametrize("path", [MAIN, MPD_PATH])
+async def test_a_viewer_starts_where_they_asked_and_is_steered_later(start, get, path, tmp_path):
+    (places := tmp_path / "places").write_text("203.0.113.0/24 delhi\n")
+    settings = {"steering__enabled": "true", "routing__places_file": str(places)}
+    pune, delhi = await start("pune", 2, **settings), await start("delhi", **settings)
+    here, there = address_name(pune.url), address_name(delhi.url)
+    for _ in range(3):  # also if the node knows the viewer from an earlier start
+        answer = await get(f"{pune.url}/v1/route{path}")
+        assert answer.redirects == 0
+        assert re.search('(?:PATHWAY-ID|defaultServiceLocation)="(.*?)"', answer.body.decode())[1] == here
+        server = re.search(r"http://[\d.:]+/v1/steering/[\w/]+", answer.body.decode())[0]
+        first = orjson.loads((await get(server)).body)
+        later = orjson.loads((await get(first["RELOAD-URI"])).body)
+        assert (first["TTL"], first["PATHWAY-PRIORITY"][:2]) == (12, [here, there])
+        assert later["PATHWAY-PRIORITY"][:2] == [there, here]
+        assert later["RELOAD-URI"].startswith(delhi.url)
+
+
+async def test_starts_of_other_zones_leave_room_and_need_steering(start, get, origin):
+    origin.serve("/live/own.m3u8", MULTIVARIANT + b'#EXT-X-DEFINE:NAME="a",VALUE="b"\n', HLS)
+    pune = await start("pune", steering__enabled="true", node__capacity="5")
+    await start("delhi", steering__enabled="true")
+    assert (await get(f"{pune.url}/v1/route/live/own.m3u8?zone=delhi")).redirects == 1
+    answers = [await get(f"{pune.url}/v1/route{MAIN}?zone=delhi", f"guest-{number}") for number in range(6)]
+    assert [answer.redirects for answer in answers] == [0, 0, 0, 0, 1, 1]
+    assert (await get(pune.url + MAIN, "own")).redirects == 0
+
+
+async def test_overflow_starts_in_a_full_zone_within_its_margin(start, get, monkeypatch):
+    pune = await start("pune", steering__enabled="true", **PEAK)
+    await start("delhi", steering__enabled="true", admission__kbps="1000000")
+    await get(pune.url + MAIN)
+    audience = MockAudience(pune.nodes[0], monkeypatch)
+    for viewers, redirects in ((10, 0), (11, 1)):
+        await audience.grow_to(viewers)
+        for prefix in ("", "/v1/route"):
+            answer = await get(pune.url + prefix + MAIN, f"{viewers}-{len(prefix)}")
+            assert (answer.redirects, b'/start"' in answer.body) == (redirects, not redirects)

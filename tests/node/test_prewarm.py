@@ -8,10 +8,12 @@ import click
 import orjson
 import pytest
 
+from edge.cache.base import PrewarmOptions
 from edge.cli import main
 from edge.cli.prewarm import parse_time
 from edge.decide import popularity
 from edge.node import prewarm
+from edge.node.prefetch import RETRY_S, UNUSED_S
 from http_client import fetch, metric_lines
 from programs import run_edge
 from wait import until
@@ -144,7 +146,7 @@ async def test_viewer_that_joins_a_prefetch_gets_the_object_from_any_source(runn
         return await fetch(*given)
 
     peers.fetch = slowly
-    warming = asyncio.create_task(delhi.cache.prewarm(HOT, ("pune",)))
+    warming = asyncio.create_task(delhi.cache.prewarm(HOT, PrewarmOptions(only_from=("pune",))))
     await asked.wait()
     viewer = asyncio.create_task(watch(http, delhi, times=1))
     await until(lambda: delhi.cache.counters.collapsed == 1)
@@ -312,3 +314,35 @@ async def test_no_fetch_starts_after_the_end(running, origin):
     await running.stop("pune")
     assert not pune.prewarm._tasks
     assert origin.counts["/live/v240/9.m4s"] == 0
+
+
+async def test_unused_prefetches_expire_and_never_block_an_announcement(running, origin, http):
+    pune, delhi = await pair(running, cache__memory_bytes=str(1 << 20), prewarm__store_share="0.001")
+    await watch(http, pune, "/live/v240/10.m4s")
+    await until(lambda: delhi.prewarm.unused_bytes)
+    await watch(http, pune, "/live/v240/11.m4s")
+    await until(lambda: delhi.prewarm.counters.refused["store"])
+    assert "delhi: 5 of 5 objects stored\n" in await edge(delhi, "prewarm", MAIN)
+    assert not delhi.backend.holds("/live/v240/11.m4s")
+    await asyncio.sleep(UNUSED_S + 1)
+    assert (delhi.prewarm.counters.unused, delhi.prewarm.unused_bytes) == (4, 0)
+    await watch(http, pune, "/live/v240/11.m4s")
+    await until(lambda: delhi.backend.holds("/live/v240/11.m4s"))
+
+
+async def test_command_says_what_has_failed_and_the_node_tries_again(running, origin):
+    pune = await running.start("pune")
+    origin.serve(HOT, b"", status=503)
+    assert "pune: 4 of 5 objects stored, 1 failed (status_503)" in await edge(pune, "prewarm", MAIN)
+    origin.serve(HOT, b"video", LONG)
+    await asyncio.sleep(RETRY_S + 1)
+    assert "5 of 5 objects stored" in await edge(pune, "popular")
+
+
+async def test_popular_command_lists_streams(running, origin, http):
+    pune, delhi = await pair(running)
+    await watch(http, pune, MAIN)
+    await until(lambda: delhi.backend.holds(HOT))
+    header, row = (await edge(delhi, "popular")).splitlines()[:2]
+    assert header.split() == ["STREAM", "STARTS/S", "SCORE", "NODES", "READY", "ZONES"]
+    assert (row.split()[0], row.split()[3:6]) == (MAIN, ["1", "yes", "pune"])

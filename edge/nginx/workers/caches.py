@@ -8,7 +8,7 @@ from dataclasses import replace
 from itertools import chain
 
 from edge.cache.backend import Figures
-from edge.cache.base import NodeCache, PrewarmResult
+from edge.cache.base import DEFAULT_PREWARM, NodeCache, PrewarmOptions, PrewarmResult
 from edge.cache.purge import Purge
 from edge.cache.reports import add_report
 from edge.cache.tiers import Tier
@@ -81,10 +81,10 @@ class WorkerCaches(NodeCache):
         self.workers.end_leases()
         return 0
 
-    async def prewarm(self, target: str, only_from: tuple[str, ...] = ()) -> PrewarmResult:
+    async def prewarm(self, target: str, options: PrewarmOptions = DEFAULT_PREWARM) -> PrewarmResult:
         """See `NodeCache.prewarm`. nginx gets a copy."""
         worker = worker_of(target, self.workers.filling)
-        result = await self.workers.call(worker, Prewarm(target, only_from), _PREWARM_MAX_S)
+        result = await self.workers.call(worker, Prewarm(target, options), _PREWARM_MAX_S)
         return result or PrewarmResult(0, reason=Failure.CLOSING.value)
 
     async def check_stream(self, path: str) -> StreamCheck:

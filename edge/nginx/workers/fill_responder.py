@@ -5,7 +5,8 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from edge.cache.base import PrewarmResult
+from edge.cache.base import PrewarmOptions, PrewarmResult
+from edge.cache.linked_paths import Renditions
 from edge.http.body import LargeBody
 from edge.http.keys import Kind, kind_of, path_of
 from edge.http.request import Request
@@ -71,11 +72,12 @@ class FillResponder:
         report.is_volume_full = self._write_limiter.is_volume_full and self._local.share > 0
         report.sent, self._writes.sent = self._writes.sent, []
 
-    async def prewarm(self, target: str, only_from: tuple[str, ...]) -> PrewarmResult:
+    async def prewarm(self, target: str, options: PrewarmOptions) -> PrewarmResult:
         """`NodeCache.prewarm`; nginx then fetches a copy, unless its volume is full."""
-        result = await self._cache.prewarm(target, only_from)
-        is_stored = result.status == 200 and not result.reason
-        if is_stored and kind_of(target) is not Kind.PLAYLIST and not self._write_limiter.is_volume_full:
+        result = await self._cache.prewarm(target, options)
+        has_media = kind_of(target) is not Kind.PLAYLIST and not (result.problem or result.linked)
+        # The start of a stream may find no viewer, and the first one gets it from memory just as soon.
+        if has_media and options.renditions is Renditions.ALL and not self._write_limiter.is_volume_full:
             self.prefetcher.in_nginx.pop(target, None)  # it may have been evicted long ago
             await self.prefetcher.prefetch(target)
         return result

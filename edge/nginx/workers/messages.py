@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
 from edge.cache.backend import Figures
-from edge.cache.base import PrewarmResult
+from edge.cache.base import PrewarmOptions, PrewarmResult
 from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
 from edge.cache.reports import CacheReport, OriginSnapshot
@@ -171,7 +171,7 @@ class Prewarm(Call[PrewarmResult]):
     """To the folder's worker: see `NodeCache.prewarm`."""
 
     target: str
-    only_from: tuple[str, ...]
+    options: PrewarmOptions
 
 
 @dataclass(frozen=True, slots=True)

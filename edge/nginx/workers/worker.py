@@ -268,8 +268,12 @@ class Worker:
                 return True
             case TokenAddresses(token_ids):
                 return self._counter.traffic.tokens.addresses(token_ids, time.monotonic())
-            case Prewarm(target, only_from):
-                return await self._responder.prewarm(target, only_from)
+            case Prewarm(target, options):
+                result = await self._responder.prewarm(target, options)
+                await self._playlists.wait(
+                    target
+                )  # the workers of its segments need to know that they are listed
+                return result
             case CheckStream(path):
                 return await self._local.cache.check_stream(path)
             case Finish(within_s):
