@@ -110,10 +110,10 @@ async def test_recordings_wait_for_the_live_edge_and_for_each_other(cache, origi
 
 
 @pytest.mark.parametrize(("growth", "is_thin"), [(2, False), (1, True)], ids=["far", "far and thin"])
-async def test_slow_start_on_a_far_link_is_no_congestion(cache, origin, delhi, growth, is_thin):
+async def test_slow_start_on_a_far_link_is_no_congestion(cache, origin, delhi, clock, *, growth, is_thin):
     async def answer(request):
         response = web.StreamResponse(headers={"Content-Length": str(15 * 14_000)})
-        await asyncio.sleep(0.2)
+        clock.now += 0.2
         await response.prepare(request)
         left, window = response.content_length, 14_000
         while left:

@@ -6,7 +6,7 @@ from decide.views import node, view
 from edge.config import MonsoonConfig
 from edge.decide.degradation import policy_for_level
 from edge.decide.popularity import Trend
-from edge.decide.prewarm import ByteBudget, Prefetch, select_prefetches
+from edge.decide.prewarm import READY_MAX, READY_S, ByteBudget, Prefetch, ReadyStreams, select_prefetches
 from edge.model import Status
 
 
@@ -89,3 +89,29 @@ def test_budget_saves_two_seconds_at_most_and_can_be_scaled():
     assert budget.has_bytes(3700.0)
     budget.spend(7999)
     assert budget.has_bytes(3700.0)
+
+
+@pytest.mark.parametrize(
+    ("zone", "viewers", "score_at", "ready_s"),
+    [
+        ("north", 0, lambda _: 0.09, 0),
+        ("north", 0, lambda _: 5, READY_S),
+        ("north", 0, lambda second: 5 + second % 2, READY_S),
+        ("north", 0, lambda second: 1 if 10 < second < 500 else 5, 2 * READY_S),
+        ("north", 0, lambda second: 1.02**second, 600),
+        ("north", 800, lambda _: 5, 600),
+        ("west", 0, lambda _: 5, 600),
+    ],
+    ids=["rare", "steady", "uneven", "second rise", "rising", "may overflow", "in this zone"],
+)
+def test_for_how_long_a_stream_is_ready(zone, viewers, score_at, ready_s):
+    streams, cluster = ReadyStreams(5.0), view(node("a", zone=zone), node("b", viewers, zone="west"))
+    found = [
+        streams.update([trend("/main", score_at(second), "b")], cluster, second) for second in range(600)
+    ]
+    assert found.count(["/main"]) == ready_s
+
+
+def test_only_the_most_popular_streams_are_ready():
+    trends = [trend(f"/{score}", score, "b") for score in range(50, 0, -1)]
+    assert ReadyStreams(5.0).update(trends, CLUSTER, 0) == [stream.path for stream in trends[:READY_MAX]]

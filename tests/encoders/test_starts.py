@@ -89,6 +89,7 @@ async def test_a_cold_start_fetches_ahead_of_its_player(
     assert origin.requests() <= 5
 
 
+@pytest.mark.nightly
 async def test_a_zone_stops_if_nobody_comes_and_begins_again_with_the_next_rise(
     start_zones, origin, start, watch
 ):

@@ -89,6 +89,21 @@ def test_a_released_node_reads_a_load_with_a_bandwidth(released):
         until(lambda: 77 in capacities(), "the released node does not know the load")
 
 
+def test_a_released_node_and_todays_prefetch_what_is_popular_at_the_other(released, origin_url):
+    def is_prefetched(path, busy, cold):
+        ask(busy.public, path)
+        trends = ask(cold.admin, "/v1/prewarm").json["trending"]
+        return any(trend["path"] == path and trend["held"] for trend in trends)
+
+    flags = ("--cache-origin", origin_url, "--prewarm-rate-min", "0.1", "--node-zone")
+    with (
+        node("new", *flags, "west") as new,
+        node("released", *flags, "north", seeds=new.gossip, code=released) as old,
+    ):
+        until(lambda: is_prefetched("/new/1.m4s", new, old), "the released node does not prefetch")
+        until(lambda: is_prefetched("/old/1.m4s", old, new), "today's node does not prefetch")
+
+
 @pytest.mark.nightly
 def test_purges_go_both_ways_during_a_rolling_update(release, released, origin_url, tmp_path):
     paths = ("/by-new.mp4", "/by-old.mp4", "/" + 600 * "x" + ".mp4", "/while-away.mp4", "/kept.mp4")
