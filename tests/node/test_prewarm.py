@@ -317,17 +317,18 @@ async def test_no_fetch_starts_after_the_end(running, origin):
 
 
 async def test_unused_prefetches_expire_and_never_block_an_announcement(running, origin, http):
+    origin.serve("/other/1.m4s", b"video", LONG)
     pune, delhi = await pair(running, cache__memory_bytes=str(1 << 20), prewarm__store_share="0.001")
     await watch(http, pune, "/live/v240/10.m4s")
     await until(lambda: delhi.prewarm.unused_bytes)
-    await watch(http, pune, "/live/v240/11.m4s", times=200)
+    await watch(http, pune, "/other/1.m4s")
     await until(lambda: delhi.prewarm.counters.refused["store"])
     assert "delhi: 5 of 5 objects stored\n" in await edge(delhi, "prewarm", MAIN)
-    assert not delhi.backend.holds("/live/v240/11.m4s")
+    assert not delhi.backend.holds("/other/1.m4s")
     await asyncio.sleep(UNUSED_S + 1)
     assert (delhi.prewarm.counters.unused, delhi.prewarm.unused_bytes) == (4, 0)
-    await watch(http, pune, "/live/v240/11.m4s", times=200)
-    await until(lambda: delhi.backend.holds("/live/v240/11.m4s"))
+    await watch(http, pune, "/other/1.m4s")
+    await until(lambda: delhi.backend.holds("/other/1.m4s"))
 
 
 async def test_command_says_what_has_failed_and_the_node_tries_again(running, origin):
