@@ -44,6 +44,7 @@ NAMES = (
     "shared-tokens",
     "sign-url",
     "top",
+    "tune-tcp",
     "view",
 )
 
@@ -116,6 +117,8 @@ def _service_command(name: str) -> click.Command | None:
             from edge.cli.init import init as command
         case "failover-config":
             from edge.cli.failover import failover_config as command
+        case "tune-tcp":
+            from edge.cli.tune_tcp import tune_tcp as command
         case "origin":
             from edge.cli.origin import origin as command
         case "demo":

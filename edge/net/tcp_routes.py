@@ -1,0 +1,143 @@
+"""Gives Linux's default routes a larger initial congestion window, and BBR.
+
+A route's settings apply to every program that accepts connections over it. This is `ip route change`, by rtnetlink(7),
+because the image has no `ip`.
+"""
+
+import errno
+import os
+import socket
+import struct
+from collections.abc import Iterator
+from typing import NamedTuple
+
+INITIAL_WINDOW = 32  # packets; Linux's default is 10
+_TIMEOUT_S = 5.0
+
+_MESSAGE = struct.Struct("=IHH8x")  # length, type, flags
+_ROUTE = struct.Struct("=8BI")
+_ATTRIBUTE = struct.Struct("=HH")  # length, type
+_NUMBER = struct.Struct("=i")
+
+_RTM_NEWROUTE = 24
+_RTM_GETROUTE = 26
+_DUMP = 0x301  # NLM_F_REQUEST | NLM_F_DUMP
+_REPLACE = 0x105  # NLM_F_REQUEST | NLM_F_ACK | NLM_F_REPLACE
+_RTN_UNICAST = 1
+_RTPROT_RA = 9
+_RTNH_F_ONLINK = 4
+_RTA_OIF = 4
+_RTA_PRIORITY = 6
+_RTA_METRICS = 8
+_RTA_TABLE = 15
+_RTA_NH_ID = 30
+_RTA_NEXT_HOP = (4, 5, 9, 18, 21, 22)  # OIF, GATEWAY, MULTIPATH, VIA, ENCAP_TYPE, ENCAP
+_RTAX_INITCWND = 11
+_RTAX_CC_ALGO = 16
+_FAMILIES: dict[int, str] = {socket.AF_INET: "IPv4", socket.AF_INET6: "IPv6"}
+
+
+class _Header(NamedTuple):
+    """Linux's `struct rtmsg`."""
+
+    family: int
+    destination_bits: int
+    source_bits: int
+    tos: int
+    table: int
+    protocol: int
+    scope: int
+    kind: int
+    flags: int
+
+
+class _Route(NamedTuple):
+    header: _Header
+    attributes: dict[int, bytes]
+
+    @property
+    def key(self) -> tuple[int, bytes, bytes | None]:
+        """Linux replaces the first route that has this key."""
+        return self.header.family, self.attributes[_RTA_TABLE], self.attributes.get(_RTA_PRIORITY)
+
+    @property
+    def name(self) -> str:
+        index = self.attributes.get(_RTA_OIF)
+        interface = socket.if_indextoname(*_NUMBER.unpack(index)) if index else "several paths"
+        return f"{_FAMILIES[self.header.family]} default route over {interface}"
+
+
+def tune_default_routes() -> Iterator[str]:
+    """Change each default route of this network namespace, and yield a line about it. Values that are set stay.
+
+    Raises:
+        OSError: Linux refuses, e.g. without the capability NET_ADMIN.
+    """
+    routes = list(_default_routes())
+    for route in routes:
+        if route.header.protocol == _RTPROT_RA:  # its replacement would never expire
+            yield f"{route.name}: unchanged, because router advertisements maintain it"
+        elif sum(other.key == route.key for other in routes) > 1:
+            yield f"{route.name}: unchanged, because another one has the same metric"
+        else:
+            yield f"{route.name}: {_tune(route)}"
+
+
+def _default_routes() -> Iterator[_Route]:
+    for body in _request(_RTM_GETROUTE, _DUMP, bytes(_ROUTE.size)):
+        header = _Header(*_ROUTE.unpack_from(body))
+        if header.family in _FAMILIES and header.kind == _RTN_UNICAST and not header.destination_bits:
+            yield _Route(header, dict(_records(body[_ROUTE.size :], _ATTRIBUTE)))
+
+
+def _tune(route: _Route) -> str:
+    metrics = dict(_records(route.attributes.get(_RTA_METRICS, b""), _ATTRIBUTE))
+    (window,) = _NUMBER.unpack(metrics.setdefault(_RTAX_INITCWND, _NUMBER.pack(INITIAL_WINDOW)))
+    algorithm = metrics.get(_RTAX_CC_ALGO, b"bbr\0")
+    try:
+        _replace(route, metrics | {_RTAX_CC_ALGO: algorithm})
+    except OSError as error:
+        if error.errno != errno.EINVAL:
+            raise
+        _replace(route, metrics)
+        return f"initial window {window}; no BBR, because the kernel lacks the module tcp_bbr"
+    return f"initial window {window}, congestion control {algorithm[:-1].decode()}"
+
+
+def _replace(route: _Route, metrics: dict[int, bytes]) -> None:
+    # Linux reports more than it accepts: the state of the link, and the contents of a next hop that has an id.
+    header = route.header._replace(flags=route.header.flags & _RTNH_F_ONLINK)
+    omitted = _RTA_NEXT_HOP if _RTA_NH_ID in route.attributes else ()
+    attributes = {kind: value for kind, value in route.attributes.items() if kind not in omitted}
+    attributes[_RTA_METRICS] = _encode(metrics)
+    list(_request(_RTM_NEWROUTE, _REPLACE, _ROUTE.pack(*header) + _encode(attributes)))
+
+
+def _request(kind: int, flags: int, body: bytes) -> Iterator[bytes]:
+    """Send a message to the kernel, and yield the routes of its answer, which ends with a status."""
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as kernel:
+        kernel.settimeout(_TIMEOUT_S)
+        kernel.send(_MESSAGE.pack(_MESSAGE.size + len(body), kind, flags) + body)
+        while True:
+            for answer_kind, answer in _records(kernel.recv(65536), _MESSAGE):
+                if answer_kind == _RTM_NEWROUTE:
+                    yield answer
+                elif code := -_NUMBER.unpack_from(answer)[0]:
+                    raise OSError(code, os.strerror(code))
+                else:
+                    return
+
+
+def _records(data: bytes, header: struct.Struct) -> Iterator[tuple[int, bytes]]:
+    """Type and contents of messages or attributes, each of which is padded to four bytes."""
+    while data:
+        length, kind, *_ = header.unpack_from(data)
+        yield kind, data[header.size : length]
+        data = data[length + -length % 4 :]
+
+
+def _encode(attributes: dict[int, bytes]) -> bytes:
+    return b"".join(
+        _ATTRIBUTE.pack(_ATTRIBUTE.size + len(value), kind) + value + bytes(-len(value) % 4)
+        for kind, value in attributes.items()
+    )
