@@ -15,6 +15,7 @@ from edge.decide.sites import Sites
 from edge.decide.zone_choice import Zone, ZoneChoice
 from edge.dns import wire
 from edge.dns.clients import group_of, locate
+from edge.dns.http3 import Endpoint, host_and_port, https_record
 from edge.dns.wire import AAAA, A, Answer, Code, Name, Query
 from edge.net.sharded_cache import sharded_cache
 from edge.public.geo import Locator
@@ -41,6 +42,7 @@ class Snapshot(NamedTuple):
     names: Mapping[str, Target]
     sites: Sites
     records: StaticRecords
+    http3: frozenset[Endpoint] = frozenset()
 
 
 @dataclass(slots=True)
@@ -74,6 +76,8 @@ class Responder:
         self._records: StaticRecords | None = None
         self._targets: dict[Name, Target] = {}
         self._existing: set[Name] = set()  # also names that only have others below them (RFC 8020)
+        self._http3: frozenset[Endpoint] = frozenset()
+        self._all_addresses: list[str] = []  # of zones
 
     def update(self, snapshot: Snapshot | None) -> None:
         """Use a new snapshot, and the present contents of the files with places."""
@@ -86,6 +90,8 @@ class Responder:
             self._files_version = version
         self._split = lru_cache(_CACHED_ANSWERS)(ZoneChoice(snapshot.zones).split)
         self._targets = {wire.name_of(name): target for name, target in snapshot.names.items()}
+        self._http3 = snapshot.http3
+        self._all_addresses = [address for zone in snapshot.zones for address in zone.addresses]
         names = (*self._targets, *snapshot.records.by_name)
         self._existing = {name[start:] for name in names for start in range(len(name) - len(self._apex))}
 
@@ -124,16 +130,31 @@ class Responder:
         static = records.by_name.get(name, {})
         if found := static.get(kind) or static.get(wire.CNAME):
             return Answer(Code.NOERROR, found)
-        # An unknown name may be that of a zone which this server has never seen, or has forgotten.
-        is_host = depth == 0 or (depth == 1 and not name[0].startswith(b"_")) or name in self._targets
+        is_host = self._is_host(name)
         if kind in (A, AAAA) and is_host and A not in static and AAAA not in static:
             answer = self._addresses(query, resolver)
             if answer.records:
                 return answer
         elif kind == wire.ANY and (is_host or static):
             return _MINIMAL_ANY
-        code = Code.NOERROR if is_host or name in self._existing else Code.NXDOMAIN
+        host, port = host_and_port(name) if self._http3 else (name, 0)
+        if kind == wire.HTTPS and self._has_http3(host, port, records):
+            return Answer(Code.NOERROR, [https_record(() if host == name else host, self._ttl_s)])
+        code = Code.NOERROR if self._is_host(host) or name in self._existing else Code.NXDOMAIN
         return Answer(code, authority=records.negative)
+
+    def _is_host(self, name: Name) -> bool:
+        """An unknown name may be that of a zone which this server has never seen, or has forgotten."""
+        depth = len(name) - len(self._apex)
+        return depth == 0 or (depth == 1 and not name[0].startswith(b"_")) or name in self._targets
+
+    def _has_http3(self, host: Name, port: int, records: StaticRecords) -> bool:
+        """Whether all addresses have it that a name may lead to, for any client."""
+        if not self._is_host(host) or records.by_name.get(host, {}).keys() & {A, AAAA, wire.CNAME}:
+            return False
+        target = self._targets.get(host)
+        addresses = target if isinstance(target, list) else self._all_addresses
+        return bool(addresses) and all((address, port) in self._http3 for address in addresses)
 
     def _addresses(self, query: Query, resolver: bytes) -> Answer:
         target = self._targets.get(query.name)

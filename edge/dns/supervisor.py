@@ -7,6 +7,7 @@ from contextlib import AsyncExitStack, closing
 
 from edge.config import Config
 from edge.decide.host_names import host_names
+from edge.dns.http3 import http3_endpoints
 from edge.dns.responder import Counts, Snapshot, StaticRecords
 from edge.net.children import (
     SILENCE_MAX_S,
@@ -92,5 +93,6 @@ class NameServer:
         zones = tuple(self._zones.refresh().zones.values())
         if not (zones and self._has_joined()):
             return None
-        names = host_names(self._zones.view(), self._config.dns.apex)
-        return Snapshot(zones, names, self._locator.sites, self._records)
+        view = self._zones.view()
+        names = host_names(view, self._config.dns.apex)
+        return Snapshot(zones, names, self._locator.sites, self._records, http3_endpoints(view))

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from edge.config import Config
 from edge.config.dns import address_tags
+from edge.dns.http3 import HTTP3_TAG, announces_http3
 from edge.model import (
     PEER_URL_TAG,
     PROTOCOL,
@@ -103,6 +104,8 @@ def create_member(config: Config, sockets: Sockets) -> Member:
             "tokens or nodes into paths, and accept fewer purges; remove a tag",
             PROTOCOL_TAG,
         )
+    if announces_http3(config) and len(tags) < TAGS_MAX:
+        tags[HTTP3_TAG] = "1"
     return Member(
         name=node.name,
         incarnation=first_incarnation(time.time()),

@@ -9,6 +9,7 @@ from edge.decide.host_names import host_names
 from edge.decide.sites import Sites
 from edge.decide.zone_choice import sum_zones
 from edge.dns.clients import packed
+from edge.dns.http3 import http3_endpoints
 from edge.dns.records import static_records
 from edge.dns.responder import Responder, Snapshot
 from edge.public.geo import Locator
@@ -54,7 +55,8 @@ class Server:
     def knows(self, *nodes, records=""):
         cluster, sites = view(*nodes), Sites.of(one.member for one in nodes)
         zones, names = sum_zones(cluster, 1.0), host_names(cluster, DOMAIN)
-        self.responder.update(Snapshot(zones, names, sites, static_records(CONFIG, records)))
+        static = static_records(CONFIG, records)
+        self.responder.update(Snapshot(zones, names, sites, static, http3_endpoints(cluster)))
 
     def send(self, data, resolver="198.51.100.1", **transport):
         return self.responder.respond(data, packed(resolver), **transport)

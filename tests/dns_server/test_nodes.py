@@ -309,3 +309,12 @@ async def test_init_prints_the_records_for_the_parent_zone(tmp_path, address, bi
     ]
     config = load(Source.flags({"node.name": "a"}), Source.toml((tmp_path / "edge.toml").read_text(), "file"))
     assert (config.dns.bind, config.public.zone_advertise) == (bind, f"http://navi-mumbai.{DOMAIN}:7780")
+
+
+async def test_name_server_learns_by_gossip_which_zone_has_http_3(running, tmp_path, monkeypatch):
+    # Debian 12 has no nginx with HTTP/3.
+    monkeypatch.setattr("edge.node.listeners.announces_http3", lambda config: config.node.name == "pune")
+    zones = Zones(running, tmp_path)
+    await zones.start("pune", "delhi")
+    assert texts(await zones.ask("pune", "HTTPS")) == ['1 . alpn="h3,h2"']
+    assert not texts(await zones.ask("delhi", "HTTPS"))
