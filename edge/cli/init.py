@@ -238,7 +238,7 @@ def _print_next_steps(folder: Path, state: Path, defaults: list[str], *, nginx: 
     steps = [
         "Before a large event, set admission.kbps and node.capacity: by default, a node admits 1,000 viewers.",
         f"Copy {KEY} to the same directory on every other node, then run `edge init` there.",
-        f"""Start the node as a service:
+        f"""Start the node as a service, which also tunes this machine's TCP (edge tune-tcp --help):
      sudo useradd --system edge
      sudo chown edge: {directory} {key}{chown_state}
      sudo systemctl enable --now {unit}
