@@ -1,5 +1,6 @@
 """`edge failover-config`: prints the configuration of HAProxy or keepalived for a zone's address."""
 
+import time
 from pathlib import Path
 
 import click
@@ -7,6 +8,7 @@ import click
 from edge.cli.examples import examples
 from edge.failover.haproxy import AGENT_PORT, haproxy_config
 from edge.failover.keepalived import FIRST_ROUTER_ID, keepalived_config
+from edge.failover.tickets import update_ticket_keys
 from edge.model import ConfigError
 
 _PORT = click.IntRange(1, 65535)
@@ -22,7 +24,8 @@ Next steps:
      trusted_proxies = ["HAPROXY-ADDRESS"]   # with those of zones that have this one as --backup
 2. Point ZONE-NAME in DNS to this machine, and reload HAProxy: sudo systemctl reload haproxy
    An Ingress in front of a --backup must accept ZONE-NAME too, unless you use --rewrite-host.
-3. So that HAProxy is no single point of failure, run it on two machines: edge failover-config keepalived --help"""
+3. For faster starts, run `sudo edge tune-tcp`, now and after each boot (docs/transport.md).
+4. So that HAProxy is no single point of failure, run it on two machines: edge failover-config keepalived --help"""
 
 _KEEPALIVED_STEPS = """
 Next steps:
@@ -63,6 +66,7 @@ def failover_config() -> None:
 @click.option(
     "--cert-file", metavar="FILE", default="", help="Certificate and key for viewers, which turn on TLS."
 )
+@click.option("--ticket-keys", metavar="FILE", default="", help="File that the command ticket-keys writes.")
 @click.option(
     "--ca-file", metavar="FILE", default="", help="Authorities of nodes and backups [default: the system's]."
 )
@@ -89,6 +93,7 @@ def haproxy(
     nodes: tuple[str, ...],
     bind: str | None,
     cert_file: str,
+    ticket_keys: str,
     ca_file: str,
     tls_name: str,
     backups: tuple[str, ...],
@@ -109,6 +114,7 @@ def haproxy(
         nodes,
         bind=bind,
         cert_file=cert_file and str(Path(cert_file).absolute()),
+        ticket_keys=ticket_keys and str(Path(ticket_keys).absolute()),
         ca_file=ca_file and str(Path(ca_file).absolute()),
         tls_name=tls_name,
         backups=backups,
@@ -181,6 +187,26 @@ def keepalived(
         floating=", ".join(floating),
     )
     click.echo(steps, err=True)
+
+
+@failover_config.command(
+    "ticket-keys",
+    epilog=examples(
+        "edge failover-config ticket-keys --cert-file /etc/haproxy/pune.pem --to /etc/haproxy/tickets"
+    ),
+)
+@click.option("--cert-file", metavar="FILE", required=True, help="HAProxy's certificate and key.")
+@click.option("--to", metavar="FILE", required=True, help="The file that HAProxy has as --ticket-keys.")
+def write_ticket_keys(cert_file: str, to: str) -> None:
+    """Let two HAProxy machines resume each other's TLS sessions.
+
+    Run it on both, every hour. It derives the day's keys from the certificate's key, so TLS 1.2 loses forward secrecy.
+    A running HAProxy gets them without a reload.
+    """
+    is_running = update_ticket_keys(cert_file, to, time.time())
+    click.echo(
+        f"wrote {to}; {'HAProxy uses the keys' if is_running else 'no HAProxy runs with this file yet'}"
+    )
 
 
 def _output(text: str, to: str | None) -> None:

@@ -143,6 +143,9 @@ def _check_nginx(config: Config) -> None:
         if (path := getattr(config.public, field)) and not _FILE.fullmatch(path):
             hint = "use an absolute path of letters, digits and ._/+@-"
             raise ConfigError(f"public.{field}", f"{path!r} cannot be used in nginx's configuration", hint)
+    if nginx.tls_tickets and not config.public.tls_cert_file:
+        hint = "set public.tls_cert_file and public.tls_key_file, or turn tickets on where TLS ends"
+        raise ConfigError("nginx.tls_tickets", "needs a certificate", hint)
     if nginx.http3 and not config.public.tls_cert_file:
         hint = "set public.tls_cert_file and public.tls_key_file, since HTTP/3 is always encrypted"
         raise ConfigError("nginx.http3", "needs a certificate", hint)

@@ -84,6 +84,13 @@ class NginxConfig:
             "first: it can save processor time with HTTP/1.1, and cost some with HTTP/2."
         ),
     ] = False
+    tls_tickets: Annotated[
+        bool,
+        setting(
+            "Let viewers resume TLS sessions at all nodes with the same certificate. nginx reloads once a day for "
+            "new keys, and TLS 1.2 loses forward secrecy. Needs public.tls_cert_file."
+        ),
+    ] = False
     http3: Annotated[
         bool,
         setting(

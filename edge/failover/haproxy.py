@@ -6,6 +6,7 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from edge.failover.rendering import render_template
+from edge.failover.tickets import SOCKET_SUFFIX
 from edge.model import Address, ConfigError, is_http_url, is_ip_address
 
 AGENT_PORT = 7783
@@ -25,6 +26,7 @@ def haproxy_config(
     *,
     bind: str,
     cert_file: str = "",
+    ticket_keys: str = "",
     ca_file: str = "",
     tls_name: str = "",
     backups: Sequence[str] = (),
@@ -39,6 +41,7 @@ def haproxy_config(
         nodes: URLs of the public ports of the zone's nodes, http or https.
         bind: host:port for viewers.
         cert_file: certificate for viewers, which turns on TLS. The key is in it, or in `cert_file`.key.
+        ticket_keys: absolute path of the file that `update_ticket_keys` writes.
         ca_file: authorities of the certificates of nodes and backups; those of the system by default.
         tls_name: name in the certificates of nodes; by default the host of each URL, unless it is an IP address.
         backups: URLs of other zones, which get the requests while no node of this zone is ready.
@@ -55,6 +58,8 @@ def haproxy_config(
     for flag, name in (("--tls-name", tls_name), ("--user", user)):
         if name and not _NAME.fullmatch(name):
             raise ConfigError(flag, f"{name!r} is not a name", "use letters, digits, '.', '-' and '_'")
+    if ticket_keys and not cert_file:
+        raise ConfigError("--ticket-keys", "needs TLS", "add --cert-file")
     cas = _quoted(ca_file, "--ca-file") if ca_file else _SYSTEM_CAS
     return render_template(
         "haproxy.cfg",
@@ -63,6 +68,8 @@ def haproxy_config(
         rewrite_host=rewrite_host,
         bind=_listen_address(bind, "--bind"),
         cert_file=cert_file and _quoted(cert_file, "--cert-file"),
+        ticket_keys=ticket_keys and _quoted(ticket_keys, "--ticket-keys"),
+        ticket_socket=_quoted(ticket_keys + SOCKET_SUFFIX, "--ticket-keys"),
         agent_port=agent_port,
         stats_bind=stats_bind and _listen_address(stats_bind, "--stats-bind"),
         user=user,

@@ -26,3 +26,15 @@ def create_key_file(path: str, content: bytes, field: str) -> None:
     finally:
         with contextlib.suppress(OSError):
             part.unlink()
+
+
+def replace_file(path: pathlib.Path, content: bytes) -> None:
+    """Write a file that only this user may read. A reader never sees half of it.
+
+    Raises:
+        OSError: the folder is not writable.
+    """
+    new = path.with_suffix(".new")
+    with open(new, "wb", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
+        file.write(content)
+    new.replace(path)

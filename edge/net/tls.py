@@ -69,6 +69,10 @@ class PublicTls:
         """When the first of the certificates expires, seconds since 1970; None without any."""
         return min((certificate.expires_s for certificate in self._by_name().values()), default=None)
 
+    def default_pem(self) -> bytes:
+        """The certificate of section public with its key; empty without one."""
+        return self._latest.pem if self._latest else b""
+
     def copies(self) -> dict[str, bytes]:
         """All certificates with their keys, by name of the service; nothing if no service has one."""
         return (

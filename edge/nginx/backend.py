@@ -20,6 +20,7 @@ from edge.gossip import GossipNode
 from edge.http.observer import Observer
 from edge.http.request import Request
 from edge.http.response import Response
+from edge.net.tls import PublicTls
 from edge.nginx import headers, protocol
 from edge.nginx.cache_index import EVERYTHING, NginxCacheIndex
 from edge.nginx.cache_state import NginxCacheState
@@ -75,7 +76,7 @@ class NginxBackend:
         gossip: GossipNode,
         revocations: Revocations,
         authorizer: Authorizer,
-        certificates: Callable[[], Mapping[str, bytes]],  # `PublicTls.copies`
+        tls: PublicTls,
     ) -> None:
         config = self._config = node_config.nginx
         folder = self._folder = SharedFolder(Path(config.folder))
@@ -95,7 +96,8 @@ class NginxBackend:
             audience=audience,
             authorizer=authorizer,
             gossip=gossip,
-            certificates=certificates,
+            tls=tls,
+            config=node_config,
         )
         self._revoked = RevokedFiles(folder, revocations, self.files.flags)
         self._vouching = Vouching(folder, self.files.flags, self.status)

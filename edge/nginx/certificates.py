@@ -7,7 +7,7 @@ a renewal needs no reload, and a wrong file never reaches nginx. Without such ce
 
 from collections.abc import Mapping
 
-from edge.nginx.included_file import replace_file
+from edge.net.key_files import replace_file
 from edge.nginx.rendering import render_template
 from edge.nginx.shared_folder import SharedFolder
 

@@ -2,26 +2,14 @@
 
 import logging
 import math
-import os
 from pathlib import Path
 
+from edge.net.key_files import replace_file
 from edge.nginx.rendering import render_template
 
 log = logging.getLogger(__name__)
 
 _RELOAD_MAX_S = 15.0
-
-
-def replace_file(path: Path, content: bytes) -> None:
-    """Write a file that only this user may read. nginx never sees half of it.
-
-    Raises:
-        OSError: the folder is not writable.
-    """
-    new = path.with_suffix(".new")
-    with open(new, "wb", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
-        file.write(content)
-    new.replace(path)
 
 
 class IncludedFile:

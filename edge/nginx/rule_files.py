@@ -2,10 +2,11 @@
 
 import logging
 import time
-from collections.abc import Callable, Mapping
 
+from edge.config import Config
 from edge.decide.degradation import RETRY_AFTER_S
 from edge.gossip import GossipNode
+from edge.net.tls import PublicTls
 from edge.nginx import protocol
 from edge.nginx.certificates import CertificateFiles
 from edge.nginx.flags import FlagFiles
@@ -13,6 +14,7 @@ from edge.nginx.seals import SecretsFile
 from edge.nginx.services import ServicesFile
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.status import StubStatus
+from edge.nginx.tickets import TicketFiles
 from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
 
@@ -30,7 +32,8 @@ class RuleFiles:
         audience: Audience,
         authorizer: Authorizer,
         gossip: GossipNode,
-        certificates: Callable[[], Mapping[str, bytes]],  # `PublicTls.copies`
+        tls: PublicTls,
+        config: Config,
     ) -> None:
         self.flags = FlagFiles(folder)
         self.services = ServicesFile(folder)
@@ -40,8 +43,11 @@ class RuleFiles:
         self._audience = audience
         self._guard = authorizer.tokens
         self._gossip = gossip
-        self._certificates = certificates
+        self._certificates = tls.copies
         self._certificate_files = CertificateFiles(folder)
+        self._tickets = (
+            TicketFiles(folder, config.node.name, tls.default_pem) if config.nginx.tls_tickets else None
+        )
         self._written_secrets: object = ()  # unlike any, so that flags of earlier processes are removed
         self._knew_services = False  # whether nginx has had the current services since this process started
 
@@ -56,6 +62,8 @@ class RuleFiles:
             self._update_secrets()
             self._update_flags()
             self._write_included()
+            if self._tickets:
+                self._tickets.write(time.time())
         except OSError as error:
             log.warning("%s cannot be used: %s", self._folder.root, error.strerror)
 

@@ -103,6 +103,15 @@ class SharedFolder(NamedTuple):
         """The part of nginx's configuration that makes it use them."""
         return self.root / "certificates.conf"
 
+    def ticket_key(self, name: str) -> Path:
+        """The file with a key for TLS session tickets."""
+        return self.root / f"ticket-{name}.key"
+
+    @property
+    def tickets_conf(self) -> Path:
+        """The part of nginx's configuration that names these files."""
+        return self.root / "tickets.conf"
+
     @property
     def response_headers(self) -> Path:
         """The file that says with which `response_headers` nginx has stored objects."""

@@ -7,7 +7,7 @@ import msgspec
 
 from edge.cache.purge import Purge
 from edge.config.services import ServiceTable
-from edge.nginx.included_file import replace_file
+from edge.net.key_files import replace_file
 from edge.nginx.purger import Purger
 from edge.nginx.shared_folder import SharedFolder
 

@@ -365,7 +365,7 @@ class Serving:
             gossip=self._node.gossip,
             revocations=self.revocations,
             authorizer=self.authorizer,
-            certificates=self._node.tls.copies,
+            tls=self._node.tls,
         )
         return front, front
 

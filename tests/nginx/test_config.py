@@ -1,4 +1,5 @@
 import getpass
+import re
 import subprocess
 import sys
 
@@ -108,6 +109,7 @@ def test_command_writes_the_configuration_to_a_file(tmp_path):
         ({"nginx.bind": "0.0.0.0:7781"}, "nginx.bind"),
         ({"nginx.status_bind": "10.0.0.1:80"}, "nginx.status_bind"),
         ({"nginx.recorded": "/vod/,x;y"}, "nginx.recorded"),
+        ({"nginx.tls_tickets": "true"}, "nginx.tls_tickets"),
         ({"nginx.http3": "true"}, "nginx.http3"),
         ({"public.tls_cert_file": "tls.crt", "public.tls_key_file": "/tls.key"}, "public.tls_cert_file"),
         ({"public.tls_cert_file": "/tls.crt", "public.tls_key_file": "/a;b"}, "public.tls_key_file"),
@@ -127,3 +129,9 @@ def test_idle_connections_last_longer_only_behind_http_proxies():
     assert "keepalive_timeout 65s;" in rendered()
     assert "keepalive_timeout 620s;" in rendered(**proxied)
     assert "keepalive_timeout 65s;" in rendered(**proxied, public__proxy_protocol_bind="127.0.0.1:7784")
+
+
+def test_connection_of_a_low_latency_viewer_lasts_for_a_day():
+    limits = dict(re.findall(r"^ *keepalive_(time|requests) (\w+);", rendered(), re.MULTILINE)[:2])
+    assert limits["time"] == "24h"
+    assert int(limits["requests"]) > 8 * 86_400  # parts and playlists of two tracks, twice a second

@@ -17,7 +17,7 @@ shift 2
 seen="" watch=""
 
 # For a subshell, which it replaces.
-sums() { exec cksum "$conf" "$folder/services.conf" "$folder/secrets.conf" "$folder/certificates.conf" "$folder/elsewhere.conf" "$@" 2>/dev/null; }
+sums() { exec cksum "$conf" "$folder/services.conf" "$folder/secrets.conf" "$folder/certificates.conf" "$folder/tickets.conf" "$folder/elsewhere.conf" "$@" 2>/dev/null; }
 
 # A sed script that adapts CONF to this nginx, by the comments at the end of lines (edge/nginx/modules.py).
 edits_for_build() {
