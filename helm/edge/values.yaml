@@ -525,6 +525,9 @@ securityContext:
 # -- Use the network of the Kubernetes node. Each node can then run only one pod. Not allowed at the restricted Pod Security
 # level.
 hostNetwork: false
+# -- Give the pods' TCP a larger initial window and BBR, if viewers connect to the pods directly. Adds an init container that runs
+# as root with NET_ADMIN, which the Pod Security levels baseline and restricted forbid. With hostNetwork, it changes the machine's routes.
+tuneTcp: false
 # -- DNS policy. Default: ClusterFirst, or ClusterFirstWithHostNet with `hostNetwork`.
 dnsPolicy: ""
 # -- DNS options.

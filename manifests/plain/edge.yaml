@@ -47,7 +47,7 @@ data:
     seen="" watch=""
 
     # For a subshell, which it replaces.
-    sums() { exec cksum "$conf" "$folder/services.conf" "$folder/secrets.conf" "$folder/certificates.conf" "$folder/elsewhere.conf" "$@" 2>/dev/null; }
+    sums() { exec cksum "$conf" "$folder/services.conf" "$folder/secrets.conf" "$folder/certificates.conf" "$folder/tickets.conf" "$folder/elsewhere.conf" "$@" 2>/dev/null; }
 
     # A sed script that adapts CONF to this nginx, by the comments at the end of lines (edge/nginx/modules.py).
     edits_for_build() {
@@ -406,7 +406,7 @@ spec:
       annotations:
         kubectl.kubernetes.io/default-container: edge
         # Changed settings restart the pods, one after another.
-        checksum/config: f338da600bc17e1db8adfe5f1dd6079704976799c511b4ca39acf4cceffd51f4
+        checksum/config: 517416b803d070c7f1074f910eaec69dbf51ea1d0edd820c06e451ac305bdddf
     spec:
       dnsPolicy: ClusterFirst
       topologySpreadConstraints:

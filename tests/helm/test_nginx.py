@@ -175,3 +175,16 @@ def test_several_origins():
         "http://backup.example.com;priority=2;weight=1",
     )
     assert config.origin.check_path == "/healthz"
+
+
+@pytest.mark.parametrize("has_nginx", ["true", "false"])
+def test_only_the_optional_container_that_tunes_tcp_has_privileges(has_nginx):
+    plain, tuned = (
+        render(f"nginx.enabled={has_nginx}{more}").one("StatefulSet", "node")["spec"]["template"]["spec"]
+        for more in ("", ",tuneTcp=true")
+    )
+    added, *others = tuned["initContainers"]
+    assert (others, tuned["containers"]) == (plain.get("initContainers", []), plain["containers"])
+    assert (added["args"], added.get("volumeMounts")) == (["tune-tcp"], None)
+    assert added["securityContext"]["capabilities"] == {"drop": ["ALL"], "add": ["NET_ADMIN"]}
+    assert "NET_ADMIN" not in str(plain)

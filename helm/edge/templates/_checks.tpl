@@ -197,6 +197,9 @@ the number of digits in place of the logarithm. */}}
 {{- if and $v.public.tls.secretName $v.demo.viewers.count -}}
   {{- fail "demo.viewers.count is not 0, but the demo viewers do not support TLS: set it to 0, or leave public.tls.secretName empty" -}}
 {{- end -}}
+{{- if and (dig "nginx" "tls_tickets" false $v.config) $v.nginx.enabled (not $v.public.tls.secretName) -}}
+  {{- fail "config.nginx.tls_tickets is true, but the pods have no certificate: set public.tls.secretName" -}}
+{{- end -}}
 {{- if and (include "edge.http3" .) (not $v.public.tls.secretName) -}}
   {{- fail "config.nginx.http3 is true, but HTTP/3 needs a certificate: set public.tls.secretName" -}}
 {{- end -}}

@@ -32,6 +32,24 @@ topologySpreadConstraints:
 {{- end }}
 {{- end -}}
 
+{{/* Init container that changes the pod's default routes. Kubernetes gives added capabilities only to root. */}}
+{{- define "edge.tuneTcp" -}}
+- name: tune-tcp
+  image: {{ include "edge.image" . | quote }}
+  imagePullPolicy: {{ .Values.image.pullPolicy }}
+  args: ["tune-tcp"]
+  resources:
+    {{- include "edge.resources" . | nindent 4 }}
+  securityContext:
+    runAsUser: 0
+    runAsNonRoot: false
+    allowPrivilegeEscalation: false
+    readOnlyRootFilesystem: true
+    capabilities:
+      drop: [ALL]
+      add: [NET_ADMIN]
+{{- end -}}
+
 {{/* Times of the liveness probe. A container that hangs cannot use the pod's grace period, and its viewers wait meanwhile. */}}
 {{- define "edge.liveness" -}}
 {{- merge (dict) .Values.probes.liveness (dict "terminationGracePeriodSeconds" 5) | toYaml -}}

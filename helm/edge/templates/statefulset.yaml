@@ -43,8 +43,11 @@ spec:
       {{- with include "edge.pullSecrets" . }}
       {{- trim . | nindent 6 }}
       {{- end }}
-      {{- if or .Values.nginx.enabled .Values.initContainers }}
+      {{- if or .Values.nginx.enabled .Values.tuneTcp .Values.initContainers }}
       initContainers:
+        {{- if .Values.tuneTcp }}
+        {{- include "edge.tuneTcp" . | nindent 8 }}
+        {{- end }}
         {{- if .Values.nginx.enabled }}
         {{- include "edge.nginxConfig" . | trim | nindent 8 }}
         {{- end }}
