@@ -89,3 +89,19 @@ async def test_wrong_input_is_named(arguments, message):
     result = await run_edge(*arguments)
     assert (result.exit_code, result.stdout) == (2, "")
     assert message in result.stderr
+
+
+async def test_ticket_keys_need_a_private_key_and_a_writable_file(authority, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    cert, key = authority.sign("zone", "127.0.0.1")
+    write = ("failover-config", "ticket-keys")
+    assert "no HAProxy runs" in (await run_edge(*write, f"--cert-file={key}", "--to=keys")).stdout
+    for command, problem in (
+        ((*HAPROXY, "--ticket-keys=keys"), "--ticket-keys: needs TLS"),
+        ((*write, f"--cert-file={cert}", f"--to={tmp_path}/keys"), "--cert-file: no private key"),
+        ((*write, f"--cert-file={key}", f"--to={tmp_path}/missing/keys"), "cannot be written"),
+        ((*write, f"--cert-file={key}", f"--to={key}"), "belongs to the certificate"),
+    ):
+        result = await run_edge(*command)
+        assert result.exit_code == 2
+        assert problem in result.output

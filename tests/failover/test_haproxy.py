@@ -4,6 +4,7 @@ import asyncio
 import csv
 import re
 import ssl
+import time
 from contextlib import AsyncExitStack, suppress
 
 import aiohttp
@@ -13,11 +14,14 @@ from aiohttp import web
 from certificates import Authority
 from edge.demo.reserved_ports import reserve_port
 from edge.failover.haproxy import haproxy_config
+from edge.failover.tickets import update_ticket_keys
+from edge.net.tls_tickets import DAY_S
 from needs import needs
 from programs import FREE_PORTS, Node, Process
+from tls_sessions import resumes
 from wait import until
 
-pytestmark = [pytest.mark.integration, needs("haproxy")]
+pytestmark = [pytest.mark.integration, needs("haproxy", "haproxy3")]
 
 INGRESS = """listen ingress
     mode http
@@ -44,6 +48,11 @@ class Server:
                 await asyncio.Future()
             return web.Response(status=200 if self.ready == "ready\n" else 503, text=self.ready)
         self.requests.append(request)
+        if request.path == "/half":
+            response = web.StreamResponse(headers=request.query)
+            await response.prepare(request)
+            await response.write(b"half\n")
+            await asyncio.Future()
         if request.path == "/slow":
             await self.finish.wait()
         return web.Response(status=self.status, text=self.host)
@@ -56,7 +65,8 @@ class Server:
 class Zone:
     """HAProxy, and the servers behind it."""
 
-    def __init__(self, folder, stack):
+    def __init__(self, folder, stack, program):
+        self._program = program
         self.port, self.agent_port, self._stats_port = reserve_port(), reserve_port(), reserve_port()
         self._folder, self._stack = folder, stack
 
@@ -79,7 +89,7 @@ class Zone:
         file = self._folder / "haproxy.cfg"
         text = haproxy_config(nodes, agent_port=self.agent_port, **addresses, **options)
         file.write_text(re.sub(r"(server \S+) \w+\.test:", r"\1 127.0.0.1:", text))  # in place of DNS
-        self._process = Process("haproxy", self._folder, "haproxy", "-db", "-n", "100", "-f", file)
+        self._process = Process("haproxy", self._folder, self._program, "-db", "-n", "100", "-f", file)
         self._stack.callback(self._process.kill)
         await until(lambda: self.column("status"))
 
@@ -125,10 +135,15 @@ async def request(method, url, **options):
         return response.status, await response.text()
 
 
+@pytest.fixture(params=["haproxy", pytest.param("haproxy3", marks=pytest.mark.nightly)])
+def program(request):
+    return request.param
+
+
 @pytest.fixture
-async def zone(tmp_path):
+async def zone(tmp_path, program):
     async with AsyncExitStack() as stack:
-        yield Zone(tmp_path, stack)
+        yield Zone(tmp_path, stack, program)
 
 
 @pytest.fixture
@@ -293,6 +308,54 @@ async def test_real_node_tells_haproxy_that_it_drains(zone, tmp_path):
         await zone.wait_for("status", "DRAIN")
     finally:
         node.kill()
+
+
+@pytest.fixture
+def pem(authority, tmp_path):
+    file = tmp_path / "zone.pem"
+    file.write_text("".join(part.read_text() for part in authority.sign("zone", "127.0.0.1")))
+    return str(file)
+
+
+@needs("curl")
+@pytest.mark.parametrize("program", ["haproxy3"])
+@pytest.mark.parametrize("fault", ["closes", "fails its checks"])
+@pytest.mark.parametrize("query", ["Content-Length=10", ""], ids=["with length", "chunked"])
+async def test_cut_response_is_an_error_over_http_2(zone, pem, tmp_path, fault, query):
+    node = await zone.add_server("127.0.0.2")
+    await zone.start([node.url], cert_file=pem)
+    url = f"https://127.0.0.1:{zone.port}/half?{query}"
+    curl = Process("curl", tmp_path, "curl", "-sSkN", "--noproxy", "*", "-w", "version %{http_version}", url)
+    try:
+        await curl.wait_for_output("half")
+        if fault == "closes":
+            node.requests[0].transport.close()
+        else:
+            await node.stop_listening()
+        await curl.wait_for_output("version 2")
+        assert re.search("CANCEL|INTERNAL_ERROR", curl.output)  # HAProxy has reset the stream
+    finally:
+        curl.kill()
+
+
+async def test_pair_resumes_sessions_and_changes_keys_without_a_reload(
+    pem, authority, tmp_path_factory, program
+):
+    urls = []
+    now_s = time.time()
+    async with AsyncExitStack() as stack:
+        for _ in range(2):
+            folder = tmp_path_factory.mktemp("pair")  # the path of a socket must be short
+            keys = folder / "keys"
+            assert not update_ticket_keys(pem, str(keys), now_s)
+            zone = Zone(folder, stack, program)
+            await zone.start([(await zone.add_server("127.0.0.2")).url], cert_file=pem, ticket_keys=str(keys))
+            assert [file.stat().st_mode & 0o777 for file in folder.glob("keys*")] == [0o600] * 2
+            urls.append(f"https://127.0.0.1:{zone.port}")
+        assert resumes(*urls, authority.ca_file)
+        for days, expected in ((1, True), (1, True), (2, False), (-1, True)):
+            assert update_ticket_keys(pem, str(keys), now_s + days * DAY_S)
+            assert [resumes(*order, authority.ca_file) for order in (urls, urls[::-1])] == [expected] * 2
 
 
 async def _equals(awaitable, expected):

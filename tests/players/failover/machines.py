@@ -83,14 +83,14 @@ class DataCentre:
                 self.start(machine, "nginx", sys.executable, "-m", "edge", "nginx", *flags)
             self.start(machine, "edge", sys.executable, "-m", "edge", "run", *flags, "--exit-with-parent")
 
-    async def start_haproxy(self, machine):
+    async def start_haproxy(self, machine, program="haproxy"):
         """Start HAProxy in front of all nodes."""
         pem = self.folder / "haproxy.pem"
         pem.write_text(self._cert_file.read_text() + self._key_file.read_text())
         flags = [f"--node=https://{node.address}" for node in self.nodes]
         flags += [f"--cert-file={pem}", f"--ca-file={self._ca_file}", f"--tls-name={machine.zone}.cdn.test"]
         file = await self._write_config(machine, "haproxy", *flags, f"--stats-bind=0.0.0.0:{ADMIN_PORT}")
-        self.start(machine, "haproxy", "haproxy", "-db", "-n", "200", "-f", file)
+        self.start(machine, "haproxy", program, "-db", "-n", "200", "-f", file)
 
     async def start_keepalived(self, machines):
         """Start keepalived on the machines that share the floating addresses."""
@@ -202,14 +202,14 @@ class DataCentre:
 
 
 @asynccontextmanager
-async def run_data_centre(folder, machines, floating=()):
+async def run_data_centre(folder, machines, floating=(), round_trip_s=ROUND_TRIP_S):
     """Machines on one layer-2 segment, the origin, and a host for viewers."""
     (folder / "secret").touch(0o600)
     (folder / "secret").write_text((await run_edge("keygen")).stdout)
     with run_network((*machines, ORIGIN, VIEWERS), (ADMIN_PORT,)) as network, ExitStack() as stack:
         network.join_segment(machines, floating)
         for ends in (((VIEWERS,), (*machines, *floating)), ((*machines, *floating), (VIEWERS,))):
-            network.delay(*ends, 1000 * ROUND_TRIP_S / 2)
+            network.delay(*ends, 1000 * round_trip_s / 2)
         centre = DataCentre(network, folder, stack, floating)
         centre.certify(machines)
         for machine in machines:  # otherwise `send_only` would see a whole segment as one packet

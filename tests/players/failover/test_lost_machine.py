@@ -57,13 +57,17 @@ async def servers(centre):
     return {node: by_address[node.address] for node in NODES if node.address in by_address}
 
 
-@needs("haproxy")
+@needs("haproxy", "haproxy3")
 @pytest.mark.nightly(but="two faults")
-@pytest.mark.parametrize("aims", [SHORT_AIMS, ALL_AIMS], ids=["two faults", "all"])
-async def test_no_stall_behind_haproxy(tmp_path, aims):
+@pytest.mark.parametrize(
+    ("program", "aims"),
+    [("haproxy", SHORT_AIMS), ("haproxy", ALL_AIMS), ("haproxy3", ALL_AIMS)],
+    ids=["two faults", "all", "http2"],
+)
+async def test_no_stall_behind_haproxy(tmp_path, program, aims):
     async with run_data_centre(tmp_path, (*NODES, BALANCER)) as centre:
         centre.start_nodes(NODES, routing_trusted_proxies=BALANCER.address)
-        await centre.start_haproxy(BALANCER)
+        await centre.start_haproxy(BALANCER, program)
 
         async def all_are_up():
             return [row["status"] for row in (await servers(centre)).values()] == ["UP"] * len(NODES)
@@ -76,7 +80,7 @@ async def test_no_stall_behind_haproxy(tmp_path, aims):
             busy = [node for node, row in (await servers(centre)).items() if row["scur"] != "0"]
             return len(busy) == 1 and busy[0]
 
-        await lose_machines(
+        requests = await lose_machines(
             centre,
             BALANCER.address,
             lambda: until(only_busy_node),
@@ -84,6 +88,8 @@ async def test_no_stall_behind_haproxy(tmp_path, aims):
             watching.Report(),
             aims=aims,
         )
+        if program == "haproxy3":
+            assert {request.protocol for request in requests if request.status} == {"h2"}
 
 
 @pytest.mark.nightly
