@@ -22,7 +22,7 @@ WITH_THEIR_SETTINGS = (
     *("backup-encoders", "origins", "services", "caching", "routing", "signing", "tls", "dns"),
     "monitoring",  # last, because its variables stay
 )
-OTHERS = ("README", "quickstart", "zone-addresses", "operations", "nginx", "paid-match")
+OTHERS = ("README", "quickstart", "zone-addresses", "transport", "operations", "nginx", "paid-match")
 FAILED = "-- failed --"
 # Load tests are short and small. Their verdict, exit code 1, depends on how busy the machine is.
 LOAD = (r"--viewers \d+ --duration \w+", "--viewers 3 --duration 2s || [ $? = 1 ]")
@@ -156,7 +156,7 @@ def test_quick_start_and_the_pages_that_build_on_it(reader):
     reader.type("edge run --config second/edge.toml --admin-bind 127.0.0.2:7701 2> edge-2.log & second=$!")
     reader.follow(*checks)
     write_certificates(reader.folder)
-    for name in (*WITH_TWO_NODES, "zone-addresses"):
+    for name in (*WITH_TWO_NODES, "zone-addresses", "transport"):
         reader.follow(*page(name))
 
     *while_both_run, forget = page("operations")
