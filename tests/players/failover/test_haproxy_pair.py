@@ -11,7 +11,10 @@ from players.failover.machines import PUBLIC_PORT, VIEWERS, host, run_data_centr
 from programs import Process
 from wait import until
 
-pytestmark = [pytest.mark.nightly, needs("curl", "haproxy", "keepalived", "nginx", "ss", *PROGRAMS)]
+pytestmark = [
+    pytest.mark.nightly,
+    needs("curl", "haproxy", "haproxy3", "keepalived", "nginx", "ss", *PROGRAMS),
+]
 
 NODE, FLOATING = host("pune-1", "pune", 1), host("floating", "pune", 100)
 FIRST, SECOND = BALANCERS = (host("balancer-1", "pune", 50), host("balancer-2", "pune", 51))
@@ -27,12 +30,13 @@ async def has_ready_node(centre):
     return await centre.fetch(VIEWERS, f"https://{FLOATING.address}/v1/ready") == "ready\n"
 
 
-async def test_address_moves_to_the_second_and_resets_its_connections_when_it_returns(tmp_path):
+@pytest.mark.parametrize("program", ["haproxy", "haproxy3"])
+async def test_address_moves_to_the_second_and_resets_its_connections_when_it_returns(tmp_path, program):
     async with run_data_centre(tmp_path, (NODE, *BALANCERS), (FLOATING,)) as centre:
         centre.start_nodes((NODE,), cache_backend="nginx")
         await centre.wait_for_nodes()
         for machine in BALANCERS:
-            await centre.start_haproxy(machine)
+            await centre.start_haproxy(machine, program)
         await centre.start_keepalived(BALANCERS)
 
         async def serves_viewers(machine):
