@@ -39,9 +39,7 @@ class PrewarmResult(NamedTuple):
     filled_bytes: int = 0  # 0: it was stored already
     reason: str = ""  # why it is not stored; empty if it is
     linked: Sequence[str] = ()  # what a player requests next, if it is a playlist
-    ttl_s: float = (
-        math.inf
-    )  # until it has to be revalidated; infinite if doing so ahead would not help viewers
+    ttl_s: float = math.inf  # until it is stale; infinite if it is not worth keeping fresh
 
     @property
     def problem(self) -> str:

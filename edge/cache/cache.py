@@ -40,6 +40,7 @@ from edge.http.ranges import (
 from edge.http.request import Client, Request
 from edge.http.response import Completeness, Response, StoredResponse, failure_response, text_response
 from edge.http.variants import fits, variant_key
+from edge.playlists.parse import parse_playlist
 
 LOOP_MAX_BYTES = 1024  # of a CDN-Loop field; a longer one has passed far too many caches
 _EARLY = Completeness.EARLY
@@ -260,7 +261,8 @@ class EdgeCache(NodeCache):
     def _prewarmed(self, key: CacheKey, stored: StoredResponse, options: PrewarmOptions) -> PrewarmResult:
         linked = []
         if stored.format and stored.status == 200 and isinstance(stored.body, bytes):
-            linked = linked_paths(stored.key, stored.body, options.renditions, self._wall())
+            playlist = stored.playlist or parse_playlist(stored.body)  # it may be from disk
+            linked = linked_paths(stored.key, playlist, stored.body, options.renditions, self._wall())
         is_cheap = stored.format or stored.etag or stored.last_modified
         is_renewed = self.live.has_been_live(key.target) or (is_cheap and stored.lifetime.fresh_s > 0)
         ttl_s = stored.ttl_s(self._clock()) if is_renewed else math.inf

@@ -7,7 +7,7 @@ from edge.playlists.dash import Mpd
 from edge.playlists.hls import RENDITION, VARIANT, MediaPlaylist, MultivariantPlaylist, Segment
 from edge.playlists.mpd_timeline import START_SEGMENTS, start_uris
 from edge.playlists.multivariant import family_of
-from edge.playlists.parse import parse_playlist
+from edge.playlists.parse import Playlist
 
 LINKED_MAX = 64  # paths of one playlist
 _ROUNDING = 0.1  # of a segment; players skip so short a rest
@@ -22,7 +22,7 @@ class Renditions(Enum):
 
 
 def linked_paths(
-    key: str, body: bytes, renditions: Renditions = Renditions.ALL, now: float = 0.0
+    key: str, playlist: Playlist | None, body: bytes, renditions: Renditions, now: float
 ) -> list[str]:
     """Cache keys of the objects on the same server that a player requests first, at most `LINKED_MAX`.
 
@@ -31,11 +31,12 @@ def linked_paths(
 
     Args:
         key: cache key of the playlist.
-        body: the playlist.
+        playlist: the parsed body.
+        body: of the response.
         renditions: which ones.
         now: Unix time, for a live MPD without a timeline.
     """
-    match playlist := parse_playlist(body):
+    match playlist:
         case MultivariantPlaylist():
             uris = _playlist_uris(playlist, renditions)
         case MediaPlaylist():

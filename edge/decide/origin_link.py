@@ -30,13 +30,13 @@ _IDLE_S = 60.0  # without live segments, nothing is known about the link
 _SIMILAR = 0.7  # renditions of different streams whose bitrates have this ratio change together
 _BACKOFF_MAX = 16
 _INITIAL_WINDOW_BYTES = 14_000  # of TCP (RFC 6928)
-_RTT_MAX_S = 0.3  # a longer wait for a header is not due to distance
+RTT_MAX_S = 0.3  # a longer wait for a header is not due to distance
 
 
 def is_slow_start(received_bytes: int, elapsed_s: float, header_delay_s: float) -> bool:
     """Whether distance alone explains the speed of a body: TCP doubles its window with each round trip."""
     round_trips = math.log2(max(1.0, 2 * received_bytes / _INITIAL_WINDOW_BYTES))
-    return elapsed_s < int(round_trips) * min(header_delay_s, _RTT_MAX_S)
+    return elapsed_s < int(round_trips) * min(header_delay_s, RTT_MAX_S)
 
 
 @dataclass(slots=True)

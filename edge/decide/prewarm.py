@@ -6,7 +6,7 @@ origin is to be spared, that holds for rewinds as well.
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from edge.decide.degradation import DegradationPolicy
@@ -81,7 +81,7 @@ class ReadyStreams:
         self._score_min = rate_min * _START_RATE_FACTOR
         self._rises = BoundedDict[str, _Rise](_STREAMS_MAX)
 
-    def update(self, streams: Iterable[Trend], view: ClusterView, now: float) -> list[str]:
+    def update(self, streams: Sequence[Trend], view: ClusterView, now: float) -> list[str]:
         """The paths to keep ready now, the most popular first."""
         me = view.node(view.self_name)
         for trend in streams:
@@ -100,8 +100,9 @@ class ReadyStreams:
             if is_rising or is_here or any(node.ratio >= _OVERFLOW_LOAD for node in nodes):
                 rise.ready_until = now + READY_S
             self._rises.put(trend.path, rise)
-        ready = sorted((-rise.score, path) for path, rise in self._rises.items() if now < rise.ready_until)
-        return [path for _, path in ready[:READY_MAX]]
+        scores = {trend.path: trend.score for trend in streams}
+        ready = [path for path, rise in self._rises.items() if now < rise.ready_until]
+        return sorted(ready, key=lambda path: -scores.get(path, 0.0))[:READY_MAX]
 
 
 def may_prefetch(view: ClusterView, policy: DegradationPolicy) -> bool:

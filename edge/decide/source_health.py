@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from edge.config import OriginConfig
 from edge.decide.circuit_breaker import CircuitBreaker
+from edge.decide.origin_link import RTT_MAX_S
 from edge.state.token_bucket import TokenBucket
 
 ORIGIN = ""  # name of the origin; the others are names of nodes
@@ -19,6 +20,7 @@ PATIENCE_MAX_S = 2.0
 _PATIENCE_FIRST_S = 1.0  # while nothing has been measured
 _SHIELD_PATIENCE_MIN_S = 0.5  # its misses take longer than its hits, which may be most of its answers
 _HELD_TRIAL_AFTER_S = 10.0  # a held request takes longer to tell that the shield is still slow
+_MISS_ROUND_TRIPS = 3.5  # to the origin, with a new connection and TLS
 _HEDGES_BURST = 32.0
 _SOURCES_MAX = 1024
 
@@ -104,12 +106,13 @@ class SourceHealth:
         self._breakers: dict[str, CircuitBreaker] = {}  # of sources that failed since they last answered
         self._hedges = TokenBucket(0.0, _HEDGES_BURST, now=0.0)  # grows with each fill, and not with time
         self._delay = _Delay()
+        self._origin_rtt_s: float | None = None  # its fastest answer
         self.shield = ShieldHealth(config, rng)
 
     @property
     def patience_s(self) -> float:
         """How long to wait for a source before another one is asked as well. Few answers take so long (RFC 6298)."""
-        return self._delay.patience_s
+        return max(self._delay.patience_s, _MISS_ROUND_TRIPS * (self._origin_rtt_s or 0.0))
 
     def may_hedge(self) -> bool:
         """Whether the budget allows to ask another source because the first is slow."""
@@ -136,6 +139,8 @@ class SourceHealth:
         self._hedges.add(self._hedged_share)
         self._breakers.pop(source, None)
         self._delay.add(took_s)
+        if source == ORIGIN:  # the many hits of near nodes must not make a far origin look slow
+            self._origin_rtt_s = min(took_s, RTT_MAX_S if self._origin_rtt_s is None else self._origin_rtt_s)
         for name in worse:
             self._breaker(name).record_failure(now, self._config, self._rng)
 

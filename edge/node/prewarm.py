@@ -4,7 +4,7 @@ A job has one of four reasons:
 
 - An operator has announced or scheduled a path.
 - A stream rises somewhere, so its start is kept fresh.
-- A session of any other stream begins here, so the node fetches ahead of its player.
+- The first session of a stream begins here, so the node fetches ahead of its player.
 - A segment is popular elsewhere.
 
 The recently popular segments are also remembered, because degraded service keeps them longer.
@@ -150,7 +150,7 @@ class Prewarmer:
     def fetch_ahead(self, stream: str) -> None:
         """A session begins here with a multivariant playlist or an MPD: fetch what its player requests next."""
         now = time.monotonic()
-        is_cold = now >= self._started_at.get(stream, -math.inf) + _COLD_S and stream not in self._ready
+        is_cold = now >= self._started_at.get(stream, -math.inf) + _COLD_S
         self._started_at.put(stream, now)
         if is_cold and self._config.enabled and may_prefetch(self._view(), self._policy()):
             self._fetch_soon(stream, PrewarmOptions(renditions=Renditions.FIRST, ttl_min_s=-math.inf), now)

@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 from edge.cache.linked_paths import LINKED_MAX, Renditions, linked_paths
 from edge.http.keys import normal_target
 from edge.playlists.dash import PARSED_MAX_BYTES
+from edge.playlists.parse import parse_playlist
 
 HEAD = "#EXTM3U\n#EXT-X-VERSION:7\n#EXT-X-TARGETDURATION:2\n"
 SEGMENTS = "".join(f"#EXTINF:2,\n{number}.m4s?token=x\n" for number in range(6))
@@ -14,7 +15,8 @@ MAP = '#EXT-X-MAP:URI="init.mp4"\n'
 
 
 def follow(text, key="/live/v240/playlist.m3u8", renditions=Renditions.ALL):
-    return linked_paths(key, text.encode(), renditions, now=101)
+    body = text.encode() if isinstance(text, str) else text
+    return linked_paths(key, parse_playlist(body), body, renditions, now=101)
 
 
 def names(text, renditions=Renditions.LOWEST):
@@ -45,10 +47,10 @@ def test_urls_of_other_servers_and_invalid_ones_are_skipped(uri):
 
 
 def test_other_bodies_have_no_links():
-    assert linked_paths("/x.m3u8", b"\xff\xfe") == []
-    assert linked_paths("/x.m3u8", b"#EXTM3U\n\xff\xfe") == []
-    assert linked_paths("/x.mpd", b"<MPD/>") == []
-    assert linked_paths("/x.m3u8", (HEAD + SEGMENTS).encode().ljust(PARSED_MAX_BYTES + 1)) == []
+    assert follow(b"\xff\xfe") == []
+    assert follow(b"#EXTM3U\n\xff\xfe") == []
+    assert follow(b"<MPD/>") == []
+    assert follow((HEAD + SEGMENTS).encode().ljust(PARSED_MAX_BYTES + 1)) == []
 
 
 def test_the_number_of_links_is_limited():

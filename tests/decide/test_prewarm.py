@@ -114,4 +114,6 @@ def test_for_how_long_a_stream_is_ready(zone, viewers, score_at, ready_s):
 
 def test_only_the_most_popular_streams_are_ready():
     trends = [trend(f"/{score}", score, "b") for score in range(50, 0, -1)]
-    assert ReadyStreams(5.0).update(trends, CLUSTER, 0) == [stream.path for stream in trends[:READY_MAX]]
+    streams = ReadyStreams(5.0)
+    streams.update([trend("/over", 1000, "b")], CLUSTER, 0)
+    assert streams.update(trends, CLUSTER, 1) == [stream.path for stream in trends[:READY_MAX]]

@@ -65,3 +65,10 @@ def test_second_requests_have_a_budget_that_grows_with_answers(health):
     for _ in range(100):
         health.on_answer("a", 0.01, [], 10.0)
     assert sum(health.may_hedge() for _ in range(100)) in (9, 10)
+
+
+@pytest.mark.parametrize(("rtt_s", "patience_s"), [(0.02, 0.25), (0.2, 0.7), (5, 1.05)])
+def test_a_far_origin_has_time_for_a_new_connection(health, rtt_s, patience_s):
+    for source, took_s in [("", 3 * rtt_s), ("", rtt_s), *[("pune", 0.002)] * 100]:
+        health.on_answer(source, took_s, (), 0)
+    assert health.patience_s == pytest.approx(patience_s)

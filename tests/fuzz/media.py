@@ -111,7 +111,7 @@ def playlist(data):
     variants.learn(path, read_ladder(path, data))
     variants.has_lower(variants.first_variant(path))
     read_live_mpd(data)
-    for linked in (link for which in Renditions for link in linked_paths(path, data, which, 1.8e9)):
+    for linked in (link for which in Renditions for link in linked_paths(path, parsed, data, which, 1.8e9)):
         check(normal_target(linked) == linked, "a linked path is not in normal form")
     _remove_variants(data.decode(errors="surrogateescape"))
     if steered := add_hls_steering(data, path, _STEERING):

@@ -189,9 +189,8 @@ class Sources:
             if not source.cached_only:  # the next nodes neither ask this source, nor wait for it
                 name = source.node or self.origins.client.name
                 for_peers = replace(for_peers, cdn_loop=for_peers.cdn_loop.after(name))
-            yield check_s + (
-                health.shield.patience_s + fetch.shield_hold_s if source.is_shield else patience_s
-            )
+            wait_s = health.shield.patience_s + fetch.shield_hold_s if source.is_shield else patience_s
+            yield wait_s + check_s
             if is_hedge := attempt.running and not attempt.circular.done():
                 patience_s *= 2  # the origin itself may be slow
 
