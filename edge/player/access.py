@@ -2,6 +2,7 @@
 
 import functools
 import re
+import secrets
 import ssl
 import time
 from dataclasses import dataclass
@@ -18,6 +19,7 @@ from edge.public.signing.container import claim_for_prefix
 from edge.public.signing.keys import Key, read_signing_key
 from edge.public.signing.token import create_token
 
+VIEWER_HEADER = "X-Viewer"
 _VALID_S = 2 * 86_400  # longer than any run
 _SECRETS = re.compile(r"[?#].*|(?<=://)[^/@]*@|(?<==)[^/]{16,}", re.DOTALL)
 
@@ -33,6 +35,7 @@ class Access:
     ca_file: str = ""  # trusted beside the system's authorities
     keep_query: bool = False  # whether all requests get the query of the stream's URL
     cmcd: CmcdMode = "query"
+    proxy_socket: str = ""  # of a local proxy that makes all connections; `VIEWER_HEADER` tells it whose
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,8 +69,14 @@ class Ticket:
             headers.append(
                 ("User-Agent", f"edge-loadtest ({self.place})")
             )  # else all would count as one viewer
+        connector: aiohttp.BaseConnector
+        if access.proxy_socket:
+            connector = aiohttp.UnixConnector(access.proxy_socket)
+            headers.append((VIEWER_HEADER, secrets.token_hex(8)))
+        else:
+            connector = aiohttp.TCPConnector(ssl=tls_context(access.ca_file) if access.ca_file else True)
         session = create_viewer_client(
-            connector=aiohttp.TCPConnector(ssl=tls_context(access.ca_file) if access.ca_file else True),
+            connector=connector,
             headers=headers,
             requote_redirect_url=False,
             timeout=aiohttp.ClientTimeout(),  # none: each request has those of its `LoadPolicy`

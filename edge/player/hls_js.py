@@ -18,6 +18,8 @@ class HlsJs(Rules):
     is_strict = False
     follows_cmsd = True  # as Shaka Player does
     abandons_slow_segments = True
+    loads_init_with_segment = True
+    loads_video_first = True
 
     def __init__(self, stream: Stream, adaptation: Adaptation, rng: random.Random) -> None:
         super().__init__(stream, adaptation, rng)

@@ -27,6 +27,8 @@ class Media3(Rules):
     is_strict = True
     follows_cmsd = False
     abandons_slow_segments = False
+    loads_init_with_segment = False
+    loads_video_first = False
 
     def __init__(self, stream: Stream, adaptation: Adaptation, rng: random.Random) -> None:
         super().__init__(stream, adaptation, rng)

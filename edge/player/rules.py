@@ -43,6 +43,10 @@ class Rules(ABC):
     is_strict: ClassVar[bool]  # see `Track`
     follows_cmsd: ClassVar[bool]
     abandons_slow_segments: ClassVar[bool]
+    # The order of requests in HLS: whether a segment is requested together with its initialization section and key,
+    # and whether live audio waits for the timestamps of the first video segment.
+    loads_init_with_segment: ClassVar[bool]
+    loads_video_first: ClassVar[bool]
 
     def __init__(self, stream: Stream, adaptation: Adaptation, rng: random.Random) -> None:
         self._stream = stream

@@ -145,7 +145,7 @@ def _with_clones(pathways: dict[str, Pathway], clones: Iterable[Any]) -> dict[st
     every = dict(pathways)
     try:
         for clone in clones:
-            if base := every.get(clone["BASE-ID"]):
+            if clone["ID"] not in every and (base := every.get(clone["BASE-ID"])):
                 every[clone["ID"]] = _clone(base, clone["URI-REPLACEMENT"])
     except _INVALID:
         raise PlaybackError("bad steering") from None

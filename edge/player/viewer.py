@@ -111,6 +111,7 @@ class Viewer:
         self._needs: deque[Resource] = deque(maxlen=_NEEDS_KEPT)
         self._stalls_reported = 0
         self._was_refused = False
+        self._has_media = asyncio.Event()
         self.segments = 0
         self.stream: Stream | None = None
         self.tracks: list[Track] = []
@@ -276,6 +277,9 @@ class Viewer:
                 source.stream.forget(track)
                 await self._on_playlist_error(source, track, error)
                 continue
+            is_live_hls = source.stream.protocol == "HLS" and source.stream.is_live
+            if track.kind == "a" and is_live_hls and source.rules.loads_video_first:
+                await self._has_media.wait()
             track.waits_since = track.waits_since or time.monotonic()
             try:
                 has_come = await self._fetch_in_time(track, segment)
@@ -375,13 +379,9 @@ class Viewer:
     async def _fetch(self, track: Track, segment: Segment) -> bool:
         if segment.resource is None:
             return True
-        for resource in segment.needs:
-            if resource not in self._needs:
-                await self._requester.send(Request(resource, "init", "i", segment.kbps))
-                self._needs.append(resource)
         expected = (_NOT_FOUND,) if segment.may_be_late else ()
         request = Request(segment.resource, "segment", track.kind, segment.kbps, expected=expected)
-        response = await self._requester.send(request)
+        response = await self._send_with_needs(request, segment)
         if response.status == _NOT_FOUND:
             await asyncio.sleep(segment.seconds / 4)
             return False
@@ -399,6 +399,24 @@ class Viewer:
             counts["media_s"] += segment.seconds
         return True
 
+    async def _send_with_needs(self, request: Request, segment: Segment) -> Response:
+        """Request a segment, and its initialization section and key unless the viewer has them."""
+        assert self.stream
+        missing = [resource for resource in segment.needs if resource not in self._needs]
+        is_whole_hls = self.stream.protocol == "HLS" and not segment.is_part
+        early = None
+        if missing and is_whole_hls and self._profile.rules.loads_init_with_segment:
+            early = asyncio.create_task(self._requester.send(request))
+        try:
+            for resource in missing:
+                await self._requester.send(Request(resource, "init", "i", segment.kbps))
+                self._needs.append(resource)
+            return await (early or self._requester.send(request))
+        finally:
+            if early:
+                early.cancel()
+                await asyncio.gather(early, return_exceptions=True)
+
     def _on_segment(self, track: Track, segment: Segment, now: float) -> None:
         assert self.playback
         had_begun = self.playback.began is not None
@@ -408,6 +426,7 @@ class Viewer:
         if not self.segments:
             self._was_refused = self._requester.was_refused
         self.segments += 1
+        self._has_media.set()
         if not had_begun and self.playback.began is not None:
             self._counters.on_startup(now - self._due)
 
