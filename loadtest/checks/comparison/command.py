@@ -16,9 +16,12 @@ import msgspec
 from edge.model import ConfigError
 from loadtest.checks.comparison.deployment import PROGRAMS
 from loadtest.checks.comparison.figures import Result
+from loadtest.checks.comparison.first_viewer import plan
+from loadtest.checks.comparison.first_viewer.run import run_cases
+from loadtest.checks.comparison.first_viewer.table import format_outcomes
 from loadtest.checks.comparison.run import Run, plan_rounds, run_together
 from loadtest.checks.comparison.scenarios import PEAKS, SCENARIOS, Parameters
-from loadtest.checks.comparison.systems import DEFAULT_SYSTEMS, SYSTEMS
+from loadtest.checks.comparison.systems import DEFAULT_SYSTEMS, NO_PREWARM, SYSTEMS
 from loadtest.checks.comparison.table import format_table, with_results
 from loadtest.checks.comparison.verdicts import judge_all, judge_all_monsoon, judge_all_no_worse
 from loadtest.load.drive.machines import media3_option
@@ -26,6 +29,8 @@ from loadtest.load.report.files import write_report
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/reference/comparison.md"
 _DEFAULT = Parameters()
+_NAMES = (*SCENARIOS, *plan.NAMES)
+_TABLES = (set(SCENARIOS) - set(PEAKS), set(PEAKS), set(plan.NAMES))
 _PACKAGES = "haproxy keepalived curl nginx-light iproute2 nftables mount util-linux"
 
 
@@ -37,13 +42,13 @@ class _Report(msgspec.Struct):
 
 
 @click.command("comparison", context_settings={"show_default": True})
-@click.argument("scenarios", metavar="[SCENARIO]...", nargs=-1, type=click.Choice(list(SCENARIOS)))
+@click.argument("scenarios", metavar="[SCENARIO]...", nargs=-1, type=click.Choice(_NAMES))
 @click.option(
     "--system",
     "systems",
     multiple=True,
     type=click.Choice(list(SYSTEMS)),
-    help="Only this one; may be repeated.  [default: baseline, edge]",
+    help="Only this one; may be repeated.  [default: baseline, baseline-tuned, edge]",
 )
 @click.option("--seconds", type=click.IntRange(4, 3600), default=_DEFAULT.seconds, help="Length of each run.")
 @click.option(
@@ -54,6 +59,12 @@ class _Report(msgspec.Struct):
     type=click.IntRange(1, 100),
     default=_DEFAULT.seeds,
     help="Runs of each scenario, judged together.",
+)
+@click.option(
+    "--runs",
+    type=click.IntRange(1, 100),
+    default=plan.RUNS,
+    help="In cold-zone and highlight: runs of each case.",
 )
 @click.option(
     "--demand",
@@ -75,6 +86,7 @@ class _Report(msgspec.Struct):
     help="Mean time for which a viewer watches.",
 )
 @media3_option
+@click.option("--http1", is_flag=True, help="Viewers have HTTP/1.1, as behind HAProxy 2.")
 @click.option(
     "--cores", type=click.IntRange(1), help="Run as much side by side as fits so many.  [default: all]"
 )
@@ -91,6 +103,7 @@ def comparison_command(
     cores: int | None,
     out: Path,
     *,
+    runs: int,
     resume: bool,
     write: bool,
     **options: Any,
@@ -98,30 +111,56 @@ def comparison_command(
     """Compare edge with nginx caches behind HAProxy, with the same viewers and faults. Needs root.
 
     SCENARIO is flash-crowd, node-lost, zone-overload, origin-cut, thin-link, thin-uplink, low-latency,
-    balancer-lost, zone-lost, frozen-origin, peak-2x, peak-5x or peak-beyond; without one, all are run.
+    balancer-lost, zone-lost, frozen-origin, peak-2x, peak-5x, peak-beyond, cold-zone or highlight;
+    without one, all are run.
     """
-    parameters, own_cores = Parameters(**options), len(os.sched_getaffinity(0))
-    runs = [
-        Run(scenario, system, seed)
-        for system in SYSTEMS.values()  # first, so that the small runs of the baseline share rounds
-        for scenario in SCENARIOS.values()
-        for seed in range(parameters.seed, parameters.seed + parameters.seeds)
-        if scenario.name in (scenarios or SCENARIOS) and system.name in (systems or DEFAULT_SYSTEMS)
-    ]
+    parameters = Parameters(**options)
+    chosen = set(scenarios or _NAMES)
     if write:
         _check_page(
             is_standard=replace(parameters, seconds=_DEFAULT.seconds) == _DEFAULT
-            and set(scenarios) in (set(), set(PEAKS), set(SCENARIOS) - set(PEAKS))
+            and all(table <= chosen or table.isdisjoint(chosen) for table in _TABLES)
+            and runs == plan.RUNS
             and not systems
         )
     _check_machine()
     for number in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is signal.SIG_DFL:
             signal.signal(number, signal.default_int_handler)  # clean up as after Ctrl-C
-    began, results = time.monotonic(), _read_results(parameters, out) if resume else []
+    if planned := _plan_runs(chosen, systems or DEFAULT_SYSTEMS, parameters):
+        _compare(planned, parameters, cores, out, resume=resume, write=write)
+    if cases := [case for case in plan.CASES if case.scenario in chosen]:
+        names = systems or (*DEFAULT_SYSTEMS, NO_PREWARM.name)
+        compared = [system for system in SYSTEMS.values() if system.name in names]
+        click.echo(f"Measuring first viewers with {', '.join(names)}.", err=True)
+        table = format_outcomes(
+            run_cases(cases, compared, runs, out / "first-viewer", http1=parameters.http1)
+        )
+        click.echo(f"\n{table}" if planned else table, nl=False)
+        if write:
+            _write_table("first viewers", table, f"{runs} runs")
+    click.echo(f"Figures and logs are in {out}.", err=True)
+
+
+def _plan_runs(scenarios: set[str], systems: Sequence[str], parameters: Parameters) -> list[Run]:
+    runs = [
+        Run(scenario, system, seed)
+        for scenario in SCENARIOS.values()
+        for seed in range(parameters.seed, parameters.seed + parameters.seeds)
+        for system in SYSTEMS.values()
+        if scenario.name in scenarios and system.name in systems
+    ]
+    return sorted(runs, key=lambda run: run.system.cores)  # the small runs of the baselines share rounds
+
+
+def _compare(
+    runs: list[Run], parameters: Parameters, cores: int | None, out: Path, *, resume: bool, write: bool
+) -> None:
+    began = time.monotonic()
+    results = _read_results(parameters, out) if resume else []
     done = {(one.scenario, one.system, *one.seeds) for one in results}
     runs = [run for run in runs if (run.scenario.name, run.system.name, run.seed) not in done]
-    rounds = plan_rounds(runs, cores or own_cores)
+    rounds = plan_rounds(runs, cores or len(os.sched_getaffinity(0)))
     for index, together in enumerate(rounds):
         now = " and ".join(f"{run.scenario.name} with {run.system.name}, seed {run.seed}" for run in together)
         click.echo(
@@ -135,19 +174,19 @@ def comparison_command(
     for result in results:
         sections.setdefault("peaks" if result.peak else "results", []).append(result)
     click.echo("\n".join(map(format_table, sections.values())), nl=False)
-    click.echo(f"Figures and logs are in {out}.", err=True)
     if write:
-        runs_of = f"{parameters.seeds} runs of {parameters.seconds} s for each row"
-        _write_page(
-            sections, f"Measured on {datetime.now(UTC).date()}, on {own_cores} cores, with {runs_of}.\n"
-        )
+        _write_page(sections, f"{parameters.seeds} runs of {parameters.seconds} s")
 
 
-def _write_page(sections: dict[str, list[Result]], note: str) -> None:
+def _write_table(section: str, table: str, runs: str) -> None:
+    cores = len(os.sched_getaffinity(0))
+    note = f"Measured on {datetime.now(UTC).date()}, on {cores} cores, with {runs} for each row.\n"
+    PAGE.write_text(with_results(PAGE.read_text("utf-8"), f"{table}\n{note}", section), "utf-8")
+
+
+def _write_page(sections: dict[str, list[Result]], runs: str) -> None:
     for section, results in sections.items():
-        PAGE.write_text(
-            with_results(PAGE.read_text("utf-8"), f"{format_table(results)}\n{note}", section), "utf-8"
-        )
+        _write_table(section, format_table(results), runs)
     if "results" in sections:
         from loadtest.checks.comparison import plot  # noqa: PLC0415  # matplotlib takes a second to import
 
@@ -157,7 +196,7 @@ def _write_page(sections: dict[str, list[Result]], note: str) -> None:
 def _check_page(*, is_standard: bool) -> None:
     if not is_standard:
         hint = "name the scenarios of a whole table or none, and leave out "
-        hint += "--system, --seed, --seeds, --demand, --origin-link, --session-seconds and --media3"
+        hint += "--system, --seed, --seeds, --runs, --demand, --origin-link, --session-seconds, --media3 and --http1"
         raise ConfigError("--write", "the page shows all runs with the default parameters", hint)
     if not PAGE.is_file():
         raise ConfigError("--write", f"there is no {PAGE}", "run it in a checkout")

@@ -17,10 +17,14 @@ import orjson
 from edge.config import Source, load
 from edge.demo.origin.server import FAULT_MAX_S
 from edge.model import ConfigError
+from edge.net.tcp_routes import INITIAL_WINDOW
 from edge.nginx.config import render
+from edge.player.access import Access
 from loadtest.checks.comparison.balancer import balancer_config, floating_config
 from loadtest.checks.comparison.certificate import write_certificate
 from loadtest.checks.comparison.edge_settings import node_settings, write_cluster_files
+from loadtest.checks.comparison.first_viewer.logs import ORIGIN_LOG
+from loadtest.checks.comparison.http2 import proxy_config
 from loadtest.checks.comparison.plain_cache import plain_cache_config
 from loadtest.checks.comparison.scenarios import Trouble
 from loadtest.checks.comparison.systems import System
@@ -30,7 +34,6 @@ from loadtest.checks.comparison.topology import (
     CACHES,
     ORIGIN,
     PUBLIC_PORT,
-    STREAM_PATH,
     VIEWERS,
     ZONES,
     Zone,
@@ -80,17 +83,22 @@ class Deployment:
         self._token = write_cluster_files(folder)
         self._balancers = [host for zone in ZONES for host in trouble.balancers(zone)]
         self._caches = [host for zone in trouble.zones for host in zone.caches]
-        for near, far, rtt_ms in round_trips(trouble.origins):
+        for near, far, rtt_ms in round_trips(trouble.origins, is_far=trouble.has_cold_zone):
             hosts.delay(near, far, rtt_ms / 2)
             hosts.delay(far, near, rtt_ms / 2)
         for host in (*trouble.origins, *self._balancers, *CACHES):
             subprocess.run(
                 [*hosts.command_prefix(host), "sh", "-ec", _TUNE_TCP], timeout=_REQUEST_S, check=True
             )
+        for host in (*self._balancers, *self._caches) if system.is_tuned else ():
+            hosts.set_tcp(host, "bbr", INITIAL_WINDOW)
         if trouble.is_low_latency:
             self.start(
                 ORIGIN, "origin", sys.executable, "-m", "loadtest.checks.comparison.low_latency_origin"
             )
+        elif trouble.has_cold_zone:
+            module = "loadtest.checks.comparison.first_viewer.origin"
+            self.start(ORIGIN, "origin", sys.executable, "-m", module, str(out / ORIGIN_LOG))
         else:
             for host in trouble.origins:
                 self._start_edge(host, "origin", f"--bind={host.address}:{PUBLIC_PORT}")
@@ -101,15 +109,25 @@ class Deployment:
             self._start_balancers(zone)
 
     @property
-    def path(self) -> str:
-        """What players request at a load balancer."""
-        return STREAM_PATH if self._system.edge_settings is None else f"/v1/route{STREAM_PATH}"
+    def prefix(self) -> str:
+        """What stands before the path of a stream in its URL."""
+        return "" if self._system.edge_settings is None else "/v1/route"
 
     def start(self, host: Host, name: str, *command: str) -> None:
         """Start a program on a host, with the log `HOST.NAME.log`."""
         log = self.out / f"{host.name}.{name}.log"
         prefix = self.network.command_prefix(host, "TERM")  # after KILL, the workers of nginx would go on
         self._programs.append((host, self._stack.enter_context(Program(*prefix, *command, log=log)), log))
+
+    def connect_viewers(self, zone: Zone, *, http1: bool) -> Access:
+        """How the viewers of a zone reach the load balancers. For HTTP/2, this starts their proxy."""
+        if http1:
+            return Access(ca_file=str(self.certificate))
+        path = self._folder / f"{zone.name}.sock"
+        file = self._write(f"{zone.viewers.name}.haproxy.cfg", proxy_config(path))
+        self.start(zone.viewers, "haproxy", "haproxy", "-db", "-f", file)
+        self.wait_until(path.exists, "the viewers' proxy")
+        return Access(proxy_socket=str(path))
 
     def wait_until(self, condition: Callable[[], bool], what: str) -> None:
         """Raises ConfigError if a program has ended, or after two minutes."""
@@ -205,7 +223,7 @@ class Deployment:
         folder = self._folder / host.name
         folder.mkdir()
         if self._system.edge_settings is None:
-            config = plain_cache_config(host, zone, folder, self.trouble.origins)
+            config = plain_cache_config(host, zone, folder, self.trouble)
         else:
             settings = node_settings(host, zone, self._ladder, self._folder, self.trouble)
             settings |= self._system.edge_settings

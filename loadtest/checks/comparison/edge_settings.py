@@ -22,6 +22,7 @@ from loadtest.load.nodes.network import Host
 
 _GOSSIP_PORT = 7700
 _CAPACITY = 300  # for a third of a core at the lowest bitrate, by docs/sizing.md
+_SMALL_CROWD = {"prewarm.rate_min": "0.2"}  # it has the effect that one of 25 times its size has by default
 
 
 def write_cluster_files(folder: Path) -> str:
@@ -63,6 +64,7 @@ def node_settings(host: Host, zone: Zone, ladder: Ladder, folder: Path, trouble:
         ),
         "routing.places_file": str(folder / "places"),
         **({"cache.origins": ranked} if origins[1:] else {"cache.origin": url_of(origins[0])}),
+        **(_SMALL_CROWD if trouble.has_cold_zone else {}),
         "cache.backend": "nginx",
         "nginx.folder": str(folder / host.name),
         "nginx.user": "root",

@@ -8,13 +8,14 @@ from matplotlib.figure import Figure
 
 from loadtest.checks.comparison.figures import Playback, Result, add_seeds
 from loadtest.checks.comparison.scenarios import SCENARIOS
-from loadtest.checks.comparison.systems import BASELINE, EDGE, NO_MONSOON
+from loadtest.checks.comparison.systems import BASELINE, EDGE, NO_MONSOON, TUNED
 from loadtest.checks.comparison.topology import TROUBLED
 from loadtest.simulations.pictures import save
 
 _INK, _GROUP = "#1C2430", 0.8  # the height of a scenario's bars
 _SYSTEMS = {  # label and colour
-    BASELINE.name: ("nginx behind HAProxy", "#9AA5B4"),
+    BASELINE.name: ("nginx behind HAProxy, as installed", "#C3CAD4"),
+    TUNED.name: ("the same with edge's TCP settings", "#6B7788"),
     NO_MONSOON.name: ("edge without monsoon mode", "#56B4E9"),
     EDGE.name: ("edge", "#D55E00"),
 }
@@ -29,7 +30,7 @@ def draw(results: Sequence[Result]) -> Figure:
     """Stalled time, time to start and bitrate, with a group of bars for each scenario."""
     results = add_seeds(results)
     names = list(dict.fromkeys(one.scenario for one in results))
-    figure = Figure(figsize=(10.0, 5.4), dpi=100, facecolor="white", layout="constrained")
+    figure = Figure(figsize=(10.0, 6.6), dpi=100, facecolor="white", layout="constrained")
     stalls, starts, bitrates = figure.subplots(1, 3, sharey=True)
     _draw_bars(stalls, results, names, lambda seen: 100 * seen.stalled_share, "{:.1f}%")
     _draw_bars(starts, results, names, lambda seen: seen.start_p50_ms / 1000, "{:.2f}")

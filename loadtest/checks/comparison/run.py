@@ -16,11 +16,19 @@ from loadtest.checks.comparison.peaks import measure_peak, peak_seconds
 from loadtest.checks.comparison.processors import busiest_share, read_ticks
 from loadtest.checks.comparison.scenarios import Parameters, Scenario
 from loadtest.checks.comparison.systems import System
-from loadtest.checks.comparison.topology import CACHES, TROUBLED, ZONES, Zone, other_zones, zone_url
+from loadtest.checks.comparison.topology import (
+    CACHES,
+    SEGMENT_S,
+    STREAM_PATH,
+    TROUBLED,
+    ZONES,
+    Zone,
+    other_zones,
+    zone_url,
+)
 from loadtest.checks.comparison.viewers import Audience, Files, files_of, write_whole
 
 _LEAD_S = 0.5  # for the viewers to learn when the run begins
-_SEGMENT_S = 2  # runs begin with a segment, so that faults always hit the stream at the same point
 
 
 class Run(NamedTuple):
@@ -53,7 +61,8 @@ def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list
             started.append(_StartedRun(run, parameters, deployment))
         for one in started:
             one.wait_until_ready()
-        begin_s = _SEGMENT_S * math.ceil((time.time() + _LEAD_S) / _SEGMENT_S)
+        # Runs begin with a segment, so that faults always hit the stream at the same point.
+        begin_s = SEGMENT_S * math.ceil((time.time() + _LEAD_S) / SEGMENT_S)
         for one in started:
             one.begin(begin_s)
         samples = []
@@ -128,8 +137,8 @@ class _StartedRun:
         audience = Audience(
             url=zone_url(zone),
             backups=tuple(map(zone_url, other_zones(zone))),
-            path=self.deployment.path,
-            ca_file=str(self.deployment.certificate),
+            path=self.deployment.prefix + STREAM_PATH,
+            access=self.deployment.connect_viewers(zone, http1=self._parameters.http1),
             before=before,
             after=after,
             change_at_s=self._parameters.trouble_at_s,

@@ -37,6 +37,7 @@ class Parameters:
     demand: float = 1.3  # in zone-overload, as a share of the zone's bandwidth
     origin_link: float = 0.4  # in thin-link and thin-uplink, as a share of the sum of all renditions
     media3: float = 0.0  # share of the viewers with its rules
+    http1: bool = False  # whether viewers have HTTP/1.1 in place of HTTP/2
 
     @property
     def trouble_at_s(self) -> int:
@@ -54,6 +55,9 @@ class Trouble:
     zone_capacity: int = ZONE_CAPACITY  # smaller for large crowds, so that two cores can play them
     recovery: float = 0.0  # for this share of its length, a run goes on after the crowd has left
     is_low_latency: bool = False  # the stream, during the whole run
+    has_cold_zone: bool = (
+        False  # the troubled one; there are many streams, and viewers and origin are far away
+    )
     is_encoder_frozen: bool = False  # of the primary origin, whose web server still answers
     killed: Hosts = ()  # they lose power, so they do not even refuse connections
     cut: tuple[Hosts, Hosts] | None = None
@@ -72,8 +76,11 @@ class Trouble:
 
     @property
     def zones(self) -> tuple[Zone, ...]:
-        """At a peak, each has only one cache, which leaves processor time for the crowd."""
-        return tuple(zone._replace(caches=zone.caches[:1]) for zone in ZONES) if self.is_peak else ZONES
+        """At a peak and beside a cold zone, each has only one cache, which leaves processor time for the crowd."""
+        small = tuple(zone._replace(caches=zone.caches[:1]) for zone in ZONES)
+        if self.has_cold_zone:
+            return (TROUBLED, *small[1:])
+        return small if self.is_peak else ZONES
 
     def balancers(self, zone: Zone) -> Hosts:
         """The hosts with a zone's HAProxy. A second one would be idle unless the first fails alone."""

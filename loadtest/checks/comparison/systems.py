@@ -9,6 +9,7 @@ class System(NamedTuple):
 
     name: str
     edge_settings: Mapping[str, str] | None  # that differ from an operator's; None: plain nginx
+    is_tuned: bool = True  # whether its hosts have the settings of `edge tune-tcp`
 
     @property
     def cores(self) -> float:
@@ -16,16 +17,19 @@ class System(NamedTuple):
         return 1.0 if self.edge_settings is None else 2.0
 
 
-BASELINE = System("baseline", None)
+BASELINE = System("baseline", None, is_tuned=False)
+TUNED = System("baseline-tuned", None)
 EDGE = System("edge", {})
+NO_PREWARM = System("edge-no-prewarm", {"prewarm.enabled": "false"})
 NO_MONSOON = System("edge-no-monsoon", {"monsoon.enabled": "false"})
 SYSTEMS = {
     one.name: one
     for one in (
         BASELINE,
+        TUNED,
         EDGE,
-        System("edge-no-prewarm", {"prewarm.enabled": "false"}),
+        NO_PREWARM,
         NO_MONSOON,
     )
 }
-DEFAULT_SYSTEMS = (BASELINE.name, EDGE.name)
+DEFAULT_SYSTEMS = (BASELINE.name, TUNED.name, EDGE.name)

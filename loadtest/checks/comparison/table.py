@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from edge.model import ConfigError
 from loadtest.checks.comparison.figures import Result, add_seeds
 from loadtest.checks.comparison.scenarios import NO_WORSE, SCENARIOS
-from loadtest.checks.comparison.systems import BASELINE, EDGE, NO_MONSOON
+from loadtest.checks.comparison.systems import EDGE, NO_MONSOON
 from loadtest.checks.comparison.verdicts import (
     Verdict,
+    baseline_pairs,
     judge,
     judge_aim,
     judge_all_monsoon,
     missed_at_peak,
-    pairs,
     worse_figures,
 )
 
@@ -47,10 +47,13 @@ def format_table(results: Sequence[Result]) -> str:
     """A row for each scenario and system, with aligned columns. Either all results have a peak, or none."""
     aims = _aims(results)
     columns = _PEAK_COLUMNS if any(one.peak for one in results) else _COLUMNS
-    rows = [
-        [title for title, _ in columns],
-        *(_row(one, aims.get((one.scenario, one.system), "")) for one in add_seeds(results)),
-    ]
+    rows = [_row(result, aims.get((result.scenario, result.system), "")) for result in add_seeds(results)]
+    return format_rows(columns, rows)
+
+
+def format_rows(columns: Sequence[tuple[str, bool]], body: Sequence[list[str]]) -> str:
+    """A table with aligned columns; `columns` has the title of each, and whether it has numbers."""
+    rows = [[title for title, _ in columns], *body]
     widths = [max(len(row[index]) for row in rows) for index in range(len(columns))]
     layout = [(width, is_number) for width, (_, is_number) in zip(widths, columns, strict=True)]
     rows.insert(1, [":".rjust(width, "-") if is_number else "-" * width for width, is_number in layout])
@@ -76,7 +79,7 @@ def with_results(page: str, results: str, section: str = "results") -> str:
 
 def _aims(results: Sequence[Result]) -> dict[tuple[str, str], str]:
     """The verdicts in words, by scenario and system."""
-    aims = {(name, EDGE.name): _in_words(*pair) for name, pair in pairs(results, BASELINE.name).items()}
+    aims = {(name, EDGE.name): _in_words(*pair) for name, pair in baseline_pairs(results).items()}
     harms = judge_all_monsoon(results).items()
     return aims | {(name, NO_MONSOON.name): f"edge is no worse: {verdict}" for name, verdict in harms}
 

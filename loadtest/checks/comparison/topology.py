@@ -11,6 +11,8 @@ ADMIN_PORT = 7701  # of nodes and load balancers
 AGENT_PORT = 7783  # of nodes, for HAProxy
 VIEWER_RTT_MS = 100  # to their own zone; that between zones is added to the others
 ZONE_RTT_MS = 20  # between zones, and to the origin
+FAR_RTT_MS = 200  # to viewers and to the origin, in the scenarios with a cold zone
+SEGMENT_S = 2
 STREAM_PATH = "/live/main.m3u8"
 ZONE_CAPACITY = 24  # viewers at the highest bitrate who fill a zone's bandwidth
 
@@ -61,13 +63,15 @@ def other_zones(zone: Zone) -> list[Zone]:
     return sorted(others, key=lambda one: one.balancer.region != zone.balancer.region)
 
 
-def round_trips(origins: Hosts = (ORIGIN,)) -> Iterator[tuple[Hosts, Hosts, int]]:
+def round_trips(origins: Hosts = (ORIGIN,), *, is_far: bool = False) -> Iterator[tuple[Hosts, Hosts, int]]:
     """Each two groups of hosts that are apart, and the milliseconds of a round trip between them."""
+    viewer_ms = FAR_RTT_MS if is_far else VIEWER_RTT_MS
     for index, zone in enumerate(ZONES):
         later = tuple(host for other in ZONES[index + 1 :] for host in other.servers)
-        yield zone.servers, (*origins, *later), ZONE_RTT_MS
+        yield zone.servers, later, ZONE_RTT_MS
+        yield zone.servers, origins, FAR_RTT_MS if is_far else ZONE_RTT_MS
         for other in ZONES:
-            yield (zone.viewers,), other.servers, VIEWER_RTT_MS + (0 if other == zone else ZONE_RTT_MS)
+            yield (zone.viewers,), other.servers, viewer_ms + (0 if other == zone else ZONE_RTT_MS)
 
 
 def zone_url(zone: Zone) -> str:

@@ -5,7 +5,7 @@ from enum import StrEnum
 
 from loadtest.checks.comparison.figures import Result, add_seeds
 from loadtest.checks.comparison.scenarios import NO_WORSE, SCENARIOS
-from loadtest.checks.comparison.systems import BASELINE, EDGE, NO_MONSOON
+from loadtest.checks.comparison.systems import BASELINE, EDGE, NO_MONSOON, TUNED
 from loadtest.checks.comparison.topology import VIEWER_RTT_MS
 
 RESOLUTION = 0.001  # of the viewers' time, about 1 s in a run; smaller differences are chance
@@ -90,17 +90,24 @@ def judge_monsoon(edge: Result, without: Result) -> Verdict:
 
 def judge_all(results: Sequence[Result]) -> dict[str, Verdict]:
     """For each scenario that has run with both `edge` and the baseline: whether `edge` meets its aim."""
-    return {name: judge_aim(*pair) for name, pair in pairs(results, BASELINE.name).items()}
+    return {name: judge_aim(*pair) for name, pair in baseline_pairs(results).items()}
 
 
 def judge_all_no_worse(results: Sequence[Result]) -> dict[str, Verdict]:
     """For the same scenarios: whether `edge` is no worse."""
-    return {name: judge(NO_WORSE, *pair) for name, pair in pairs(results, BASELINE.name).items()}
+    return {name: judge(NO_WORSE, *pair) for name, pair in baseline_pairs(results).items()}
 
 
 def judge_all_monsoon(results: Sequence[Result]) -> dict[str, Verdict]:
     """The verdict of each scenario that has run with and without monsoon mode."""
     return {name: judge_monsoon(*pair) for name, pair in pairs(results, NO_MONSOON.name).items()}
+
+
+def baseline_pairs(results: Sequence[Result]) -> dict[str, tuple[Result, Result]]:
+    """By scenario: the results of `edge` and of the tuned baseline, or of the plain one if only that has run."""
+    has_tuned = {result.scenario for result in results if result.system == TUNED.name}
+    others = [result for result in results if result.scenario not in has_tuned]
+    return pairs(others, BASELINE.name) | pairs(results, TUNED.name)
 
 
 def pairs(results: Sequence[Result], other: str) -> dict[str, tuple[Result, Result]]:

@@ -38,7 +38,7 @@ class Audience(msgspec.Struct, frozen=True, kw_only=True):
     url: str
     backups: tuple[str, ...]
     path: str
-    ca_file: str
+    access: Access
     before: int
     after: int
     change_at_s: float
@@ -70,16 +70,21 @@ def write_whole(file: Path, content: bytes) -> None:
     draft.replace(file)
 
 
+async def wait_for_start(files: Files) -> bytes:
+    """Tell the comparison that the process is ready; returns the content of `files.start`."""
+    files.ready.touch()
+    deadline = time.monotonic() + _WAIT_S
+    while not files.start.exists() and time.monotonic() < deadline:  # noqa: ASYNC110  (a file)
+        await asyncio.sleep(0.1)
+    return files.start.read_bytes()
+
+
 class _CommonStart(NamedTuple):
     files: Files
 
     async def begin(self) -> Start:
         """Called when the worker process is ready, so that its start delays no viewer."""
-        self.files.ready.touch()
-        deadline = time.monotonic() + _WAIT_S
-        while not self.files.start.exists() and time.monotonic() < deadline:  # noqa: ASYNC110  (a file)
-            await asyncio.sleep(0.1)
-        began_s = float(self.files.start.read_text())
+        began_s = float(await wait_for_start(self.files))
         return Start(began_s - time.time(), began_s)
 
 
@@ -99,7 +104,7 @@ def _setting(audience: Audience) -> Setting:
         urls=(audience.url,),
         backups=audience.backups,
         path=audience.path,
-        access=Access(ca_file=audience.ca_file),
+        access=audience.access,
         route=False,
         viewers=peak,
         workers=1,

@@ -120,6 +120,13 @@ class Network:
         (file := self._folder / "resolv.conf").write_text(f"nameserver {resolver.address}\n")
         self._run("mount", "--bind", str(file), "/etc/resolv.conf")
 
+    def set_tcp(self, host: Host, congestion_control: str, initial_window: int) -> None:
+        """Change how a host sends on new connections. The defaults are Linux's: cubic, and 10 packets."""
+        route = (
+            f"default via {_ROUTER} dev eth0 onlink congctl {congestion_control} initcwnd {initial_window}"
+        )
+        self._run("ip", "-netns", host.name, "route", "change", *route.split())
+
     def limit(self, sources: Hosts, targets: Hosts, kbps: float) -> None:
         """Send all packets from `sources` to `targets` through one link of this rate, in place of earlier links."""
         self._limits += 1

@@ -12,7 +12,7 @@ from loadtest.checks.comparison.plain_cache import redundant_playlist
 from loadtest.checks.comparison.processors import Ticks, busiest_share
 from loadtest.checks.comparison.run import Run, plan_rounds
 from loadtest.checks.comparison.scenarios import NO_WORSE, SCENARIOS, TENTH, Parameters
-from loadtest.checks.comparison.systems import DEFAULT_SYSTEMS, SYSTEMS
+from loadtest.checks.comparison.systems import SYSTEMS
 from loadtest.checks.comparison.table import format_table, with_results
 from loadtest.checks.comparison.topology import (
     ORIGIN,
@@ -180,7 +180,7 @@ def test_five_busy_seconds_count_as_saturated_but_not_one():
 @pytest.mark.parametrize(("cores", "sizes"), [(1, [1, 1, 1, 1, 1, 1]), (2, [2, 1, 1, 1, 1]), (8, [5, 1])])
 def test_runs_share_the_machine_as_far_as_they_fit(cores, sizes):
     runs = [
-        Run(SCENARIOS["node-lost"], SYSTEMS[name], seed) for name in DEFAULT_SYSTEMS for seed in (1, 2, 3)
+        Run(SCENARIOS["node-lost"], SYSTEMS[name], seed) for name in ("baseline", "edge") for seed in (1, 2, 3)
     ]
     rounds = plan_rounds(runs, cores)
     assert [len(together) for together in rounds] == sizes

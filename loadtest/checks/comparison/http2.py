@@ -1,0 +1,48 @@
+"""Gives each viewer one HTTP/2 connection to each zone that they use, as a browser has.
+
+The viewers' HTTP client has only HTTP/1.1. So an HAProxy on their own host, which they reach without delay, makes
+their connections. Unlike a browser, it waits for the server's SETTINGS, so a new connection takes one more round trip.
+"""
+
+from pathlib import Path
+
+from edge.player.access import VIEWER_HEADER
+from loadtest.checks.comparison.topology import BALANCERS, PUBLIC_PORT
+
+_PROXY = """\
+global
+    nbthread 1
+    maxconn 4000
+    tune.h2.initial-window-size 6291456  # as Chromium
+
+defaults
+    mode http
+    # Only the player's timeouts and retries apply, and a connection that fails gives no status.
+    timeout connect 1h
+    timeout client 1h
+    timeout server 1h
+    retries 0
+    errorfile 502 /dev/null
+    errorfile 503 /dev/null
+    option abortonclose
+    http-reuse always
+
+frontend viewers
+    bind unix@{socket}
+    http-request set-var(txn.viewer) req.hdr({header})
+    http-request del-header {header}
+    use_backend %[req.hdr(host)]
+"""
+_ZONE = """
+backend {address}
+    # Only requests with the same server name share a connection. The certificate cannot have these names.
+    default-server ssl sni var(txn.viewer) verify none no-ssl-reuse
+    default-server pool-purge-delay 1h pool-low-conn 4000  # idle connections stay open
+    server zone {address} alpn h2 proto h2
+"""
+
+
+def proxy_config(socket: Path) -> str:
+    """The configuration of that HAProxy, which listens at a Unix socket."""
+    zones = (_ZONE.format(address=f"{host.address}:{PUBLIC_PORT}") for host in BALANCERS)
+    return _PROXY.format(socket=socket, header=VIEWER_HEADER) + "".join(zones)
