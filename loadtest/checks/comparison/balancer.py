@@ -10,7 +10,6 @@ from loadtest.checks.comparison.topology import (
     AGENT_PORT,
     PUBLIC_PORT,
     Zone,
-    other_zones,
     url_of,
     zone_url,
 )
@@ -24,14 +23,14 @@ _FOR_PLAIN_CACHES = {
 }
 
 
-def balancer_config(zone: Zone, certificate: Path, *, has_plain_caches: bool) -> str:
-    """Ends TLS, and uses the caches of the zone, or the other zones while none of them is ready."""
+def balancer_config(zone: Zone, backups: list[Zone], certificate: Path, *, has_plain_caches: bool) -> str:
+    """Ends TLS, and uses the caches of the zone, or the `backups` while none of them is ready."""
     config = haproxy_config(
         [url_of(host) for host in zone.caches],
         bind=f"0.0.0.0:{PUBLIC_PORT}",
         cert_file=str(certificate),
         ca_file=str(certificate),
-        backups=[zone_url(one) for one in other_zones(zone)],
+        backups=[zone_url(backup) for backup in backups],
         agent_port=AGENT_PORT,
         stats_bind=f"0.0.0.0:{ADMIN_PORT}",
     )

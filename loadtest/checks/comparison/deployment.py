@@ -2,6 +2,7 @@
 
 import csv
 import http.client
+import math
 import shutil
 import socket
 import subprocess
@@ -32,11 +33,14 @@ from loadtest.checks.comparison.topology import (
     ADDRESSES,
     ADMIN_PORT,
     CACHES,
+    FAR_RTT_MS,
     ORIGIN,
     PUBLIC_PORT,
+    VIEWER_RTT_MS,
     VIEWERS,
     ZONES,
     Zone,
+    other_zones,
     read_ladder,
     round_trips,
     url_of,
@@ -53,6 +57,8 @@ cd /proc/sys/net/ipv4
 echo 0 > tcp_slow_start_after_idle  # as operators of video do: a connection is idle between two segments
 echo 24 > tcp_min_tso_segs  # on a long link TCP would send pairs of packets, which cost more processor time
 """
+# The same for BBR, which ignores tcp_min_tso_segs: 32 KB at once at the viewers' round trip. Since Linux 5.18.
+_BATCH_BBR = "[ ! -e tcp_tso_rtt_log ] || echo {} > tcp_tso_rtt_log"
 
 
 @contextmanager
@@ -86,12 +92,8 @@ class Deployment:
         for near, far, rtt_ms in round_trips(trouble.origins, is_far=trouble.has_cold_zone):
             hosts.delay(near, far, rtt_ms / 2)
             hosts.delay(far, near, rtt_ms / 2)
-        for host in (*trouble.origins, *self._balancers, *CACHES):
-            subprocess.run(
-                [*hosts.command_prefix(host), "sh", "-ec", _TUNE_TCP], timeout=_REQUEST_S, check=True
-            )
-        for host in (*self._balancers, *self._caches) if system.is_tuned else ():
-            hosts.set_tcp(host, "bbr", INITIAL_WINDOW)
+        for host in (*trouble.origins, *self._balancers, *self._caches):
+            self._set_up_tcp(host)
         if trouble.is_low_latency:
             self.start(
                 ORIGIN, "origin", sys.executable, "-m", "loadtest.checks.comparison.low_latency_origin"
@@ -189,6 +191,17 @@ class Deployment:
         for host in self._caches if self._system.edge_settings is not None else ():
             (self.out / f"{host.name}.metrics").write_bytes(self._get(host, ADMIN_PORT, "/metrics"))
 
+    def _set_up_tcp(self, host: Host) -> None:
+        script = _TUNE_TCP
+        if self._system.is_tuned and host not in self.trouble.origins:
+            self.network.set_tcp(host, "bbr", INITIAL_WINDOW)
+            if host in self._balancers:
+                rtt_ms = FAR_RTT_MS if self.trouble.has_cold_zone else VIEWER_RTT_MS
+                script += _BATCH_BBR.format(int(math.log2(1000 * rtt_ms)))
+        subprocess.run(
+            [*self.network.command_prefix(host), "sh", "-ec", script], timeout=_REQUEST_S, check=True
+        )
+
     def _origin_counts(self) -> list[bytes]:
         return [self._get(host, PUBLIC_PORT, "/_origin/requests") for host in self.trouble.origins]
 
@@ -202,7 +215,9 @@ class Deployment:
 
     def _start_balancers(self, zone: Zone) -> None:
         hosts, is_plain = self.trouble.balancers(zone), self._system.edge_settings is None
-        config = balancer_config(zone, self.certificate, has_plain_caches=is_plain)
+        # Where nothing fails, the health checks of other zones would only cost processor time.
+        backups = [] if self.trouble.has_cold_zone else other_zones(zone)
+        config = balancer_config(zone, backups, self.certificate, has_plain_caches=is_plain)
         for host in hosts:
             self.start(
                 host, "haproxy", "haproxy", "-db", "-f", self._write(f"{host.name}.haproxy.cfg", config)

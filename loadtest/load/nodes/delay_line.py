@@ -21,6 +21,7 @@ _TUN_F_CSUM, _TUN_F_TSO4 = 0x01, 0x02
 
 _PACKET_MAX_BYTES = 65_536 + 64  # with the header that describes the offloads
 _HELD_MAX = 20_000  # packets; more wait in the queue of the device, which counts its drops
+_PAUSE = 0.02  # of the delay; waking up for each packet costs more processor time than moving it
 _NICENESS = -15  # busy programs on the hosts must not make the delay longer
 
 
@@ -51,6 +52,7 @@ def delay_packets(device: int, delay_s: float) -> None:
         now_s = time.monotonic()
         while held and held[0][0] <= now_s:
             os.write(device, held.popleft()[1])
+        time.sleep(_PAUSE * delay_s)
 
 
 def main(name: str, delay_ms: float) -> None:
