@@ -139,6 +139,12 @@ def test_steering_selects_the_first_known_pathway(steered):
     assert not steered.apply(manifest, steered.server_url)
 
 
+def test_clone_does_not_replace_a_listed_pathway(steered):
+    clone = b'{"BASE-ID":"http-8080","ID":"pune","URI-REPLACEMENT":{"HOST":"127.0.0.9"}}'
+    steered.apply(b'{"PATHWAY-PRIORITY":["pune"],"PATHWAY-CLONES":[' + clone + b"]}", URL)
+    assert steered.pathway(STEERED) == STEERED.pathways["pune"]
+
+
 def test_cloned_pathway_has_another_host_and_the_same_port(steered):
     clone = b'{"BASE-ID":"http-8080","ID":"new","URI-REPLACEMENT":{"HOST":"127.0.0.9"}}'
     steered.apply(b'{"VERSION":1,"PATHWAY-PRIORITY":["new"],"PATHWAY-CLONES":[' + clone + b"]}", URL)

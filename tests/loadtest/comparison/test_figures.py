@@ -126,6 +126,13 @@ def test_only_edge_itself_is_judged_and_only_beside_the_baseline():
     assert judge_all([*results, result("edge", 0, scenario="node-lost")]) == {"thin-link": Verdict.MISSED}
 
 
+def test_edge_is_judged_against_the_tuned_baseline_if_that_has_run():
+    results = [result("baseline", 100), result("edge", 5)]
+    assert judge_all(results) == {"thin-link": Verdict.MET}
+    assert judge_all([*results, result("baseline-tuned", 20)]) == {"thin-link": Verdict.MISSED}
+    assert judge_all([*results, result("baseline-tuned", 20, seeds=(2,))]) == {}
+
+
 def test_monsoon_mode_must_harm_nobody():
     edge, without = result("edge", 5), result("edge-no-monsoon", 5)
     assert cells(format_table([edge, without]))[-1][-1] == "edge is no worse: met"
@@ -180,7 +187,9 @@ def test_five_busy_seconds_count_as_saturated_but_not_one():
 @pytest.mark.parametrize(("cores", "sizes"), [(1, [1, 1, 1, 1, 1, 1]), (2, [2, 1, 1, 1, 1]), (8, [5, 1])])
 def test_runs_share_the_machine_as_far_as_they_fit(cores, sizes):
     runs = [
-        Run(SCENARIOS["node-lost"], SYSTEMS[name], seed) for name in ("baseline", "edge") for seed in (1, 2, 3)
+        Run(SCENARIOS["node-lost"], SYSTEMS[name], seed)
+        for name in ("baseline", "edge")
+        for seed in (1, 2, 3)
     ]
     rounds = plan_rounds(runs, cores)
     assert [len(together) for together in rounds] == sizes

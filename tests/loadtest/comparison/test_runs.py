@@ -14,10 +14,11 @@ import pytest
 from click.testing import CliRunner
 
 from comparison_results import result
+from edge.player.access import Ticket
 from loadtest.checks.comparison.command import comparison_command
 from loadtest.checks.comparison.deployment import PROGRAMS, deploy
 from loadtest.checks.comparison.scenarios import SCENARIOS, Parameters
-from loadtest.checks.comparison.systems import BASELINE
+from loadtest.checks.comparison.systems import BASELINE, TUNED
 from loadtest.checks.comparison.topology import (
     BACKUP_ORIGIN,
     CACHES,
@@ -49,9 +50,9 @@ def start_baseline(tmp_path):
     """Starts the baseline for a scenario, and causes its faults."""
     with ExitStack() as stack:
 
-        def start(scenario, **parameters):
+        def start(scenario, system=BASELINE, **parameters):
             trouble = SCENARIOS[scenario].trouble(Parameters(**parameters))
-            deployment = stack.enter_context(deploy(BASELINE, trouble, tmp_path / "out"))
+            deployment = stack.enter_context(deploy(system, trouble, tmp_path / "out"))
             deployment.wait_until_ready()
             deployment.cause_trouble()
             return deployment
@@ -85,6 +86,36 @@ def test_baseline_caches_whatever_the_query_and_viewers_have_delay(start_baselin
     assert statuses == [200] * 7
     assert 1 <= baseline.origin_requests() <= len(CACHES)  # more than one after a timeout on a busy machine
     assert took_s > (2 + 7) * 0.1  # with the handshakes of TCP and TLS
+
+
+@pytest.mark.parametrize(("system", "algorithm"), [(BASELINE, "cubic"), (TUNED, "bbr")])
+async def test_each_viewer_has_one_connection_with_the_systems_tcp(start_baseline, system, algorithm):
+    async def get(client):
+        async with client.get(zone_url(TROUBLED) + segment(0), raise_for_status=True) as response:
+            await response.read()
+
+    async def watch():
+        async with Ticket(access, 0).create_client(()) as client:
+            for at_once in (1, 3, 2):
+                await asyncio.gather(*(get(client) for _ in range(at_once)))
+
+    baseline = start_baseline("flash-crowd", system)
+    access = baseline.connect_viewers(TROUBLED, http1=False)
+    await asyncio.gather(*(watch() for _ in range(8)))
+    await watch()
+    prefix = baseline.network.command_prefix(TROUBLED.balancer)
+    sockets = await output_of(*prefix, "ss", "-tinHO", "dst", TROUBLED.viewers.address)
+    assert [algorithm in line.split() for line in sockets.splitlines()] == [True] * 9
+    assert ("initcwnd 32" in await output_of(*prefix, "ip", "route")) == system.is_tuned
+
+
+async def test_first_viewer_of_plain_caches_waits_for_the_origin_and_nothing_is_prefetched(tmp_path):
+    options = "--system=baseline-tuned", "--runs=1", f"--out={tmp_path}"
+    await output_of(*COMMAND, "highlight", *options, within_s=4 * PATIENCE_S)
+    clip, rewind = json.loads((tmp_path / "first-viewer/report.json").read_text())["runs"]
+    for run in (clip, rewind):
+        assert run["first_ms"] - run["warm_ms"] > 400  # three or four misses of 200 ms
+        assert (run["failed_starts"], run["prefetched_bytes"], run["empty_zone_bytes"]) == (0, 0, 0)
 
 
 @pytest.mark.speed
@@ -181,7 +212,7 @@ async def test_ctrl_c_leaves_no_process_and_no_file(tmp_path, tmp_path_factory):
 def test_resume_keeps_the_runs_that_can_be_judged(tmp_path, monkeypatch):
     def run_together(runs, *_):
         started.extend((run.system.name, run.seed) for run in runs)
-        shares = {"scenario": "node-lost", "busy_share": 1.0 if len(started) == 5 else 0.5}
+        shares = {"scenario": "node-lost", "busy_share": 1.0 if len(started) == 8 else 0.5}
         return [result(run.system.name, 0, seeds=(run.seed,), **shares) for run in runs]
 
     def invoke(*options):
@@ -196,7 +227,7 @@ def test_resume_keeps_the_runs_that_can_be_judged(tmp_path, monkeypatch):
     assert "too slow" in invoke().stdout
     assert "other parameters" in str(invoke("--resume", "--seconds=5").exception)
     assert "no worse: met" in invoke("--resume").stdout
-    assert started[6:] == [("edge", 2)]
+    assert started[9:] == [("edge", 2)]
 
 
 def test_command_says_what_it_needs(monkeypatch):
