@@ -118,7 +118,7 @@ def comparison_command(
     chosen = set(scenarios or _NAMES)
     if write:
         _check_page(
-            is_standard=replace(parameters, seconds=_DEFAULT.seconds) == _DEFAULT
+            is_standard=replace(parameters, seconds=_DEFAULT.seconds, seeds=_DEFAULT.seeds) == _DEFAULT
             and all(table <= chosen or table.isdisjoint(chosen) for table in _TABLES)
             and runs == plan.RUNS
             and not systems
@@ -175,7 +175,8 @@ def _compare(
         sections.setdefault("peaks" if result.peak else "results", []).append(result)
     click.echo("\n".join(map(format_table, sections.values())), nl=False)
     if write:
-        _write_page(sections, f"{parameters.seeds} runs of {parameters.seconds} s")
+        count = "one run" if parameters.seeds == 1 else f"{parameters.seeds} runs"
+        _write_page(sections, f"{count} of {parameters.seconds} s")
 
 
 def _write_table(section: str, table: str, runs: str) -> None:
@@ -196,7 +197,7 @@ def _write_page(sections: dict[str, list[Result]], runs: str) -> None:
 def _check_page(*, is_standard: bool) -> None:
     if not is_standard:
         hint = "name the scenarios of a whole table or none, and leave out "
-        hint += "--system, --seed, --seeds, --runs, --demand, --origin-link, --session-seconds, --media3 and --http1"
+        hint += "--system, --seed, --runs, --demand, --origin-link, --session-seconds, --media3 and --http1"
         raise ConfigError("--write", "the page shows all runs with the default parameters", hint)
     if not PAGE.is_file():
         raise ConfigError("--write", f"there is no {PAGE}", "run it in a checkout")
