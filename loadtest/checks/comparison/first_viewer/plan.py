@@ -13,6 +13,8 @@ REWIND_SEGMENTS = 30
 _LEAD_S = 10  # from the crowd's first viewer to that of the cold zone
 _ARRIVALS_S = 6
 _RUN_S = 20
+_STAYERS = 2  # the first viewers of a zone, who watch until the end
+_SHORT_S = 4  # the sessions of the others, so that two cores can play them
 _CASE_S = 12  # in which all systems begin a run of one case
 
 
@@ -63,7 +65,7 @@ class Trial(NamedTuple):
 
     @property
     def end_s(self) -> float:
-        """When they leave."""
+        """When all have left."""
         return self.begin_s + _RUN_S
 
     def sessions(self, zone: Zone) -> list[Session]:
@@ -76,7 +78,13 @@ class Trial(NamedTuple):
         path = self.folder + STREAM_PATH.lstrip("/")
         position = int(self.begin_s // SEGMENT_S) - REWIND_SEGMENTS if self.case == REWIND else None
         return [
-            Session(path, self.begin_s + at_s, self.end_s, index % 2, position)
+            Session(
+                path,
+                self.begin_s + at_s,
+                self.end_s if index < _STAYERS else self.begin_s + at_s + _SHORT_S,
+                index % 2,
+                position,
+            )
             for index, at_s in enumerate(arrivals_s)
         ]
 
