@@ -15,7 +15,8 @@ _ARRIVALS_S = 6
 _RUN_S = 20
 _STAYERS = 2  # the first viewers of a zone, who watch until the end
 _SHORT_S = 4  # the sessions of the others, so that two cores can play them
-_CASE_S = 12  # in which all systems begin a run of one case
+_TURN_S = 3  # until the next system begins, for each core that a system needs
+_CASE_MIN_S = 12  # between two runs of a system
 
 
 class Case(NamedTuple):
@@ -95,8 +96,10 @@ def plan_trials(
     """The systems take turns. The runs of a case begin at evenly spread points of a segment."""
     for number in range(1, runs + 1):
         for case in cases:
-            for index, system in enumerate(systems):
+            turns_s = 0.0
+            for system in systems:
                 if system != NO_PREWARM or case == cases[0]:
-                    yield Trial(case, system, number, begin_s + _CASE_S * index / len(systems))
-            begin_s += _CASE_S
+                    yield Trial(case, system, number, begin_s + turns_s)
+                    turns_s += _TURN_S * system.cores
+            begin_s += max(_CASE_MIN_S, turns_s)
         begin_s += SEGMENT_S / runs
