@@ -24,7 +24,6 @@ from edge.player.access import Access
 from loadtest.checks.comparison.balancer import balancer_config, floating_config
 from loadtest.checks.comparison.certificate import write_certificate
 from loadtest.checks.comparison.edge_settings import node_settings, write_cluster_files
-from loadtest.checks.comparison.first_viewer.logs import ORIGIN_LOG
 from loadtest.checks.comparison.http2 import proxy_config
 from loadtest.checks.comparison.plain_cache import plain_cache_config
 from loadtest.checks.comparison.scenarios import Trouble
@@ -35,6 +34,7 @@ from loadtest.checks.comparison.topology import (
     CACHES,
     FAR_RTT_MS,
     ORIGIN,
+    ORIGIN_LOG,
     PUBLIC_PORT,
     VIEWER_RTT_MS,
     VIEWERS,

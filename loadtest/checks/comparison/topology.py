@@ -14,6 +14,7 @@ ZONE_RTT_MS = 20  # between zones, and to the origin
 FAR_RTT_MS = 200  # to viewers and to the origin, in the scenarios with a cold zone
 SEGMENT_S = 2
 STREAM_PATH = "/live/main.m3u8"
+ORIGIN_LOG = "origin.jsonl"  # where first viewers are measured
 ZONE_CAPACITY = 24  # viewers at the highest bitrate who fill a zone's bandwidth
 
 

@@ -2,8 +2,6 @@
 
 from msgspec import Struct
 
-ORIGIN_LOG = "origin.jsonl"
-
 
 class Fetch(Struct, frozen=True):
     """A response of the origin."""

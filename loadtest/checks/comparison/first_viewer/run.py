@@ -14,12 +14,12 @@ from loadtest.checks.comparison.deployment import Deployment, deploy
 from loadtest.checks.comparison.figures import BUSY_MAX
 from loadtest.checks.comparison.first_viewer import viewers
 from loadtest.checks.comparison.first_viewer.figures import Outcome, measure
-from loadtest.checks.comparison.first_viewer.logs import ORIGIN_LOG, Fetch, Visit
+from loadtest.checks.comparison.first_viewer.logs import Fetch, Visit
 from loadtest.checks.comparison.first_viewer.plan import COLD_ZONE, CROWD_ZONE, Case, Trial, plan_trials
 from loadtest.checks.comparison.processors import Ticks, busiest_share, read_ticks
 from loadtest.checks.comparison.scenarios import Trouble
 from loadtest.checks.comparison.systems import System
-from loadtest.checks.comparison.topology import Zone, zone_url
+from loadtest.checks.comparison.topology import ORIGIN_LOG, Zone, zone_url
 from loadtest.checks.comparison.viewers import Files, files_of, write_whole
 from loadtest.load.report.files import write_report
 
