@@ -45,6 +45,9 @@ def linked_paths(
             uris = start_uris(playlist, body, now, only_lowest=renditions is not Renditions.ALL)
         case _:
             return []
+    if "?" in key and renditions is not Renditions.ALL and not isinstance(playlist, MediaPlaylist):
+        # Players may repeat that query. A refusal of the origin would look like a stream that is gone.
+        uris = [uri for uri in uris if "?" in uri]
     paths = dict.fromkeys(_linked_key(key, uri) for uri in dict.fromkeys(uris) if uri and "{$" not in uri)
     return [path for path in paths if path][:LINKED_MAX]
 

@@ -118,3 +118,9 @@ def test_an_mpd_links_its_start(root, template, numbers):
 </AdaptationSet><AdaptationSet contentType="audio"><Representation id="a"/></AdaptationSet></Period></MPD>"""
     assert names(text) == " ".join(f"v{number} a{number}" for number in ("", *numbers))
     assert names(text, Renditions.ALL).count("hd") == 1 + len(numbers)
+
+
+def test_uris_to_which_players_may_add_a_query_are_only_fetched_if_announced():
+    text = "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=2\nhigh?clip=7\n#EXT-X-STREAM-INF:BANDWIDTH=1\nlow\n"
+    assert follow(text, "/main?clip=7", Renditions.FIRST) == ["/high?clip=7"]
+    assert follow(text, "/main?clip=7") == ["/high?clip=7", "/low"]

@@ -20,9 +20,11 @@ from conformance.conftest import BACKENDS, started
 from conformance.proxies import SpreadingProxy
 from conformance.test_peak import SETTINGS as PEAK
 from conformance.test_peak import MockAudience
+from edge.config import TOKEN_FIELD
 from edge.decide.zone_address import address_name
 from http_client import fetch
 from nginx.site import Site, nodes_for_viewers
+from public.signing.signer import HOST, Signer
 from public.test_sessions import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
 from wait import until
 
@@ -372,3 +374,20 @@ async def test_overflow_starts_in_a_full_zone_within_its_margin(start, get, monk
         for prefix in ("", "/v1/route"):
             answer = await get(pune.url + prefix + MAIN, f"{viewers}-{len(prefix)}")
             assert (answer.redirects, b'/start"' in answer.body) == (redirects, not redirects)
+
+
+async def test_a_signed_stream_is_ready_in_another_zone_and_still_needs_a_token(start, get, origin, tmp_path):
+    signer = Signer(tmp_path)
+    settings = {
+        "signing__keys_file": str(signer.file),
+        "signing__required_prefixes": "/live/",
+        "signing__authority": HOST,
+    }
+    pune, delhi = await start("pune", **settings), await start("delhi", **settings)
+    url = f"{pune.url}{MAIN}?{TOKEN_FIELD}={signer.token()}"
+    await asyncio.gather(*(get(url, str(number)) for number in range(30)))
+    await until(lambda: delhi.nodes[0].node.prewarm.unused_bytes)
+    assert (await get(delhi.url + SEGMENT)).status == 403
+    answer = await get(f"{delhi.url}{SEGMENT}?{TOKEN_FIELD}={signer.token()}")
+    assert (answer.status, origin.counts[SEGMENT], origin.counts[HIGH]) == (200, 2, 0)
+    assert [stream["path"] for stream in delhi.nodes[0].node.prewarm.status()["streams"]] == [MAIN]

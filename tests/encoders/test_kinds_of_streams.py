@@ -124,7 +124,8 @@ async def test_only_a_listed_rendition_that_is_gone_revalidates_its_multivariant
         packagers[0].serve("/hls/main.m3u8", body, {"Cache-Control": "max-age=600"})
 
     publish("low")
-    nodes = await start_zones(["west"] * 3, origins_of(packagers[0]))
+    # A node that keeps the stream ready would request the listed URL itself.
+    nodes = await start_zones(["west"] * 3, origins_of(packagers[0]), prewarm__enabled="false")
     for node in nodes:
         await fetch(http, f"{node.member.public}/hls/main.m3u8")
     await asyncio.sleep(1)

@@ -8,7 +8,7 @@ import pytest
 from certificates import Authority
 from helm.render import merged
 from kube.clients import uris
-from kube.commands import apply, until
+from kube.commands import apply, kubectl, until
 from kube.releases import SMALL, Release
 from kube.test_install import run_helm_test
 
@@ -141,3 +141,11 @@ def test_a_renewed_certificate_is_used_without_a_restart(new_namespace, tmp_path
     note(f"a renewed certificate was served after {time.time() - began:.0f} s")
     assert set(release.restarts("edge-0").values()) == {0}
     run_helm_test(release)
+
+
+@pytest.mark.smoke
+def test_an_init_container_tunes_tcp(new_namespace):
+    release = Release(new_namespace("tcp", "privileged"))
+    release.install(merged(SMALL, {"replicaCount": 1, "tuneTcp": True}))
+    [pod] = release.pods()
+    assert "initial window 32" in kubectl("logs", "-n", release.namespace, pod.name, "-c", "tune-tcp")
