@@ -146,6 +146,6 @@ def test_a_renewed_certificate_is_used_without_a_restart(new_namespace, tmp_path
 @pytest.mark.smoke
 def test_an_init_container_tunes_tcp(new_namespace):
     release = Release(new_namespace("tcp", "privileged"))
-    release.install(merged(SMALL, {"replicaCount": 1, "tuneTcp": True}))
+    release.install(merged(SMALL, {"replicas": 1, "tuneTcp": True}))
     [pod] = release.pods()
     assert "initial window 32" in kubectl("logs", "-n", release.namespace, pod.name, "-c", "tune-tcp")
