@@ -125,3 +125,13 @@ async def test_slow_start_on_a_far_link_is_no_congestion(cache, origin, delhi, c
     origin.on(SEGMENT, answer)
     await read(cache, SEGMENT)
     assert (cache.remedies.links.is_congested(""), bool(delhi.counts[SEGMENT])) == (is_thin, is_thin)
+
+
+async def test_a_miss_after_a_pause_needs_no_new_connection(cache, origin):
+    async def answer(request):
+        return web.Response(body=str(request.transport.get_extra_info("peername")).encode())
+
+    origin.otherwise = answer
+    first = await read(cache, "/film/1.m4s")
+    await asyncio.sleep(50)
+    assert await read(cache, "/film/2.m4s") == first

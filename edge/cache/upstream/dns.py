@@ -13,6 +13,7 @@ from aiohttp.tracing import Trace
 from yarl import URL
 
 TTL_S = 60.0  # so that slow DNS servers do not delay fills
+_IDLE_S = 55.0  # of a connection; many servers and load balancers close it after 60 s
 LOOKUP_PAUSE_S = 1.0  # between the lookups that failures of one server cause
 LOOKUP_WAIT_S = 0.25  # after this, new connections use the known addresses
 _NAMES_MAX = 1000  # redirects may lead to any host
@@ -122,7 +123,7 @@ class FollowingConnector(aiohttp.TCPConnector):
     """A pool without a limit, which sends no further request to an address that a name no longer has."""
 
     def __init__(self, resolver: CachingResolver) -> None:
-        super().__init__(limit=0, resolver=resolver, use_dns_cache=False)
+        super().__init__(limit=0, resolver=resolver, use_dns_cache=False, keepalive_timeout=_IDLE_S)
         self._former_addresses = resolver.former_addresses
 
     async def connect(
