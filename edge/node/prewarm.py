@@ -14,7 +14,7 @@ import asyncio
 import logging
 import math
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import asdict
@@ -153,7 +153,8 @@ class Prewarmer:
         is_cold = now >= self._started_at.get(stream, -math.inf) + _COLD_S
         self._started_at.put(stream, now)
         if is_cold and self._config.enabled and may_prefetch(self._view(), self._policy()):
-            self._fetch_soon(stream, PrewarmOptions(renditions=Renditions.FIRST, ttl_min_s=-math.inf), now)
+            options = PrewarmOptions(renditions=Renditions.FIRST, ttl_min_s=-math.inf)
+            self._fetch_soon(Job(stream, options, now + _SOON_S))
 
     def status(self) -> dict[str, Any]:
         """Popular streams and segments, announcements and counters, for `/v1/prewarm`."""
@@ -215,32 +216,38 @@ class Prewarmer:
         )
         rewinds = select(popular_rewinds(view, now, self._config.prefer))
         segments = select(self._popularity.snapshot(now).trends, are_rewinds=False)
+        unused = self._jobs_by_rendition()
         for prefetch in chain(rewinds, segments):
             path = self._cache.services.text_of(prefetch.path)
-            if not path or runner.has_failed(path) or self._backend.holds(path):
+            if not path or path in self._others or runner.has_failed(path) or self._backend.holds(path):
                 continue
-            if self._peer_fill if prefetch.holders else self._may_be_rewound(path, streams):
-                self._fetch_soon(path, PrewarmOptions(only_from=prefetch.holders), now)
+            jobs = unused[stream_of(path)]
+            if self._peer_fill if prefetch.holders else self._may_be_rewound(path, streams, jobs):
+                jobs.append(job := Job(path, PrewarmOptions(only_from=prefetch.holders), now + _SOON_S))
+                self._fetch_soon(job)
 
-    def _may_be_rewound(self, path: str, streams: Sequence[Trend]) -> bool:
+    def _jobs_by_rendition(self) -> defaultdict[str, list[Job]]:
+        """The job of each segment that is being fetched, or that no viewer has requested since."""
+        jobs = defaultdict[str, list[Job]](list)
+        fetched = {path: segment.job for path, segment in self._runner.unused.items()}
+        for path, job in (fetched | self._others).items():
+            jobs[stream_of(path)].append(job)
+        return jobs
+
+    def _may_be_rewound(self, path: str, streams: Sequence[Trend], jobs: list[Job]) -> bool:
         """Whether viewers here may want a segment: they play its rendition, or new ones would begin with it."""
         if self._cache.live.is_watched(path):
             return True
-        rendition = stream_of(path)
-        jobs = [
-            segment.job for other, segment in self._runner.unused.items() if stream_of(other) == rendition
-        ]
-        jobs += [job for other, job in self._others.items() if stream_of(other) == rendition]
         is_of_stream = any(path.startswith(f"{folder_of(stream.path)}/") for stream in streams)
         if is_of_stream and not any(job.keeps_fresh for job in jobs):
             return False
         return sum(job.options == DEFAULT_PREWARM and not job.is_announced for job in jobs) < _UNUSED_MAX
 
-    def _fetch_soon(self, path: str, options: PrewarmOptions, now: float) -> None:
+    def _fetch_soon(self, job: Job) -> None:
         if len(self._others) >= _JOBS_MAX:
             self.counters.refused["queue"] += 1
-        elif path not in self._others:
-            self._others[path] = self._start(Job(path, options, now + _SOON_S))
+        elif job.path not in self._others:
+            self._others[job.path] = self._start(job)
 
     def _start(self, job: Job) -> Job:
         if self._running:

@@ -93,9 +93,8 @@ class Sessions:
         # Routers among the nodes with room, by the arguments of `_find_node`.
         self._routers = BoundedDict[tuple[bool, float, Offer], Router](_ROUTERS_MAX)
         self.ladders = caps.ladders
-        self.on_start: Callable[[str], None] = lambda _: (
-            None
-        )  # gets the target with which a session begins here
+        # Gets the target with which a session begins here.
+        self.on_start: Callable[[str], None] = lambda _: None
         self.refused = {FULL: 0}
         self.redirected = 0  # new sessions that this full node sent to another one
 
