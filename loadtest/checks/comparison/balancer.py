@@ -37,8 +37,7 @@ def balancer_config(zone: Zone, backups: list[Zone], certificate: Path, *, has_p
     for pattern, replacement in _FOR_PLAIN_CACHES.items() if has_plain_caches else ():
         config, count = re.subn(pattern, replacement, config)
         assert count, pattern
-    # HTTP/2 as with HAProxy 3. These viewers notice the truncated responses for which older versions have it off.
-    return _ONE_THREAD + config.replace("alpn http/1.1", "alpn h2,http/1.1")
+    return _ONE_THREAD + config
 
 
 def floating_config(zone: Zone, host: Host) -> str:

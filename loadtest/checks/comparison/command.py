@@ -31,7 +31,7 @@ PAGE = Path(__file__).resolve().parents[3] / "docs/reference/comparison.md"
 _DEFAULT = Parameters()
 _NAMES = (*SCENARIOS, *plan.NAMES)
 _TABLES = (set(SCENARIOS) - set(PEAKS), set(PEAKS), set(plan.NAMES))
-_PACKAGES = "haproxy keepalived curl nginx-light iproute2 nftables mount util-linux"
+_PACKAGES = "keepalived curl nginx-light iproute2 nftables mount util-linux"
 
 
 class _Report(msgspec.Struct):
@@ -209,7 +209,9 @@ def _check_machine() -> None:
         raise ConfigError("comparison", "needs root for its network namespaces", "run it with sudo")
     if missing := [program for program in PROGRAMS if shutil.which(program) is None]:
         raise ConfigError(
-            "comparison", f"needs {', '.join(missing)}", f"on Debian: apt-get install {_PACKAGES}"
+            "comparison",
+            f"needs {', '.join(missing)}",
+            f"on Debian: apt-get install {_PACKAGES}, and make tools",
         )
 
 

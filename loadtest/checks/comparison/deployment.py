@@ -50,7 +50,9 @@ from loadtest.load.nodes import network
 from loadtest.load.nodes.network import Host, Network, run_network
 from loadtest.load.nodes.program import Program
 
-PROGRAMS = (*network.PROGRAMS, "curl", "haproxy", "keepalived", "nginx")
+# From `make tools`. Over HTTP/2, HAProxy 2.6 lets a viewer wait for the rest of a response that a cache has cut.
+_HAPROXY = "haproxy3"
+PROGRAMS = (*network.PROGRAMS, "curl", _HAPROXY, "keepalived", "nginx")
 _WAIT_S, _REQUEST_S = 120.0, 20.0
 _TUNE_TCP = """
 cd /proc/sys/net/ipv4
@@ -127,7 +129,7 @@ class Deployment:
             return Access(ca_file=str(self.certificate))
         path = self._folder / f"{zone.name}.sock"
         file = self._write(f"{zone.viewers.name}.haproxy.cfg", proxy_config(path))
-        self.start(zone.viewers, "haproxy", "haproxy", "-db", "-f", file)
+        self.start(zone.viewers, "haproxy", _HAPROXY, "-db", "-f", file)
         self.wait_until(path.exists, "the viewers' proxy")
         return Access(proxy_socket=str(path))
 
@@ -220,7 +222,7 @@ class Deployment:
         config = balancer_config(zone, backups, self.certificate, has_plain_caches=is_plain)
         for host in hosts:
             self.start(
-                host, "haproxy", "haproxy", "-db", "-f", self._write(f"{host.name}.haproxy.cfg", config)
+                host, "haproxy", _HAPROXY, "-db", "-f", self._write(f"{host.name}.haproxy.cfg", config)
             )
         if hosts == zone.balancer_pair:
             self.network.join_segment(hosts, (zone.balancer,))

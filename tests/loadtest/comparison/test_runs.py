@@ -200,7 +200,8 @@ async def test_ctrl_c_leaves_no_process_and_no_file(tmp_path, tmp_path_factory):
     try:
         await until(lambda: list(tmp_path.glob("*/*/*/delhi-viewers.drive.log")))
         started = psutil.Process(command.pid).children(recursive=True)
-        assert {"haproxy", "nginx"} <= {one.name() for one in started}
+        assert "nginx" in {process.name() for process in started}
+        assert any("/sbin/haproxy" in " ".join(process.cmdline()) for process in started)
         assert os.listdir(temporary)  # noqa: PTH208
     finally:
         command.send_signal(signal.SIGINT)
@@ -235,7 +236,7 @@ def test_command_says_what_it_needs(monkeypatch):
         return str(CliRunner().invoke(comparison_command, arguments).exception)
 
     assert error("node-lost", "--write").startswith("--write: the page shows all runs")
-    monkeypatch.setattr("shutil.which", lambda program: None if program == "haproxy" else program)
-    assert error().startswith("comparison: needs haproxy; on Debian: apt-get install haproxy")
+    monkeypatch.setattr("shutil.which", lambda program: None if program == "haproxy3" else program)
+    assert error().startswith("comparison: needs haproxy3; on Debian: apt-get install keepalived")
     monkeypatch.setattr("os.geteuid", lambda: 1000)
     assert error() == "comparison: needs root for its network namespaces; run it with sudo"
