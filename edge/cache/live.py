@@ -30,7 +30,8 @@ _LISTED_MAX = 8  # last segments of a playlist that an origin may lack because i
 _WATCHED_S = 15.0  # after the last request for a segment
 _GROWS_S = 30.0  # after the last version of a playlist whose parts are ranges
 _MPD_SEGMENT_S = 2.0  # if an MPD does not say how long its segments are
-_REWIND_S = 20.0  # a viewer who is so far behind the live edge, and at least `_REWIND_SEGMENTS`, has rewound
+# A request counts as a rewind if its distance from the live edge exceeds both limits.
+_REWIND_S = 20.0
 _REWIND_SEGMENTS = 6
 _RELOAD_S = 6.0  # of a blocking reload, until the playlist is known
 

@@ -88,7 +88,7 @@ class SteeringAnswer:
         return tuple(pathway.node for pathway in self.pathways)
 
     def starting_at(self, zone_url: str) -> "SteeringAnswer":
-        """The order for the first `START_S` of a viewer who has asked at another zone address."""
+        """This order with `zone_url` as the first pathway, and a TTL of `START_S`."""
         first = Pathway(address_name(zone_url), zone_url)
         pathways = tuple(dict.fromkeys((first, *self.pathways)))
         return SteeringAnswer(pathways, START_S, f"starts at {first.node}, then {self.reason}")
