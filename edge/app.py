@@ -61,6 +61,7 @@ from edge.node.origins import OriginMonitor
 from edge.node.prewarm import Prewarmer
 from edge.node.publishing import LoadPublisher
 from edge.node.purges import PurgeRunner
+from edge.node.reroutes import Rerouter
 from edge.node.revocations import Revoker
 from edge.node.schedule import Schedule
 from edge.node.shared_tokens import SharedTokens
@@ -135,6 +136,7 @@ class Node:
             self.streams = StreamMonitor(
                 self.cache, self.gossip, self.events, config.gossip.events_max, self._on_event
             )
+            self.rerouter = Rerouter(config, self.gossip, serving, self.events, self._on_event)
             self.revoker = Revoker(
                 serving.revocations, self.events, serving.queries, lambda: serving.services.table
             )
@@ -259,7 +261,14 @@ class Node:
         if not self._sockets.dns:
             return None
         locator = self.serving.routes.locator
-        return NameServer(self.config, self._sockets.dns, self.zones, locator, lambda: not self._is_joining())
+        return NameServer(
+            self.config,
+            self._sockets.dns,
+            self.zones,
+            locator,
+            lambda: not self._is_joining(),
+            reroutes=self.serving.reroutes,
+        )
 
     def _create_collector(self) -> NodeCollector:
         sources = MetricSources(
@@ -281,6 +290,7 @@ class Node:
             events=self.events,
             store=self.store,
             streams=self.streams,
+            rerouter=self.rerouter,
             event_handlers=self._event_handlers,
             keys=self._keys,
             tasks=self._tasks,
@@ -367,6 +377,7 @@ class Node:
             "monsoon": self.monsoon.run,
             "origins": self._origins.run,
             "streams": self.streams.run,
+            "reroutes": self.rerouter.run,
             "registry": self._renew_changes,
             "tls-files": self._tls.files.run,
             "admin-files": self._admin.authorizer.files.run,
@@ -441,11 +452,11 @@ class Node:
             cdns=self._cdn_registry,
             revocations=RevocationsApi(self.revoker, shared),
             play=PlayRelay(local_url(self.config, public_address(self.config, self._sockets)), name),
-            sessions=self.serving.sessions,
+            quality=self._quality,
             services=lambda: services_json(name, self.cache.services, self.cache.origins.pools),
             history=self._history,
             dns=lambda address: explain(
-                self.config.dns, self.zones.choice(), serving.routes.locator, address
+                self.config.dns, self.zones.choice(), serving.routes.locator, serving.reroutes, address
             ),
         )
         admin = AdminApi(sources, self._admin.authorizer, self.config.admin.page_origins)
@@ -517,7 +528,12 @@ class Node:
         streams = self.streams.status()
         health = self.serving.health
         view["viewers"] = viewers_json(health.cluster(), view["totals"]["streams"], health.streams)
+        view["reroutes"] = self.rerouter.status()
         return view | {"origins": origins, "streams": streams, "served": served, "services": services}
+
+    def _quality(self) -> dict[str, Any]:
+        paths = {"paths": self.rerouter.paths_status(), "reroutes": self.rerouter.status()}
+        return self.serving.sessions.status() | paths
 
     def _not_ready(self) -> str:
         """Why this node should get no viewers; empty if it is ready."""

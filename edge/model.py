@@ -28,7 +28,7 @@ ZONE_URL_TAG = "edge/zone-url"  # with `Member.zone_url`
 ZONE_IPS_TAG = "edge/zone-ips"  # with `Member.zone_ips`
 NODE_IPS_TAG = "edge/node-ips"  # with `Member.node_ips`
 PROTOCOL_TAG = "edge/protocol"  # of nodes that know purge streams, and the marks in paths (`edge.http.marks`)
-PROTOCOL = "2"  # its value; from 2 on, nodes report their `Demand`, and let viewers start before they move
+PROTOCOL = "2"  # its value; from 2 on, nodes know `Demand`, reroutes, and starts before a move
 
 _HOST = re.compile(r"[\w.-]+|[0-9A-Fa-f:.]+(?:%[\w.-]+)?")
 _HTTP_URL = re.compile(
@@ -349,7 +349,21 @@ class PlaceHealth(Struct, frozen=True, array_like=True, gc=False):
         return {"late": self.late, "stuck": self.stuck, "failed": self.failed, "vanished": self.vanished}
 
 
+class PathQuality(Struct, frozen=True, array_like=True, gc=False):
+    """How the viewers of one place do at one node (`edge.decide.path_quality`)."""
+
+    zone: Label
+    isp: Label  # "": unknown providers
+    source: Url  # "": this node; else the figures are what players report of that source
+    viewers: Streams
+    addresses: Annotated[int, Meta(ge=0, le=65_536)]  # that were measured
+    poor: Count  # those that have just stalled, or get far less than they had
+    kbps: Count  # geometric mean of their goodputs
+    is_rerouted: bool  # then other nodes need the figures more often
+
+
 STUCK_STREAMS_TOLD = 4
+PATHS_TOLD = 12
 
 
 class ViewerHealth(Struct, frozen=True, array_like=True):
@@ -358,6 +372,7 @@ class ViewerHealth(Struct, frozen=True, array_like=True):
     places: Annotated[tuple[PlaceHealth, ...], Meta(max_length=PLACES_TOLD)] = ()
     refused: Annotated[dict[Label, Count], Meta(max_length=32)] = {}  # viewers, by reason
     stuck_streams: Annotated[tuple[Path, ...], Meta(max_length=STUCK_STREAMS_TOLD)] = ()
+    paths: Annotated[tuple[PathQuality, ...], Meta(max_length=PATHS_TOLD)] = ()
 
 
 NO_HEALTH = ViewerHealth()  # of a node without viewers, or of an earlier version

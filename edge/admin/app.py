@@ -40,7 +40,6 @@ from edge.node.origin_registry import OriginRegistry
 from edge.node.prewarm import Prewarmer
 from edge.public.parser import NOT_UTF8, is_utf8
 from edge.public.redirects import BadRouteRequestError, Routes
-from edge.public.sessions import Sessions
 
 log = logging.getLogger(__name__)
 
@@ -88,7 +87,7 @@ class AdminSources:
     play: PlayRelay
     dns: Callable[[str], DnsExplanation]  # for an address
     services: Callable[[], dict[str, Any]] = dict
-    sessions: Sessions | None = None
+    quality: Callable[[], dict[str, Any]] = dict
     history: EventHistory = field(default_factory=EventHistory)
 
 
@@ -130,7 +129,7 @@ class AdminApi:
             ("/v1/dns", self._dns),
             ("/v1/monsoon", _json_handler(sources.monsoon.status)),
             ("/v1/prewarm", _json_handler(sources.prewarm.status)),
-            ("/v1/quality", _json_handler(self._quality)),
+            ("/v1/quality", _json_handler(sources.quality)),
             ("/v1/log", _json_handler(self._log_status)),
             ("/v1/schedule", _json_handler(sources.schedule.status)),
             ("/v1/keys", _json_handler(keys.status)),
@@ -228,9 +227,6 @@ class AdminApi:
         if "purge_id" in request.query:
             return _json({"events": self._sources.events.find_purges(request.query["purge_id"]), "seen": []})
         return _json({"events": self._sources.events.to_json(), "seen": self._sources.view()["events"]})
-
-    def _quality(self) -> dict[str, Any]:
-        return self._sources.sessions.status() if self._sources.sessions else {}
 
     def _log_status(self) -> dict[str, Any]:
         return {"self": self._sources.events.node_name} | self._levels.status()

@@ -72,6 +72,7 @@ View = TypedDict(
         "uptime_s": float,
         "totals": dict[str, float],
         "viewers": NotRequired[Object],
+        "reroutes": NotRequired[list[Object]],
         "partition": Partition | None,
         "members": list[Member],
         "hot": list[PopularPath],
@@ -79,7 +80,14 @@ View = TypedDict(
     },
 )
 Route = TypedDict(
-    "Route", {"query": Object, "answer": Object | None, "reason": str, "candidates": list[Object]}
+    "Route",
+    {
+        "query": Object,
+        "answer": Object | None,
+        "reason": str,
+        "candidates": list[Object],
+        "reroute": NotRequired[str],
+    },
 )
 Monsoon = TypedDict(
     "Monsoon",
@@ -107,7 +115,16 @@ Prewarm = TypedDict(
     },
 )
 Quality = TypedDict(
-    "Quality", {"self": str, "places": list[Object], "samples": Count, "room": Object}, total=False
+    "Quality",
+    {
+        "self": str,
+        "places": list[Object],
+        "samples": Count,
+        "room": Object,
+        "paths": list[Object],
+        "reroutes": list[Object],
+    },
+    total=False,
 )
 Logging = TypedDict("Logging", {"self": str, "configured": str, "format": str, "changed": list[Object]})
 Schedule = TypedDict("Schedule", {"self": str, "nodes": Count, "capacity": Count, "events": list[Object]})

@@ -182,7 +182,7 @@ RULES: dict[tuple[str, str], Rule] = {
         audited=("path", "at", "zone", "cancel"),
     ),
     ("GET", "/v1/quality"): Rule(
-        summary="Playback quality that players report, by zone and ISP.", response=responses.Quality
+        summary="Playback quality by zone and ISP, bitrate caps and reroutes.", response=responses.Quality
     ),
     ("GET", "/v1/log"): Rule(summary="Log levels of this node.", response=responses.Logging),
     ("POST", "/v1/log"): Rule(

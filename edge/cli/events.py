@@ -18,6 +18,7 @@ from edge.cli.examples import examples
 from edge.cli.follow import STREAM_TIMEOUT, EventFollower
 from edge.cli.output import clock, make_console, plain_table, print_json
 from edge.cli.service import run_service, until_stopped
+from edge.decide import reroutes
 from edge.decide.stream_moves import KEY_PREFIX, RESTART_PREFIX, Move
 from edge.model import ConfigError
 from edge.net.text import printable
@@ -151,7 +152,7 @@ def _event_text(event: dict[str, Any]) -> str:
 
 
 def _body_text(event: dict[str, Any]) -> str:
-    """The body of a durable event; in words if it is the move or restart of a stream."""
+    """The body of a durable event; in words if it is a reroute, or the move or restart of a stream."""
     if event["kind"] == "override" and event["key"].startswith(KEY_PREFIX):
         with contextlib.suppress(msgspec.DecodeError):
             move = msgspec.json.decode(event["body"], type=Move)
@@ -161,6 +162,8 @@ def _body_text(event: dict[str, Any]) -> str:
             return text if move.aligned else f"{text}, which is not aligned"
     if event["kind"] == "override" and event["key"].startswith(RESTART_PREFIX):
         return f"this {event['body']} is revalidated, because an encoder may have restarted"
+    if event["key"].startswith(reroutes.KEY_PREFIX) and (reroute := reroutes.parse_reroute(event["body"])):
+        return reroute.describe()
     return str(event["body"])
 
 

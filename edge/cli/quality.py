@@ -1,16 +1,20 @@
-"""`edge quality`: playback quality by zone and provider, and bitrate caps."""
+"""`edge quality`: playback quality by zone and provider, bitrate caps and reroutes."""
+
+from typing import Any
 
 import click
+from rich.table import Table
 
 from edge.cli.client import node_options, request
 from edge.cli.examples import examples
-from edge.cli.output import make_console, plain_table, print_json
+from edge.cli.output import clock, make_console, plain_table, print_json
+from edge.net.text import printable
 
 
 @click.command(epilog=examples("edge quality", "edge quality -o json"))
 @node_options
 def quality(admin: str, token_file: str | None, output: str) -> None:
-    """Show the playback quality that players report. Bitrates and caps are in kb/s."""
+    """Show playback quality, bitrate caps and reroutes. Bitrates and caps are in kb/s."""
     data = request(admin, "/v1/quality", token_file)
     if output == "json":
         print_json(data)
@@ -39,3 +43,16 @@ def quality(admin: str, token_file: str | None, output: str) -> None:
         out.print(
             f"{capacity['capacity_max']} fit at the lowest bitrate (limited by {capacity['binding_max']})"
         )
+    if paths := data.get("paths"):
+        out.print()
+        out.print(_paths_table(paths))
+    for reroute in data.get("reroutes", ()):
+        out.print(f"Reroute since {clock(reroute['since'])}: {printable(reroute['text'])}", emoji=False)
+
+
+def _paths_table(paths: list[dict[str, Any]]) -> Table:
+    table = plain_table(("ZONE", "ISP", "SERVED BY"), ("VIEWERS", "GOODPUT", "POOR"))
+    for path in paths:
+        figures = (str(path["kbps"]), f"{path['poor']:.0%}") if path["measured"] else ("-", "-")
+        table.add_row(path["zone"], path["isp"] or "-", path["at"], str(path["viewers"] or "-"), *figures)
+    return table

@@ -9,6 +9,7 @@ from rich.table import Table
 from edge.cli.client import node_options, request
 from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json
+from edge.net.text import printable
 
 _REFUSED = 1  # exit status if no node accepts the viewer
 
@@ -55,6 +56,8 @@ def route(path: str, dns: bool, explain: bool, output: str, **query: str | None)
     else:
         out = make_console(markup=False)
         out.print(_describe(data))
+        if reroute := data.get("reroute"):
+            out.print(f"Reroute: {printable(reroute)}", emoji=False)
         if explain:
             out.print(_table(data["candidates"]))
     if data["answer"] is None:

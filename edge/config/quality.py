@@ -1,4 +1,4 @@
-"""Section `quality`: bitrate caps based on the playback quality that players report."""
+"""Section `quality`: reroutes and bitrate caps, based on playback quality."""
 
 from dataclasses import dataclass
 from typing import Annotated
@@ -17,6 +17,13 @@ class QualityConfig:
         setting(
             "Evaluate the playback quality that players report (CMCD), and cap the bitrate where they stall "
             "(true or false)."
+        ),
+    ] = True
+    reroute: Annotated[
+        bool,
+        setting(
+            "Move the viewers of a city and provider to another zone or CDN while their path to this node's "
+            "zone is bad (true or false). Set it alike on all nodes."
         ),
     ] = True
     ladder_kbps: Annotated[

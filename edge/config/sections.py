@@ -64,6 +64,12 @@ class Config:
         return self.node.state_path or next(iter(self.cache_folders), "")
 
     @property
+    def full_load(self) -> float:
+        """The share of its capacity from which on a node gets no new viewers."""
+        full_load = self.routing.full_load
+        return min(full_load, self.admission.safe_load) if self.admission.enabled else full_load
+
+    @property
     def may_need_tokens(self) -> bool:
         """Whether any request can need a token, also after the services file has changed."""
         return self.signing.enabled or self.cache.services_file != ""

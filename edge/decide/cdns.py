@@ -93,6 +93,11 @@ class CdnState:
         """Whether viewers may be sent there."""
         return self.failed_in_row < UNHEALTHY_AFTER
 
+    @property
+    def is_fallback(self) -> bool:
+        """Whether steered players may use it."""
+        return self.healthy and self.cdn.role != "share" and self.cdn.signing == "none"
+
     def on_check(self, *, healthy: bool) -> None:
         """Note the result of a health check."""
         self.checks += 1
@@ -169,9 +174,7 @@ class CdnSelector:
         return tuple(
             state.cdn
             for state in sorted(self.states, key=_is_slow)
-            if state.healthy
-            and state.cdn.role != "share"
-            and state.cdn.signing == "none"
+            if state.is_fallback
             and hash_fraction(f"{state.cdn.name} {shard}") * viewers < state.room(node, now)
         )
 

@@ -21,6 +21,7 @@ AMPLE = 3.0  # throughput over the bitrate, from which on stalls must have anoth
 HOLD_FACTOR_MAX = 8
 _RELAPSE_S = 60.0  # stalls this soon after a cap was raised mean that it was raised too early
 NO_CAP = 0
+_REROUTED = "viewers are rerouted instead"
 
 Place = tuple[str, str]  # zone and provider; an empty provider stands for the whole zone
 
@@ -123,6 +124,7 @@ class BitrateCaps:
         self.stats: dict[Place, PlaceStats] = {}
         self.proposals: dict[Place, CapProposal] = {}
         self.agreed: dict[Place, Cap] = {}
+        self.uncapped = frozenset[Place]()  # their viewers are rerouted instead
 
     def propose(self, own: Quality, view: ClusterView, now: float) -> Quality:
         """Update the proposals, and return this node's statistics `own` with them, to be sent to the cluster."""
@@ -130,9 +132,8 @@ class BitrateCaps:
         previous, self.proposals = self.proposals, {}
         for report in own:
             place = (report.zone, report.isp)
-            self.proposals[place] = propose(
-                previous.get(place, CapProposal()), self.stats.get(place), self._policy, now
-            )
+            proposal = propose(previous.get(place, CapProposal()), self.stats.get(place), self._policy, now)
+            self.proposals[place] = CapProposal(reason=_REROUTED) if place in self.uncapped else proposal
         return tuple(
             replace(report, cap_kbps=self.proposals[report.zone, report.isp].cap_kbps) for report in own
         )
@@ -140,6 +141,8 @@ class BitrateCaps:
     def apply_agreed(self, view: ClusterView, now: float) -> list[tuple[Place, int | None, str]]:
         """Apply the caps that nodes agree on; return each changed cap with its place and reason."""
         before, self.agreed = self.agreed, agreed_caps(view, now)
+        for place in self.uncapped & self.agreed.keys():
+            self.agreed[place] = self.agreed[place]._replace(kbps=None)
         changed = []
         for place in sorted({**before, **self.agreed}):
             old = before.get(place)
@@ -157,6 +160,8 @@ class BitrateCaps:
         """Why a cap has changed. The reason of this node's proposal counts only if the others have followed it."""
         if cap is None:
             return "too few players report from there"
+        if place in self.uncapped:
+            return _REROUTED
         proposal = self.proposals.get(place)
         is_own = proposal is not None and proposal.cap_kbps == (cap.kbps or NO_CAP)
         return proposal.reason if proposal and is_own else "agreed by other nodes"

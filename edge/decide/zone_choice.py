@@ -16,6 +16,7 @@ from zlib import crc32
 from edge.decide.admission import Priority, load_limit
 from edge.decide.capacity import cluster_capacity, zone_shares
 from edge.decide.fair_share import at_fair_share
+from edge.decide.reroutes import Reroute
 from edge.decide.routing import Place, RouteQuery
 from edge.decide.routing.policy import BUSY_SHARE
 from edge.decide.routing.tiers import Layout, NodePlacement, zone_regions
@@ -133,6 +134,11 @@ class ZoneChoice:
         zone = self.zones.get(here)
         home = self.zones.get(place.zone)
         return zone is not None and (zone.intake == 1 or zone.intake > (home.intake if home else 0))
+
+    def rerouted(self, zone: Zone, reroute: Reroute | None, client: bytes) -> Zone:
+        """Where a subnet or resolver goes that would get `zone` without the reroute of its place."""
+        other = self.zones.get(reroute.zone_for(client.hex(), zone.name)) if reroute else None
+        return other if other and other.load < 1 else zone
 
     def tiers(self, place: Place) -> list[list[Zone]]:
         """The zones with capacity, in groups that are equally near to a place, the nearest first."""

@@ -4,6 +4,7 @@ import ipaddress
 import socket
 from typing import NamedTuple
 
+from edge.decide.reroutes import Reroute, Reroutes
 from edge.decide.routing import Place
 from edge.public.geo import Locator
 
@@ -42,3 +43,9 @@ def locate(locator: Locator, address: bytes) -> Client:
     host_bits = ip.max_prefixlen - scope
     place = locator.place_of_address(str(type(ip)(int(ip) >> host_bits << host_bits)))
     return Client(Place(place.zone, place.region), scope, group_of(address))
+
+
+def reroute_of(locator: Locator, reroutes: Reroutes, address: bytes) -> Reroute | None:
+    """The reroute for the place and provider of an address, if there is one."""
+    place = locator.place_of_address(str(ipaddress.ip_address(address.removeprefix(_MAPPED))))
+    return reroutes.get((place.zone, place.isp))

@@ -3,9 +3,10 @@
 from msgspec import Struct
 
 from edge.config import DnsConfig
+from edge.decide.reroutes import Reroutes
 from edge.decide.routing import UNKNOWN_PLACE
 from edge.decide.zone_choice import ZoneChoice
-from edge.dns.clients import locate, packed
+from edge.dns.clients import locate, packed, reroute_of
 from edge.model import ConfigError, is_ip_address
 from edge.public.geo import Locator
 
@@ -39,7 +40,9 @@ class DnsExplanation(Struct, frozen=True):
     answer: DnsAnswer | None = None  # None: no address was given, or no zone is known
 
 
-def explain(config: DnsConfig, choice: ZoneChoice, locator: Locator, address: str) -> DnsExplanation:
+def explain(
+    config: DnsConfig, choice: ZoneChoice, locator: Locator, reroutes: Reroutes, address: str
+) -> DnsExplanation:
     """Explain the answer for the address of a viewer or resolver; without one, only the zones.
 
     Raises:
@@ -77,5 +80,8 @@ def explain(config: DnsConfig, choice: ZoneChoice, locator: Locator, address: st
         f"the address is in {place.zone or place.region}" if any(place) else "the address has no known place"
     )
     reason = f"{where}{f', which {home.reason}' if home else ''}; {shares[zone]:.0%} of such answers name this zone"
+    if reroute := reroute_of(locator, reroutes, packed(address)):
+        zone = choice.rerouted(zone, reroute, client.group)
+        reason = f"{where}; {reroute.describe()}"
     answer = DnsAnswer(zone.name, zone.addresses, split.ttl_s(config.ttl_s), reason)
     return DnsExplanation(config.apex, config.name_servers, zones, answer)

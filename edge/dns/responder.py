@@ -10,11 +10,12 @@ from zlib import crc32
 
 from edge.config import DnsConfig
 from edge.decide.host_names import Target
+from edge.decide.reroutes import Reroute, Reroutes
 from edge.decide.routing import UNKNOWN_PLACE, Place
 from edge.decide.sites import Sites
 from edge.decide.zone_choice import Zone, ZoneChoice
 from edge.dns import wire
-from edge.dns.clients import group_of, locate
+from edge.dns.clients import group_of, locate, reroute_of
 from edge.dns.http3 import Endpoint, host_and_port, https_record
 from edge.dns.wire import AAAA, A, Answer, Code, Name, Query
 from edge.net.sharded_cache import sharded_cache
@@ -43,6 +44,7 @@ class Snapshot(NamedTuple):
     sites: Sites
     records: StaticRecords
     http3: frozenset[Endpoint] = frozenset()
+    reroutes: tuple[Reroute, ...] = ()
 
 
 @dataclass(slots=True)
@@ -72,7 +74,10 @@ class Responder:
         self._locator = locator
         self._files_version = locator.version
         self._locate = sharded_cache(partial(locate, locator), _CACHED_CLIENTS)
-        self._split = ZoneChoice(()).split
+        self._choice = ZoneChoice(())
+        self._split = self._choice.split
+        self._reroutes: Reroutes = {}
+        self._bad_zones: set[str] = set()
         self._records: StaticRecords | None = None
         self._targets: dict[Name, Target] = {}
         self._existing: set[Name] = set()  # also names that only have others below them (RFC 8020)
@@ -88,7 +93,10 @@ class Responder:
             self._locator.set_sites(snapshot.sites)
             self._locate = sharded_cache(partial(locate, self._locator), _CACHED_CLIENTS)
             self._files_version = version
-        self._split = lru_cache(_CACHED_ANSWERS)(ZoneChoice(snapshot.zones).split)
+        self._choice = ZoneChoice(snapshot.zones)
+        self._split = lru_cache(_CACHED_ANSWERS)(self._choice.split)
+        self._reroutes = {reroute.place: reroute for reroute in snapshot.reroutes}
+        self._bad_zones = {reroute.bad_zone for reroute in snapshot.reroutes if reroute.used}
         self._targets = {wire.name_of(name): target for name, target in snapshot.names.items()}
         self._http3 = snapshot.http3
         self._all_addresses = [address for zone in snapshot.zones for address in zone.addresses]
@@ -170,6 +178,9 @@ class Responder:
             split = self._split(target)
             zone = split.zone_for(group)
             is_divided = len(split.shares) > 1
+            if zone.name in self._bad_zones:
+                zone = self._choice.rerouted(zone, reroute_of(self._locator, self._reroutes, address), group)
+                is_divided = True
             records = _address_records(zone.addresses, query.type, split.ttl_s(self._ttl_s))
             self.counts.answers[zone.name] += bool(records)
         else:

@@ -7,6 +7,7 @@ from contextlib import AsyncExitStack, closing
 
 from edge.config import Config
 from edge.decide.host_names import host_names
+from edge.decide.reroutes import Reroutes
 from edge.dns.http3 import http3_endpoints
 from edge.dns.responder import Counts, Snapshot, StaticRecords
 from edge.net.children import (
@@ -31,6 +32,7 @@ class NameServer:
         zones: of the cluster.
         locator: knows where the nodes are.
         has_joined: whether the node knows the cluster.
+        reroutes: the current ones.
 
     Raises:
         ConfigError: the file of records cannot be used.
@@ -43,7 +45,10 @@ class NameServer:
         zones: CurrentZones,
         locator: Locator,
         has_joined: Callable[[], bool],
+        *,
+        reroutes: Reroutes,
     ) -> None:
+        self._reroutes = reroutes
         self._config = config
         self._sockets = sockets
         self._zones = zones
@@ -95,4 +100,5 @@ class NameServer:
             return None
         view = self._zones.view()
         names = host_names(view, self._config.dns.apex)
-        return Snapshot(zones, names, self._locator.sites, self._records, http3_endpoints(view))
+        reroutes = tuple(self._reroutes.values())
+        return Snapshot(zones, names, self._locator.sites, self._records, http3_endpoints(view), reroutes)

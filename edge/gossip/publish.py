@@ -258,7 +258,9 @@ def _fitting(row: QualityRow) -> QualityRow:
     """A row without what does not fit into a datagram, because of very long names. Bitrate caps need the quality."""
     while len(encode(row)) > _ROW_MAX_BYTES:
         health = row.health
-        if health.stuck_streams:
+        if len(health.paths) > len(health.places):
+            row = replace(row, health=replace(health, paths=health.paths[:-1]))
+        elif health.stuck_streams:
             row = replace(row, health=replace(health, stuck_streams=health.stuck_streams[:-1]))
         elif len(health.places) > 1:
             row = replace(row, health=replace(health, places=health.places[:-1]))
@@ -269,7 +271,8 @@ def _fitting(row: QualityRow) -> QualityRow:
 
 def _trouble(health: ViewerHealth) -> object:
     troubled = [place for place in health.places if any(place.troubled.values())]
-    return troubled, health.refused, health.stuck_streams
+    paths = [path for path in health.paths if path.poor or path.is_rerouted]
+    return troubled, paths, health.refused, health.stuck_streams
 
 
 def _caps(quality: Quality) -> list[tuple[str, str, int]]:

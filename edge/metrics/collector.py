@@ -16,7 +16,7 @@ from edge.metrics import cache, cluster, operations, viewers
 from edge.metrics.cdns import cdn_metrics
 from edge.metrics.dns import dns_metrics
 from edge.metrics.families import counter, gauge
-from edge.metrics.health import health_metrics
+from edge.metrics.health import health_metrics, reroute_metrics
 from edge.metrics.streams import stream_metrics
 from edge.net.backup import BackupSocket
 from edge.net.discovery import Discovery
@@ -33,6 +33,7 @@ from edge.node.keyring import KeyringManager
 from edge.node.monsoon import MonsoonRunner
 from edge.node.order_store import OrderStore
 from edge.node.prewarm import Prewarmer
+from edge.node.reroutes import Rerouter
 from edge.node.schedule import Schedule
 from edge.node.streams import StreamMonitor
 from edge.public.connections import ViewerConnections
@@ -64,6 +65,7 @@ class MetricSources:
     events: DurableEvents
     store: OrderStore
     streams: StreamMonitor
+    rerouter: Rerouter
     event_handlers: EventHandlers
     keys: KeyringManager
     tasks: TaskSupervisor
@@ -119,6 +121,7 @@ class NodeCollector(Collector):
         yield from cdn_metrics(serving.cdns, sources.cdn_purges)
         yield from viewers.routing_metrics(serving.traffic, serving.routes, serving.shared_viewers.share)
         yield from health_metrics(serving.health, node.view(), serving.cache.services)
+        yield from reroute_metrics(sources.rerouter)
         yield from viewers.admission_metrics(serving.sessions, serving.editor)
         yield from viewers.quality_metrics(serving.audience)
         yield from viewers.connection_metrics(sources.viewer_connections)

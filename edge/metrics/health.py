@@ -6,11 +6,13 @@ from contextlib import suppress
 
 from prometheus_client.core import Metric
 
+from edge.decide.reroutes import Phase
 from edge.http.keys import BadTargetError
 from edge.http.response import FULL
 from edge.http.services import ServiceIndex
 from edge.metrics.families import counter, gauge
 from edge.node.health import HealthMonitor
+from edge.node.reroutes import Rerouter
 from edge.state.view import ClusterView
 
 
@@ -64,4 +66,29 @@ def health_metrics(health: HealthMonitor, view: ClusterView, services: ServiceIn
         "Live streams that this node serves, by whether they are advancing or stuck.",
         {key: int(count) for key, count in streams.items()} or {("-", "advancing"): 0, ("-", "stuck"): 0},
         *("service_name", "state"),
+    )
+
+
+def reroute_metrics(rerouter: Rerouter) -> Iterator[Metric]:
+    """Who avoids a bad path."""
+    yield gauge(
+        "edge_rerouted_ratio",
+        "Share of a place's viewers who are sent to another zone or CDN because of a bad path; equal on all nodes.",
+        {
+            (*reroute.place, target.source): len(target.groups) / reroute.groups
+            for reroute in rerouter.running()
+            for target in reroute.used
+        },
+        *("zone", "isp", "to"),
+    )
+    yield counter(
+        "edge_reroute_steps",
+        "Steps of reroutes that this node has decided: trying, moved, staying, returning or ended.",
+        {phase.value: rerouter.steps[phase] for phase in Phase},
+        "phase",
+    )
+    yield counter(
+        "edge_reroute_steps_dropped",
+        "Steps that were not taken, because the event log was full or names were too long.",
+        rerouter.not_announced,
     )

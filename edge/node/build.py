@@ -18,6 +18,8 @@ from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.decide import cdn_changes, origin_changes
 from edge.decide.popularity import Popularity
+from edge.decide.quality import Place
+from edge.decide.reroutes import Reroute
 from edge.gossip import GossipNode
 from edge.http.copied_urls import target_inside
 from edge.http.observer import Observer
@@ -105,6 +107,7 @@ class Serving:
         self._node = node
         self._index = ServiceIndex()
         self.revocations = Revocations()
+        self.reroutes = dict[Place, Reroute]()  # only `Rerouter` changes them
         settings = CacheSettings.from_config(config)
         verifiers = create_verifiers(config, self._wall_s)
         self.cdns = Cdns(
@@ -138,7 +141,9 @@ class Serving:
         self.routes = self._create_routes(rng, locator, cdns)
         audience = self.audience = self._create_audience(locator)
         self.caps = CapEnforcer(config.node.name, audience)
-        self.steering = SteeringApi(view, config.steering, locator, self.routes.shards, rng, cdns=cdns)
+        self.steering = SteeringApi(
+            view, config.steering, locator, self.routes.shards, rng, cdns=cdns, reroutes=self.reroutes
+        )
         self.sessions = Sessions(
             config.admission,
             rng,
@@ -154,7 +159,7 @@ class Serving:
         self.backend, self.front = self._create_backend()
         self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, audience, self.front)
         self._meter = HealthMeter(self.traffic.viewers, locator, lambda: live.durations)
-        self.health = HealthMonitor(gossip, self._meter, self.cache, self.front, config.quality.sessions_min)
+        self.health = self._create_health_monitor()
         self.load_shedder = LoadShedder(
             config.node.name,
             rng,
@@ -284,6 +289,7 @@ class Serving:
             observer=self._node.observer,
             zone_url=gossip.member.zone_url,
             keeps=lambda place: self._node.zones.choice().keeps(config.node.zone, place),
+            reroutes=self.reroutes,
         )
         routes.subscribe(gossip.trust.on_redirect)
         return routes
@@ -292,9 +298,26 @@ class Serving:
         node = self._node
         place = ViewerPlace(node.config.node.zone, node.config.node.isp)
         quality = QualityMonitor(
-            node.config.quality, node=node.gossip, locator=locator, own_place=place, on_event=node.on_event
+            node.config.quality,
+            node=node.gossip,
+            locator=locator,
+            own_place=place,
+            on_event=node.on_event,
+            reroutes=self.reroutes,
         )
         return Audience(node.config, quality)
+
+    def _create_health_monitor(self) -> HealthMonitor:
+        return HealthMonitor(
+            self._node.gossip,
+            self._meter,
+            self.cache,
+            self.front,
+            self._node.config.quality.sessions_min,
+            audience=self.audience,
+            reroutes=self.reroutes,
+            reports=self.steering.reports,
+        )
 
     def _create_cdn_redirects(self) -> CdnRedirects:
         cdns = self.cdns

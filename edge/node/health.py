@@ -7,15 +7,23 @@ from collections.abc import Callable
 
 from edge.cache.base import NodeCache
 from edge.decide.health import ClusterHealth, by_place, cluster_health
+from edge.decide.path_quality import path_reports, sum_paths
+from edge.decide.quality import Place
+from edge.decide.reroutes import Reroutes
 from edge.decide.vanished import TROUBLED_SHARE, VanishedViewers
 from edge.gossip import GossipNode
-from edge.model import NO_HEALTH, PATH_MAX_BYTES, STUCK_STREAMS_TOLD, ViewerHealth
+from edge.model import NO_HEALTH, PATH_MAX_BYTES, STUCK_STREAMS_TOLD, PathQuality, ViewerHealth
+from edge.public.audience import Audience
 from edge.public.front import FrontCache
-from edge.public.health import SURVEY_EVERY_S, HealthMeter, add_surveys
+from edge.public.health import SURVEY_EVERY_S, HealthMeter, Survey, add_surveys
+from edge.public.steering_reports import RerouteReports
+from edge.state.bounded import BoundedDict
 from edge.state.session_health import State
 
 _ENDED_SHARE = 0.25  # of the viewers; if their stream has ended, nobody counts as vanished
 _ENDED_FOR_S = 30.0
+_AFTER_CAP_S = 90.0  # until players are back at their bitrates
+_CAPPED_PLACES_MAX = 1024
 
 
 class HealthMonitor:
@@ -27,6 +35,9 @@ class HealthMonitor:
         cache: knows the live streams.
         front: has the meters of other processes, if there is one.
         viewers_min: see `by_place`.
+        audience: has the bitrate caps.
+        reroutes: the current ones.
+        reports: of the players that these have sent to other CDNs.
     """
 
     def __init__(
@@ -36,7 +47,15 @@ class HealthMonitor:
         cache: NodeCache,
         front: FrontCache | None,
         viewers_min: int,
+        *,
+        audience: Audience,
+        reroutes: Reroutes,
+        reports: RerouteReports,
     ) -> None:
+        self._audience = audience
+        self._reroutes = reroutes
+        self._reports = reports
+        self._capped_at = BoundedDict[Place, float](_CAPPED_PLACES_MAX)
         self._gossip = gossip
         self._meter = meter
         self._cache = cache
@@ -78,10 +97,23 @@ class HealthMonitor:
             by_place(survey.viewers, self._place, vanished, self._viewers_min),
             dict(survey.refused),
             tuple(told[:STUCK_STREAMS_TOLD]),
+            self._paths(survey, now),
         )
-        has_content = survey.viewers or survey.refused or vanished or told
+        self._audience.quality.health = self.own
+        has_content = survey.viewers or survey.refused or vanished or told or self.own.paths
         self._gossip.set_health(self.own if has_content else NO_HEALTH, now)
 
     def cluster(self) -> ClusterHealth:
         """The sums of all nodes."""
         return cluster_health(self._gossip.view(), self.unreachable, time.monotonic())
+
+    def _paths(self, survey: Survey, now: float) -> tuple[PathQuality, ...]:
+        """The quality of the paths to this node. What the node itself causes does not count against them."""
+        audience = self._audience
+        paths = sum_paths((*survey.paths.items(), *self._reports.samples(now)))
+        for (place, _), stats in paths.items():
+            if audience.withdrawn or audience.zone_cap_kbps or audience.quality.caps.cap(*place):
+                self._capped_at.put(place, now)
+            if now < self._capped_at.get(place, -math.inf) + _AFTER_CAP_S:
+                stats.poor = 0 if audience.withdrawn else stats.stalled
+        return path_reports(paths, self._reroutes, self._viewers_min)

@@ -17,7 +17,7 @@ from edge.http.wrapped_tokens import unwrap, without_session, without_token_fiel
 from edge.net.text import printable
 from edge.playlists.steered_hls import Pathway
 from edge.public.restrictions import PlaceGuard
-from edge.public.steering_reports import parse_report
+from edge.public.steering_reports import PATHWAY_PREFIX, parse_report
 from edge.state.networks import client_network
 from edge.state.view import ClusterView
 
@@ -30,7 +30,6 @@ REASONS = {
     Need.OVERFLOW: "no node has capacity",
     Need.FAILOVER: "no node takes viewers",
 }
-PATHWAY_PREFIX = "cdn-"  # so that a node may have the same name
 _OWN_FIELDS = re.compile(r"(?:^|&)edge-(?:moved|shard|vars)=[^&]*")
 _AMBIGUOUS = re.compile("%2F|%25|//|;")  # with these, the CDN may take a folder for another one
 _TOKEN = re.compile(rf"(?:^|&){TOKEN_FIELD}=([^&]*)")

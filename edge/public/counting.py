@@ -57,7 +57,7 @@ class RequestCounter:
             if done.token_id:
                 self.traffic.tokens.record(done.token_id, done.address, now)
         if self.health and self.health.on_request(viewer, done, now):
-            self.health.on_segment(viewer, done.target, done.cmcd, done.cmcd_fields, now)
+            self.health.on_segment(viewer, done, now)
         return segment is not None
 
     def count_response(self, request: Request, response: Response, size_bytes: int) -> bool:

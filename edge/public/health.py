@@ -4,13 +4,14 @@ It follows at most `SESSIONS_MAX` sessions, chosen by a hash of their names. All
 """
 
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import NamedTuple
 
 from edge.cache.durations import ENDED, duration_of
 from edge.cache.segment_names import folder_of, split_number
+from edge.decide.path_quality import NetworkPath, PathStats, sum_paths
 from edge.decide.restrictions import REASONS as PLACE_REASONS
 from edge.decide.restrictions import UNKNOWN
 from edge.http.cmcd import NOTHING, parse
@@ -19,6 +20,8 @@ from edge.http.response import DEGRADED, FULL
 from edge.public.finished import Finished
 from edge.public.geo import Locator
 from edge.state.bounded import BoundedDict
+from edge.state.goodput import Goodput
+from edge.state.networks import client_network
 from edge.state.refused_viewers import RefusedViewers
 from edge.state.session_health import BUFFER_SEGMENTS, Segment, SessionHealth, State
 from edge.state.viewers import Viewers
@@ -27,6 +30,8 @@ SURVEY_EVERY_S = 1.0
 SESSIONS_MAX = 256
 _TRACKS_MAX = 4096
 _BEHIND_MAX = 32  # segments; after a lower number, the encoder may have started again
+_SILENCE_MAX_S = 45.0  # on a thin path, one segment can take so long
+_STICKY_SHARE = 0.8  # of a viewer's requests; with less, its goodput here varies by chance
 _FAILED_FROM = 400
 _SERVER_ERROR = 500
 _WRONG_RANGE = 416
@@ -38,6 +43,7 @@ class Survey(NamedTuple):
     viewers: Mapping[tuple[str, str, State], float] = {}  # by zone, provider and state; empty if unknown
     refused: Mapping[str, int] = {}  # by reason
     overflowed: int = 0  # see `RefusedViewers`
+    paths: Mapping[NetworkPath, PathStats] = {}  # of the viewers whose zone is known
 
     def share(self, counts: Callable[[State], bool]) -> float:
         """Of the viewers whose state counts, 0 to 1."""
@@ -71,6 +77,7 @@ class HealthMeter:
         self._durations = durations
         self._refused = RefusedViewers()
         self._sessions: dict[str, SessionHealth] = {}  # by viewer
+        self._goodputs: dict[str, Goodput] = {}  # by viewer, if its zone is known; they outlast a silence
         self._mask = 0  # a session is followed if its hash has none of these bits
         self._numbers = BoundedDict[str, _Numbers](_TRACKS_MAX)  # by track
 
@@ -84,16 +91,22 @@ class HealthMeter:
         session = self._sessions.get(viewer) or self._begin(viewer, request, now)
         if session is None or request.kind is Kind.OTHER:
             return False
+        if goodput := self._goodputs.get(viewer):
+            goodput.requested_at = now
         if request.kind is Kind.PLAYLIST:
             session.playlist = request.path
         if status >= _SERVER_ERROR or (status >= _FAILED_FROM and status != _WRONG_RANGE and session.track):
             session.on_failure(self._segment(request.target), now)
         return request.segment is not None
 
-    def on_segment(self, viewer: str, target: str, cmcd: str, fields: Sequence[str], now: float) -> None:
-        """A session that is followed has got a segment. `cmcd` and `fields` are the arguments of `parse`."""
+    def on_segment(self, viewer: str, request: Finished, now: float) -> None:
+        """A session that is followed has got a segment."""
         session = self._sessions[viewer]
-        segment = self._segment(target, now)
+        segment = self._segment(request.target, now)
+        if goodput := self._goodputs.get(viewer):
+            goodput.on_segment(segment, request.size_bytes, now)
+        cmcd = request.cmcd
+        fields = request.cmcd_fields
         # Parsing takes longer than all the rest, and seldom changes the result.
         may_matter = session.is_empty(segment, now) or "bs" in cmcd or "bs" in "".join(fields)
         said = parse(cmcd, fields) if may_matter else NOTHING
@@ -112,20 +125,51 @@ class HealthMeter:
         self._sessions = {
             name: session for name, session in self._sessions.items() if viewers.is_active(name, now)
         }
+        self._goodputs = {
+            name: goodput
+            for name, goodput in self._goodputs.items()
+            if now < goodput.requested_at + _SILENCE_MAX_S and not hash(name) & self._mask
+        }
+        playing = []
         for name, session in self._sessions.items():
-            key = (*session.place, self._state(session, now, is_stream_stuck=is_stuck(session.playlist)))
+            state = self._state(session, now, is_stream_stuck=is_stuck(session.playlist))
+            if state in (State.WELL, State.LATE) and name in self._goodputs:
+                playing.append(name)
+            key = (*session.place, state)
             weights[key] = weights.get(key, 0.0) + viewers.weight(name, now)
         if len(self._sessions) < SESSIONS_MAX // 4:
             self._mask >>= 1
         scale = viewers.count(now) / sum(weights.values()) if weights else 0.0
         counts = {key: scale * weight for key, weight in weights.items()}
-        return Survey(counts, self._refused.by_reason(now), self._refused.overflowed)
+        crowds = [
+            (NetworkPath((zone, isp), ""), PathStats(count))
+            for (zone, isp, _), count in counts.items()
+            if zone
+        ]
+        paths = sum_paths((*crowds, *self._samples(playing, now)))
+        return Survey(counts, self._refused.by_reason(now), self._refused.overflowed, paths)
+
+    def _samples(self, viewers: list[str], now: float) -> Iterator[tuple[NetworkPath, PathStats]]:
+        """For each address, the first of these viewers that can be measured."""
+        share = self._viewers.share
+        networks = set[str]()
+        for viewer in viewers:
+            goodput = self._goodputs[viewer]
+            if (kbps := goodput.measure(now)) is None or goodput.network in networks:
+                continue
+            networks.add(goodput.network)
+            session = self._sessions[viewer]
+            is_slow = share >= _STICKY_SHARE and goodput.is_slow(kbps)
+            sample = PathStats.of_address(kbps / share, has_stalled=session.has_stalled(now), is_slow=is_slow)
+            yield NetworkPath(session.place, ""), sample
 
     def _begin(self, viewer: str, request: Finished, now: float) -> SessionHealth | None:
         if not self._viewers.is_active(viewer, now):
             return None
         place = self._locator.place_of_address(request.address)
         self._sessions[viewer] = SessionHealth((place.zone, place.isp))
+        if place.zone and viewer not in self._goodputs:
+            self._goodputs[viewer] = Goodput(client_network(request.address), now)
         if len(self._sessions) > SESSIONS_MAX:
             mask = self._mask = 2 * self._mask + 1
             self._sessions = {
@@ -174,7 +218,8 @@ def add_surveys(surveys: list[Survey]) -> Survey:
         refused.update(survey.refused)
         for key, count in survey.viewers.items():
             viewers[key] = viewers.get(key, 0.0) + count
-    return Survey(viewers, refused, sum(survey.overflowed for survey in surveys))
+    paths = sum_paths(item for survey in surveys for item in survey.paths.items())
+    return Survey(viewers, refused, sum(survey.overflowed for survey in surveys), paths)
 
 
 @lru_cache(maxsize=4096)

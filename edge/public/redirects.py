@@ -22,6 +22,7 @@ from edge.config import RoutingConfig
 from edge.decide.admission import followers_max
 from edge.decide.cdns import Need
 from edge.decide.fair_share import LOWEST_KBPS, WANTED_KBPS, Offer
+from edge.decide.reroutes import Reroutes
 from edge.decide.routing import Place, RouteAnswer, RouteQuery, Router, policy_from_config
 from edge.decide.routing.explain import NO_NODE_AVAILABLE
 from edge.decide.steering import SteeringPolicy
@@ -95,6 +96,7 @@ class Routes:
         observer: of the choices.
         zone_url: the zone address of this node, if it has one.
         keeps: whether this zone keeps a viewer of a place whom DNS has led here.
+        reroutes: the current ones.
 
     Raises:
         ConfigError: a file that the settings name cannot be used.
@@ -113,7 +115,9 @@ class Routes:
         observer: Observer = NO_OBSERVER,
         zone_url: str = "",
         keeps: Callable[[Place], bool] = lambda _: False,
+        reroutes: Reroutes | None = None,
     ) -> None:
+        self._reroutes = {} if reroutes is None else reroutes
         self._keeps = keeps
         self.zone_url = zone_url
         self.router = Router(view, policy_from_config(config))
@@ -146,6 +150,7 @@ class Routes:
         else:
             path = _inside(self._services, request.host, fields.path)
             route = _route_query(path, self.locator.place(request, fields.place), fields.node, request.viewer)
+            route = self._rerouted(route, request.address)
             target = _with_query(path, fields.rest)
             found = self._find(request, route, target, admit)
             response = (
@@ -159,11 +164,11 @@ class Routes:
     def begin_session(self, request: Request, admit: Admit | None) -> RouteAnswer | Response | None:
         """Choose the node for a viewer at `ROUTE_PATH`/<path>; else a redirect to another CDN, or a refusal."""
         place = self.locator.place(request, given := place_in_query(request.query))
-        is_unknown = self.zone_url and not (place.zone or place.region)
-        is_kept = not (given.zone or given.region) and self._keeps(place)
-        if (is_unknown or is_kept) and (me := self._member()):
-            place = place._replace(zone=me.zone)  # the viewer has been led to this zone
         route = RouteQuery(request.path, viewer=request.viewer, prefers_asked=True, **place._asdict())
+        if self._was_led_here(place, given) and (me := self._member()):
+            route = route._replace(zone=me.zone)
+        else:
+            route = self._rerouted(route, request.address)
         found = self._find(request, route, _with_query(request.path_at_nodes, request.query), admit)
         return text_response(302, "", found.headers) if isinstance(found, CdnAnswer) else found
 
@@ -238,15 +243,40 @@ class Routes:
         """
         fields = parse_route_request(raw_query)
         address = next((part[8:] for part in fields.rest.split("&") if part.startswith("address=")), "")
-        place = self.locator.place_of_address(unquote_plus(address), fields.place)
+        address = unquote_plus(address)
+        place = self.locator.place_of_address(address, fields.place)
         query = _route_query(fields.path, place, fields.node)
-        explanation = self.router.explain(query, time.monotonic())
+        explanation = self.router.explain(self._rerouted(query, address), time.monotonic())
+        reroute = self._reroutes.get((place.zone, place.isp))
         return {
             "query": {**query._asdict(), "path": fields.path},
             "answer": explanation.answer._asdict() if explanation.answer else None,
             "reason": explanation.reason,
             "candidates": [candidate._asdict() for candidate in explanation.candidates],
+            "reroute": reroute.describe() if reroute else "",
         }
+
+    def _was_led_here(self, place: Place, given: Place) -> bool:
+        """Whether a new viewer counts as one of this zone; `given` is what its query says of its place."""
+        if (
+            (reroute := self._reroutes.get((place.zone, place.isp)))
+            and reroute.used
+            and (me := self._member())
+        ):
+            return any(target.source == me.zone for target in reroute.used)
+        is_unknown = bool(self.zone_url) and not (place.zone or place.region)
+        return is_unknown or (not (given.zone or given.region) and self._keeps(place))
+
+    def _rerouted(self, query: RouteQuery, address: str) -> RouteQuery:
+        """The query with the zone to which the viewer's group is rerouted, if it would else use the bad path."""
+        if not self._reroutes or (reroute := self._reroutes.get((query.zone, query.isp))) is None:
+            return query
+        table = self.router.table(time.monotonic())
+        usual = table.route(query._replace(previous=""))
+        node = table.view.node(usual.node) if usual else None
+        if node is None or (zone := reroute.zone_for(address, node.member.zone)) == node.member.zone:
+            return query
+        return query._replace(zone=zone, region="")
 
     def _find(
         self, request: Request, route: RouteQuery, target: str, admit: Admit | None = None

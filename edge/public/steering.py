@@ -3,19 +3,21 @@
 GET /v1/steering/{hls|dash}/{zone}/{shard}   the order of nodes for one shard of a zone's viewers; "-": no zone
 GET /v1/steering/{hls|dash}/{zone}/{shard}/start   the zone address that is asked comes first, until the next manifest
 
-The manifest depends only on the path, so nginx may cache it. The fields that players add to the query (`_HLS_pathway`,
-`_HLS_throughput`, `_DASH_*`) only tell how good other CDNs are. A viewer learns its shard from the multivariant
-playlist or the MPD.
+The manifest depends only on the path, so nginx may cache it. While viewers are rerouted from its zone, it also depends
+on their place. The fields that players add to the query (`_HLS_pathway`, `_HLS_throughput`, `_DASH_*`) only tell how
+good other CDNs are. A viewer learns its shard from the multivariant playlist or the MPD.
 """
 
 import random
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any, NamedTuple
 from urllib.parse import quote, unquote, urlsplit
 
 import orjson
 
 from edge.config import SteeringConfig
+from edge.decide.reroutes import Reroute, Reroutes
 from edge.decide.shards import Shard
 from edge.decide.steering import SteeringAnswer
 from edge.http.cors import CORS, EXPOSE_HEADERS
@@ -28,7 +30,8 @@ from edge.playlists.steered_hls import DEFAULT_PATHWAY, Pathway, SteeringInfo, c
 from edge.public.cdns import CdnRedirects
 from edge.public.geo import Locator
 from edge.public.session_start import SteeringPlan
-from edge.public.shards import QUERY, STORED_S, Shards, shard_number
+from edge.public.shards import QUERY, STORED_S, Shards, is_reload, shard_number
+from edge.public.steering_reports import PATHWAY_PREFIX, RerouteReports
 from edge.state.bounded import BoundedDict
 from edge.state.view import ClusterView, NodeView
 
@@ -72,6 +75,7 @@ class SteeringApi:
         shards: have the order of nodes.
         rng: assigns shards to viewers without a session id.
         cdns: other CDNs, which players use when the nodes fail.
+        reroutes: the current ones.
     """
 
     def __init__(
@@ -83,12 +87,15 @@ class SteeringApi:
         rng: random.Random,
         *,
         cdns: CdnRedirects,
+        reroutes: Reroutes,
     ) -> None:
         self.enabled = config.enabled
         self.manifests = dict.fromkeys(FORMATS, 0)  # sent by this process
         self.refused = dict.fromkeys(_REFUSALS, 0)
         self.shards = shards
+        self.reports = RerouteReports()
         self._cdns = cdns
+        self._reroutes = reroutes
         self._view = view
         self._server = config.server
         self._locator = locator
@@ -106,13 +113,21 @@ class SteeringApi:
         if not self._is_known(manifest_id.shard):
             return self._refuse("unknown")
         self._cdns.on_steering_request(request)
-        if (steering := self.shards.order(manifest_id.shard)) is None:
+        shard = manifest_id.shard
+        by_place = any(reroute.bad_zone == shard.zone for reroute in self._reroutes.values())
+        reroute = self._reroute_of(request) if by_place else None
+        if (steering := self._order(shard, reroute)) is None:
             return self._refuse("nobody")
         self.manifests[manifest_id.format] += 1
-        body, reason = self._manifest(manifest_id, steering)
+        if reroute and reroute.bad_zone == shard.zone and not manifest_id.is_start:
+            self.reports.add(request, reroute, shard.number)
+            body, reason = self._rerouted_manifest(manifest_id, steering, reroute)
+        else:
+            body, reason = self._manifest(manifest_id, steering)
         headers = _HEADERS | {"Content-Type": "application/json", STEERING_HEADER: reason}
         # Of the players' reports about other CDNs, this process sees only those that come with a miss.
-        lease = Lease(vary=Vary.NOTHING, for_s=1.0 if self._cdns.selector.states else STORED_S)
+        for_s = 1.0 if self._cdns.selector.states else STORED_S
+        lease = Lease(vary=Vary.PLACE if by_place else Vary.NOTHING, for_s=for_s)
         # Only the normal path is stored by caches in front, so that all players share one copy.
         return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path, lease=lease)
 
@@ -130,8 +145,13 @@ class SteeringApi:
             zone if self.shards.table.has_zone(zone) and zone else self._own_zone(),
             shard_number(request, self.shards.policy.shards, self._rng),
         )
+        if reroute := self._reroute_of(request):
+            if later and reroute.used and reroute.bad_zone == self._own_zone():
+                return None  # a redirect is faster than a start on the bad path
+            shard = reroute.shard_for(shard, None if is_reload(request) else request.address)
         manifest_id = ManifestId("dash" if form is Format.MPD else "hls", shard, is_start=later is not None)
-        if (order := self.shards.order(shard)) is None or (later and order.pathways[0].url != later.zone_url):
+        order = self._order(shard, reroute)
+        if order is None or (later and order.pathways[0].url != later.zone_url):
             return None
         steering = order.starting_at(self._zone_url()) if later else order
         # All pathways of an MPD share its segment templates, so another CDN would get the token in them.
@@ -147,6 +167,38 @@ class SteeringApi:
             tuple(url + target for url in self._mpd_servers(order)),
             _reason_header(manifest_id, steering),
         )
+
+    def cdns(self) -> list[str]:
+        """The names of the other CDNs to which players can be steered."""
+        return [state.cdn.name for state in self._cdns.selector.states if self.enabled and state.is_fallback]
+
+    def _reroute_of(self, request: Request) -> Reroute | None:
+        if not self._reroutes:
+            return None
+        place = self._locator.place_of_address(request.address)
+        return self._reroutes.get((place.zone, place.isp))
+
+    def _order(self, shard: Shard, reroute: Reroute | None) -> SteeringAnswer | None:
+        """The order for a shard's viewers of one place. Those who are rerouted get that of another zone."""
+        if reroute is None or reroute.bad_zone != shard.zone:
+            return self.shards.order(shard)
+        target = reroute.target_of(shard.number)
+        zone = target.source if target and not target.cdn else shard.zone
+        if (order := self.shards.order(Shard(zone, shard.number))) is None:
+            return None
+        reason = f"rerouted to {target.name}; {order.reason}" if target else order.reason
+        return replace(order, ttl_s=reroute.ttl_s(order.ttl_s), reason=reason)
+
+    def _rerouted_manifest(
+        self, manifest_id: ManifestId, steering: SteeringAnswer, reroute: Reroute
+    ) -> tuple[bytes, str]:
+        """As `_manifest`. Players request the next one where they play, and so avoid the bad path."""
+        reload_uri = (self._server or steering.pathways[0].url) + manifest_id.path
+        cdns = tuple(fallback.ident for fallback in self._fallbacks(manifest_id.shard))
+        content = manifest(steering, reload_uri, cdns, with_ports=manifest_id.format == "dash")
+        if (target := reroute.target_of(manifest_id.shard.number)) and target.cdn:
+            content["PATHWAY-PRIORITY"].sort(key=lambda ident: ident != PATHWAY_PREFIX + target.cdn)
+        return orjson.dumps(content), _reason_header(manifest_id, steering)
 
     def _server_uri(self, manifest_id: ManifestId, steering: SteeringAnswer) -> str:
         """Where a player gets its first manifest. Not in a `data:` URI, which Media3 and strict pages cannot load."""

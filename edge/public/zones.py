@@ -30,8 +30,7 @@ class CurrentZones:
         self.view = view
         self._near_events = near_events
         self._is_enabled = bool(config.dns.domain)
-        admitted_load = config.admission.safe_load if config.admission.enabled else math.inf
-        self._full_load = min(config.routing.full_load, admitted_load)
+        self._full_load = config.full_load
         self._choice = ZoneChoice(())
         self._refreshed_at = -math.inf
         self.max_age_s = _VIEW_AGES * VIEW_AGE_S

@@ -111,6 +111,10 @@ class SessionHealth:
             return State.FAILED
         return State.LATE if now < self._late_until else State.WELL
 
+    def has_stalled(self, now: float) -> bool:
+        """Whether it is late, or was so a moment ago."""
+        return now < self._late_until + _REMEMBERED_S
+
     def _add(self, segment: Segment, now: float, buffer_s: float) -> float:
         """Add a segment to its track. Return by how many seconds it was late; at most 0 if it was not."""
         track = self._tracks.get(segment.buffer)

@@ -54,6 +54,11 @@ class Viewers:
         self.overflowed = 0
         self._share = 1.0
 
+    @property
+    def share(self) -> float:
+        """Of a viewer's requests, the share that this node gets."""
+        return self._share
+
     def record(self, viewer: str, now: float, address: str = "", size_bytes: int = 0) -> bool:
         """Note a request; return whether its viewer is new.
 

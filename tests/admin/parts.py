@@ -157,7 +157,7 @@ def admin_sources(bench, events, **parts):
         "check_streams": StreamMonitor(_cache(), bench.node, events, 1024, lambda _: None).check,
         "cdns": CdnRegistry(bench.node, events, Cdns(lambda _: None)),
         "revocations": _revocations_api(bench, events),
-        "dns": lambda address: explain(DnsConfig(), ZoneChoice(()), Locator(RoutingConfig()), address),
+        "dns": lambda address: explain(DnsConfig(), ZoneChoice(()), Locator(RoutingConfig()), {}, address),
         "play": PlayRelay("http://127.0.0.1:1", "pune"),
     }
     return AdminSources(**defaults | parts)
@@ -182,7 +182,12 @@ def _cache():
 def _load_shedder(bench, cache):
     config, locator = Config(node=NodeConfig(name="pune")), Locator(RoutingConfig())
     quality = QualityMonitor(
-        config.quality, node=bench.node, locator=locator, own_place=ViewerPlace(), on_event=lambda _: None
+        config.quality,
+        node=bench.node,
+        locator=locator,
+        own_place=ViewerPlace(),
+        on_event=lambda _: None,
+        reroutes={},
     )
     parts = {"audience": Audience(config, quality), "live": cache.live, "traffic": Traffic(), "cdns": None}
     caps = CapEnforcer("pune", parts["audience"])

@@ -51,23 +51,39 @@ STREAMS = {
 class Process:
     """What counts viewers in a node or a worker."""
 
-    def __init__(self, playlist=PLAYLIST, text=None):
+    def __init__(self, playlist=PLAYLIST, text=None, places_file=""):
         self.live, self.viewers = LiveStreams(lambda: 0.0), Viewers()
-        self.meter = HealthMeter(self.viewers, Locator(RoutingConfig()), lambda: self.live.durations)
+        self.meter = HealthMeter(
+            self.viewers, Locator(RoutingConfig(places_file=places_file)), lambda: self.live.durations
+        )
         self.learn(playlist, text or hls())
         self.is_stuck = False
 
     def learn(self, playlist, text):
         self.live.learn(playlist, parse_playlist(text.encode()))
 
-    def request(self, path, now, *, viewer="a", status=200, cmcd="", address=""):
+    def request(self, path, now, *, viewer="a", status=200, cmcd="", address="", size_bytes=0):
         done = Finished(
-            "GET", path, path, kind_of(path), "", False, address, "", viewer, "", "", status, "", 0
+            "GET",
+            path,
+            path,
+            kind_of(path),
+            "",
+            False,
+            address,
+            "",
+            viewer,
+            "",
+            "",
+            status,
+            "",
+            size_bytes,
+            cmcd,
         )
         if done.is_served:
             self.viewers.record(viewer, now, address)
         if self.meter.on_request(viewer, done, now):
-            self.meter.on_segment(viewer, path, cmcd, (), now)
+            self.meter.on_segment(viewer, done, now)
 
     def states(self, now):
         counts = Counter()

@@ -6,7 +6,7 @@ const EVENTS_MAX = 100;
 const MERGE_WITHIN_S = 10; // in a large cluster, similar events so close to each other share a line
 const LARGE_CLUSTER = 24; // members
 const NAMES_MAX = 8;
-const ANNOUNCED_KINDS = ["partition", "island", "healed", "monsoon", "shortage", "stream", "unreachable", "conflict", "storm"];
+const ANNOUNCED_KINDS = ["partition", "island", "healed", "monsoon", "shortage", "stream", "reroute", "unreachable", "conflict", "storm"];
 
 /** Bars of the most popular segments, longest first. */
 export function drawPopular(list, paths) {

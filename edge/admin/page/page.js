@@ -6,7 +6,7 @@
  * #nodes tr[data-node][data-status][data-side][data-level], #map g[data-node][data-status][data-side=near|far],
  * #map svg[data-picture=india|zones], in large clusters #map g[data-place][data-count][data-status][aria-expanded] and #map svg[data-zoom],
  * body[data-partition] and #banner[data-state]: majority|minority|changing or empty, #banner[data-partition][data-mode],
- * #banner li[data-kind], #streams li[data-state=stuck|moved], #timeline .mode[data-mode][data-level], #timeline .mark[data-kind],
+ * #banner li[data-kind], #streams li[data-state=stuck|moved], #reroutes li[data-phase], #timeline .mode[data-mode][data-level], #timeline .mark[data-kind],
  * in the demo only: #match button[data-moment][aria-current], #match .story, #faults button[data-fault][aria-pressed],
  * #popular li, #services tr[data-service], #events li[data-kind][data-node], #purge and #override [role=status][data-outcome=waiting|done|failed],
  * #player video, #player[data-engine=native|hlsjs|none][data-source=public|admin],
@@ -23,6 +23,7 @@ import { drawBanner } from "./partition.js";
 import { Player } from "./player.js";
 import { Polled } from "./polled.js";
 import { ServiceTable } from "./services.js";
+import { drawReroutes } from "./reroutes.js";
 import { drawStreams } from "./streams.js";
 import { drawSummary } from "./summary.js";
 import { NodeTable } from "./table.js";
@@ -70,6 +71,7 @@ watchView(location.origin, token, {
     latestView = view;
     drawBanner(byId("banner"), view, monsoon);
     drawStreams(byId("streams"), view);
+    drawReroutes(byId("reroutes"), view);
     timeline.draw(view, monsoon.status);
     const origins = describeOrigins(originStatus.status, view);
     map.draw(view, origins);
