@@ -21,7 +21,7 @@ REPORTED = "players:"
 
 ADDRESSES_MIN = 3  # fewer say nothing about a goodput
 _POOR_MIN = 5  # addresses; fewer may have bad links of their own
-_POOR_SHARE = 0.25  # above the share on all other paths
+_POOR_SHARE = 0.25  # above the share at other places, and at least twice that
 _POOR_DEVIATION = 0.5  # standard deviation of one sample, at most
 _GAIN = 1.15  # a smaller one is not worth a move
 _LOG_DEVIATION = 0.8  # of the goodput of one address, since viewers have all kinds of screens
@@ -68,13 +68,12 @@ class PathStats:
         self.stalled += other.stalled
         self.log_kbps += other.log_kbps
 
-    def is_bad(self, total: "PathStats") -> bool:
-        """Whether far more viewers do poorly here than in the rest of `total`. What hits all is no fault of a path."""
-        others = total.addresses - self.addresses
-        if self.poor < _POOR_MIN or others < _POOR_MIN:
+    def is_bad(self, others: "PathStats") -> bool:
+        """Whether far more viewers do poorly here than at other places. What hits all is no fault of a path."""
+        if self.poor < _POOR_MIN or others.addresses < _POOR_MIN:
             return False
-        margin = _POOR_DEVIATION * math.sqrt(1 / self.addresses + 1 / others)
-        return self.poor_share >= (total.poor - self.poor) / others + _POOR_SHARE + margin
+        margin = _POOR_DEVIATION * math.sqrt(1 / self.addresses + 1 / others.addresses)
+        return self.poor_share >= others.poor_share + max(others.poor_share, _POOR_SHARE + margin)
 
     def is_better(self, other: "PathStats", standard_errors: float = 1.0) -> bool:
         """Whether viewers get clearly more here.
@@ -93,6 +92,22 @@ def sum_paths(parts: Iterable[tuple[NetworkPath, PathStats]]) -> dict[NetworkPat
     for path, stats in parts:
         sums.setdefault(path, PathStats()).add(stats)
     return sums
+
+
+def bad_paths(paths: Mapping[NetworkPath, PathStats]) -> set[NetworkPath]:
+    """Those that are bad, compared with the viewers of all other places."""
+    total = PathStats()
+    by_place = dict[Place, PathStats]()
+    for path, stats in paths.items():
+        if stats.viewers:  # not players' reports
+            total.add(stats)
+            by_place.setdefault(path.place, PathStats()).add(stats)
+    return {
+        path
+        for path, stats in paths.items()
+        if (own := by_place.get(path.place))
+        and stats.is_bad(PathStats(addresses=total.addresses - own.addresses, poor=total.poor - own.poor))
+    }
 
 
 def path_reports(

@@ -11,13 +11,13 @@ has done so by then. Times are Unix seconds.
 """
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from edge.decide.path_quality import ADDRESSES_MIN, CDN_PREFIX, REPORTED, NetworkPath, PathStats
+from edge.decide.path_quality import ADDRESSES_MIN, CDN_PREFIX, REPORTED, NetworkPath, PathStats, bad_paths
 from edge.decide.quality import Place
 from edge.decide.reroutes import GROUPS_MAX, Phase, Reroute, Reroutes, Target
 from edge.decide.routing.tiers import zone_distances
@@ -42,11 +42,12 @@ _SETTLE_S = 25.0  # until players have followed a step, and the figures show it
 _RETURN_AFTER_S = 60.0  # doubles with each relapse
 _DOUBLINGS_MAX = 4
 _RETURN_FACTOR = 1.5  # by which each step raises the viewers on the old path
+_RETURN_GROUPS_MAX = 3
 _RETRY_AFTER_S = 600.0  # if no other path was better
 
 # For how long a step must have been due. Reports of other zones are up to 2 s old, and may show that all do badly.
 _CONFIRM_S = {
-    Phase.TRYING: 2.0,
+    Phase.TRYING: 4.0,
     Phase.MOVED: 0.0,
     Phase.STAYING: 20.0,
     Phase.RETURNING: 8.0,
@@ -66,7 +67,7 @@ class Situation(NamedTuple):
     """All that a decision depends on."""
 
     paths: Mapping[NetworkPath, PathStats]
-    total: PathStats  # of all paths to zones
+    bad: Collection[NetworkPath]
     loads: Mapping[str, ZoneLoad]  # by zone
     choices: Sequence[str]  # the other zones, the nearest first, and then CDNs
     reroutes: Reroutes
@@ -93,7 +94,8 @@ class Situation(NamedTuple):
         staying = len(reroute.staying)
         elsewhere = sum(self.stats(reroute, target.source).addresses for target in reroute.used)
         expected = elsewhere * staying / max(1, reroute.groups - staying)
-        return here.is_bad(self.total) or (not here.viewers and expected >= _TRIAL_VIEWERS)
+        is_cut = not here.viewers and expected >= _TRIAL_VIEWERS
+        return is_cut or (reroute.place, reroute.bad_zone) in self.bad
 
     def group_size(self, reroute: Reroute) -> float:
         """The viewers in one group."""
@@ -138,8 +140,8 @@ def _leave_target(reroute: Reroute, seen: Situation) -> Reroute | None:
             return _with_target(reroute, replace(target, groups=()), Phase.MOVED)
         if not has_settled:
             continue
-        there, here = seen.compared(reroute, target)
-        if target.has_helped and there.is_bad(seen.total) and not there.is_better(here):
+        is_bad = (reroute.place, target.source) in seen.bad
+        if target.has_helped and is_bad and not seen.is_better(reroute, target):
             return _with_verdict(reroute, target, seen, has_helped=False)
         if (room := seen.room(reroute, target.source, _KEEP_LOAD)) < 0:
             fewer = _with_target(reroute, replace(target, groups=target.groups[:room]), Phase.MOVED)
@@ -194,10 +196,10 @@ def _return(reroute: Reroute, seen: Situation) -> Reroute | None:
     first_pause_s = _RETURN_AFTER_S * 2 ** min(reroute.relapses, _DOUBLINGS_MAX)
     if waited_s < (_SETTLE_S if reroute.phase is Phase.RETURNING else first_pause_s):
         return None
-    # The margin is wide, or a few small screens on the old path would keep all others away.
-    if seen.is_bad(reroute) or any(seen.is_better(reroute, target, 2.0) for target in reroute.used):
+    # The margin is wider, or a few small screens on the old path would keep all others away.
+    if seen.is_bad(reroute) or any(seen.is_better(reroute, target, 1.5) for target in reroute.used):
         return None
-    wanted = math.ceil(len(reroute.staying) * (_RETURN_FACTOR - 1))
+    wanted = min(_RETURN_GROUPS_MAX, math.ceil(len(reroute.staying) * (_RETURN_FACTOR - 1)))
     if (count := min(wanted, seen.room(reroute, reroute.bad_zone, 1.0))) <= 0:
         return None
     for _ in range(min(count, reroute.groups - len(reroute.staying))):
@@ -310,16 +312,13 @@ class ReroutePlanner:
         now: float,
     ) -> list[Reroute]:
         """The new states to publish. `cdns` are those that steered players may use. Call it about once a second."""
-        total = PathStats()
-        for stats in paths.values():
-            if stats.viewers:
-                total.add(stats)
+        bad = bad_paths(paths)
         was_due, self._due_since = self._due_since, {}
-        if not (planned := self._planned(paths, total, reroutes, now)):
+        if not (planned := self._planned(paths, bad, reroutes, now)):
             return []
         current = dict(reroutes)
         choices = [*other_zones(view), *(CDN_PREFIX + name for name in cdns)]
-        seen = Situation(paths, total, zone_loads(view, self._full_load), choices, current, now)
+        seen = Situation(paths, bad, zone_loads(view, self._full_load), choices, current, now)
         steps = []
         for reroute in planned:
             place = reroute.place
@@ -332,12 +331,16 @@ class ReroutePlanner:
         return steps
 
     def _planned(
-        self, paths: Mapping[NetworkPath, PathStats], total: PathStats, reroutes: Reroutes, now: float
+        self,
+        paths: Mapping[NetworkPath, PathStats],
+        bad: Collection[NetworkPath],
+        reroutes: Reroutes,
+        now: float,
     ) -> list[Reroute]:
         """The running reroutes from this zone, and a new one for each other bad path to it."""
         running = {place: reroute for place, reroute in reroutes.items() if reroute.phase is not Phase.ENDED}
         for (place, source), stats in paths.items():
-            if source == self._zone and place not in running and stats.is_bad(total):
+            if source == self._zone and place not in running and (place, source) in bad:
                 ended = reroutes.get(place)
                 has_returned = ended and any(target.has_helped is not False for target in ended.targets)
                 running[place] = Reroute(

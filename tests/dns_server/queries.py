@@ -52,11 +52,11 @@ class Server:
         self.responder = Responder(CONFIG, Locator(RoutingConfig(**routing)))
         self.knows(*three_zones())
 
-    def knows(self, *nodes, records=""):
+    def knows(self, *nodes, records="", reroutes=()):
         cluster, sites = view(*nodes), Sites.of(one.member for one in nodes)
         zones, names = sum_zones(cluster, 1.0), host_names(cluster, DOMAIN)
         static = static_records(CONFIG, records)
-        self.responder.update(Snapshot(zones, names, sites, static, http3_endpoints(cluster)))
+        self.responder.update(Snapshot(zones, names, sites, static, http3_endpoints(cluster), reroutes))
 
     def send(self, data, resolver="198.51.100.1", **transport):
         return self.responder.respond(data, packed(resolver), **transport)

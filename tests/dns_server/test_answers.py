@@ -27,6 +27,7 @@ from dns_server.queries import (
     texts,
     three_zones,
 )
+from edge.decide.reroutes import Phase, Reroute, Target
 from edge.dns.records import static_records
 from edge.dns.zone_file import read_zone_file
 from edge.model import NODE_IPS_TAG, ZONE_URL_TAG, ConfigError, Status
@@ -340,3 +341,20 @@ def test_records_are_read_as_a_zone_file(text, records):
     apex = dns.name.from_text(CONFIG.apex)
     found = [one for _, one in read_zone_file(text, apex, "records")]
     assert [f"{one.name - apex} {one.ttl} {one[0].to_text(origin=apex)}" for one in found] == records
+
+
+def test_a_reroute_moves_its_share_of_one_providers_subnets_while_there_is_room(tmp_path):
+    (tmp_path / "places").write_text("10.2.0.0/16 mumbai jio\n10.3.0.0/16 mumbai airtel\n")
+    server = Server(places_file=str(tmp_path / "places"))
+    reroute = Reroute(("mumbai", "jio"), "mumbai", 4, 0, 0, 80, Phase.MOVED, (Target("pune", (1, 2, 3)),))
+
+    def answers(network):
+        responses = [server.ask("@", "A", f"{network}.{number}.0/24") for number in range(200)]
+        assert set(map(scope, responses)) == {24}
+        return Counter(texts(response)[0] for response in responses)
+
+    server.knows(*three_zones(), reroutes=(reroute,))
+    assert answers("10.2") == pytest.approx({PUNE: 150, MUMBAI: 50}, abs=20)
+    assert answers("10.3") == {MUMBAI: 200}
+    server.knows(*three_zones(streams=1000), reroutes=(reroute,))
+    assert answers("10.2") == {MUMBAI: 200}

@@ -4,6 +4,7 @@ import time
 import orjson
 import pytest
 
+from edge.decide.reroutes import Phase, Reroute, Target
 from needs import needs
 from nginx.site import (
     backend,
@@ -125,3 +126,26 @@ async def test_steered_mpd_is_not_stored(site, running, origin):
     assert len(shards) > 3
     assert not_stored(await reported(node)).keys() == {"steered"}
     assert origin.counts["/live/main.mpd"] <= 1 + (time.time() - since)  # it lives for a second
+
+
+async def test_during_a_reroute_each_provider_gets_its_own_manifest(site, running, tmp_path):
+    (places := tmp_path / "places").write_text("10.1.0.0/16 west jio\n10.2.0.0/16 west airtel\n")
+    site.settings |= {"routing__places_file": str(places), "routing__trusted_proxies": "127.0.0.1"}
+    node = await site.start_node(running)
+    await running.start("delhi")
+    await until(lambda: nodes_for_viewers(node) == 2)
+
+    async def first_pathways():
+        answers = [await site.get(PATH, **{"X-Forwarded-For": f"10.{network}.0.1"}) for network in (1, 2)]
+        return [names(answer)[0] for answer in answers]
+
+    async def has_moved():
+        return "delhi" in await first_pathways()
+
+    assert await first_pathways() == ["pune", "pune"]
+    reroute = Reroute(("west", "jio"), "west", 16, 0, 2**40, 80, Phase.MOVED, (Target("delhi", (3,), True),))
+    node.events.create_override(reroute.key, reroute.body, 120)
+    await until(has_moved)
+    for _ in range(15):
+        assert await first_pathways() == ["delhi", "pune"]
+        await asyncio.sleep(0.1)
