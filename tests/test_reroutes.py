@@ -89,7 +89,8 @@ class Scene:
         while True:
             kbps = KBPS / 3 if self.is_thin(address, source) else 10 * KBPS
             if time.monotonic() >= poll_at:
-                target = f"/v1/steering/hls/mumbai/{number % 16}?_HLS_pathway={source}&_HLS_throughput={1000 * kbps:.0f}"
+                query = f"_HLS_pathway={source}&_HLS_throughput={1000 * kbps:.0f}"
+                target = f"/v1/steering/hls/mumbai/{number % 16}?{query}"
                 manifest = orjson.loads((await self.get("mumbai", target, address))[1])
                 poll_at = time.monotonic() + manifest["TTL"]
                 if manifest["PATHWAY-PRIORITY"][0] != source:
@@ -156,7 +157,8 @@ async def test_nobody_is_moved(scene, case):
     for _ in range(12 * (case == "they leave")):
         scene.tasks.pop(0).cancel()
     await asyncio.sleep(45)
-    assert not (scene.nodes["mumbai"].serving.reroutes or scene.moves)
+    assert not scene.nodes["mumbai"].serving.reroutes
+    assert not scene.moves
 
 
 async def test_new_viewers_are_routed_to_the_target_and_belong_to_the_reroute_there(scene):

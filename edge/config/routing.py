@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import Annotated, Literal
 
 from edge.config.values import setting
+from edge.model import Name
 
 _FIELD_NAME = r"^([A-Za-z0-9][A-Za-z0-9-]*)?$"
 
@@ -100,6 +101,14 @@ class RoutingConfig:
             "places_file lacks. Reloaded when they change.",
             max_length=4,
             examples=["/var/lib/GeoIP/GeoLite2-City.mmdb"],
+        ),
+    ] = ()
+    providers: Annotated[
+        tuple[Name, ...],
+        setting(
+            "Providers to recognize in geoip_files besides those in node.isp, comma-separated: whole words of "
+            "their names, or numbers such as AS9829. Set it alike on all nodes.",
+            max_length=32,
         ),
     ] = ()
     answer_ttl_s: Annotated[

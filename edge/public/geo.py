@@ -82,11 +82,13 @@ class Locator:
         self._place_headers = (config.zone_header, config.region_header, config.isp_header)
         self.databases = Databases(config.geoip_files, self.places.files, must_exist=must_exist)
         self.has_files = bool(config.places_file or config.geoip_files)
+        self._providers = config.providers
         self.set_sites(Sites())
 
     def set_sites(self, sites: Sites) -> None:
-        """Set where the nodes are. Databases give only zones and providers that have nodes."""
+        """Set where the nodes are. Databases give only their zones and providers, and those of the settings."""
         self.sites = sites
+        sites = sites._replace(providers=(*sites.providers, *self._providers))
         self._respell = lru_cache(maxsize=_CACHED_PLACES)(sites.respell)
         self._places_at = lru_cache(maxsize=_CACHED_PLACES)(partial(_places_at, sites))
 

@@ -67,6 +67,11 @@ def test_distance_is_measured_across_the_date_line_and_providers_match_whole_wor
     assert locator.place_of_address(FIJI) == Place("apia")
 
 
+def test_providers_without_nodes_are_known_if_the_settings_name_them(files):
+    locator = Locator(RoutingConfig(geoip_files=files, providers=("jio", "AS9829")))
+    assert [locator.place_of_address(address).isp for address in (THANE, AGRA, FIJI)] == ["jio", "AS9829", ""]
+
+
 def test_zones_without_live_nodes_or_valid_positions_are_not_chosen(files):
     others = (member("mumbai", 19.07, 72.88, status=Status.UNREACHABLE), member("a", "nan", 73), member("b"))
     assert locator_of(*files, members=(DELHI, *others)).place_of_address(THANE).zone == "delhi"

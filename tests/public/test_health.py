@@ -228,3 +228,22 @@ def test_refused_viewers_count_once_until_they_are_served_or_forgotten():
     assert survey.refused == {"token_key": 1, "unknown_country": 1, "token_missing": PER_ADDRESS_MAX}
     assert survey.overflowed == PER_ADDRESS_MAX
     assert process.meter.survey(lambda _: False, 1 + REFUSED_FOR_S).refused == {}
+
+
+@pytest.mark.parametrize(
+    ("every_s", "kbps", "poor"),
+    [(2, 3000, 0), (2, 1500, 0), (2, 700, 1), (3, 3000, 1)],
+    ids=["steady", "one rendition lower", "two renditions lower", "stalls"],
+)
+def test_a_session_is_poor_if_it_stalls_or_gets_far_less_than_it_had(tmp_path, every_s, kbps, poor):
+    (places := tmp_path / "places").write_text("10.0.0.0/8 mumbai jio\n")
+    process, now = Process(places_file=str(places)), 0.0
+    filling_its_buffer = [(0.25, 3000)] * 40 * (every_s == 2)
+    for number, (pause_s, rate) in enumerate(
+        [*filling_its_buffer, *[(2, 3000)] * 5, *[(every_s, kbps)] * 10]
+    ):
+        now += pause_s
+        process.request(f"/live/v/{number}.ts", now, address="10.0.0.1", size_bytes=250 * rate)
+        process.states(now)
+    [stats] = process.meter.survey(lambda _: False, now + 5).paths.values()  # its viewer has just left
+    assert (stats.addresses, stats.poor, stats.kbps) == (1, poor, 2 * kbps / every_s)
