@@ -109,6 +109,7 @@ class RoutingConfig:
             "Providers to recognize in geoip_files besides those in node.isp, comma-separated: whole words of "
             "their names, or numbers such as AS9829. Set it alike on all nodes.",
             max_length=32,
+            examples=["jio,AS9829"],
         ),
     ] = ()
     answer_ttl_s: Annotated[

@@ -1,5 +1,6 @@
-"""The live page says which streams are stuck or moved."""
+"""The live page says which streams are stuck or moved, and which viewers are rerouted."""
 
+from edge.decide.reroutes import Reroute, Target
 from live_demo.browser import block_stream
 from live_demo.page_checks import overflowing_elements
 from needs import CHROMIUM, needs
@@ -37,3 +38,15 @@ async def test_streams_are_shown_as_text_and_stuck_ones_first(cluster, page):
     assert await page.evaluate(_DRAW, {"streams": [moved, stuck], "viewers": summary}) is not None
     assert await page.evaluate(_DRAW, {"streams": [stuck], "viewers": summary}) is None
     assert await page.evaluate(_DRAW, {}) is None  # as earlier versions send it
+
+
+async def test_reroutes_are_shown_as_text(running, page):
+    node = await running.start("mumbai")
+    reroute = Reroute(("thane", f"<b>{'x' * 60}"), "pune", 4, 0, 0, 80, targets=(Target("goa", (1,)),))
+    node.events.create_override(reroute.key, reroute.body, 120)
+    await page.set_viewport_size({"width": 390, "height": 800})
+    await page.goto(node.member.admin)
+    text = await page.inner_text('#reroutes li[data-phase="trying"]')
+    assert text.startswith(f"Bad path from {reroute.place[1]} to pune. At ")
+    assert text.endswith("in thane stalled or slowed down at pune; 25% try goa.")
+    assert await overflowing_elements(page) == []
