@@ -45,6 +45,7 @@ class Ticket:
     access: Access
     place: int
     city: str = ""
+    address: str = ""  # from which the viewer connects; empty: any
 
     def url(self, template: str) -> str:
         """A URL of the stream as this viewer has it."""
@@ -72,9 +73,12 @@ class Ticket:
         connector: aiohttp.BaseConnector
         if access.proxy_socket:
             connector = aiohttp.UnixConnector(access.proxy_socket)
-            headers.append((VIEWER_HEADER, secrets.token_hex(8)))
+            headers.append((VIEWER_HEADER, self.address or secrets.token_hex(8)))
         else:
-            connector = aiohttp.TCPConnector(ssl=tls_context(access.ca_file) if access.ca_file else True)
+            connector = aiohttp.TCPConnector(
+                ssl=tls_context(access.ca_file) if access.ca_file else True,
+                local_addr=(self.address, 0) if self.address else None,
+            )
         session = create_viewer_client(
             connector=connector,
             headers=headers,

@@ -24,5 +24,8 @@ class Counts:
     def on_served(self, host: str) -> None:
         """A server has answered."""
 
+    def on_video(self, url: str, kbps: float) -> None:
+        """A video segment of the rendition with this bitrate has come from a URL."""
+
     def on_startup(self, seconds: float) -> None:
         """A viewer has the first picture after this time."""

@@ -396,6 +396,7 @@ class Viewer:
         if track.kind != "a":
             self._adaptation.throughput.add(response.size, seconds)
             self._counters.rungs[str(round(segment.kbps))] += 1
+            self._counters.on_video(response.url, segment.kbps)
             counts["media_s"] += segment.seconds
         return True
 

@@ -20,7 +20,7 @@ from loadtest.checks.comparison.first_viewer import plan
 from loadtest.checks.comparison.first_viewer.run import run_cases
 from loadtest.checks.comparison.first_viewer.table import format_outcomes
 from loadtest.checks.comparison.run import Run, plan_rounds, run_together
-from loadtest.checks.comparison.scenarios import PEAKS, SCENARIOS, Parameters
+from loadtest.checks.comparison.scenarios import PATHS, PEAKS, SCENARIOS, Parameters
 from loadtest.checks.comparison.systems import DEFAULT_SYSTEMS, NO_PREWARM, SYSTEMS
 from loadtest.checks.comparison.table import format_table, with_results
 from loadtest.checks.comparison.verdicts import judge_all, judge_all_monsoon, judge_all_no_worse
@@ -30,7 +30,7 @@ from loadtest.load.report.files import write_report
 PAGE = Path(__file__).resolve().parents[3] / "docs/reference/comparison.md"
 _DEFAULT = Parameters()
 _NAMES = (*SCENARIOS, *plan.NAMES)
-_TABLES = (set(SCENARIOS) - set(PEAKS), set(PEAKS), set(plan.NAMES))
+_TABLES = (set(SCENARIOS) - {*PEAKS, *PATHS}, set(PEAKS), set(PATHS), set(plan.NAMES))
 _PACKAGES = "keepalived curl nginx-light iproute2 nftables mount util-linux"
 
 
@@ -79,6 +79,24 @@ class _Report(msgspec.Struct):
     help="In thin-link and thin-uplink: bandwidth over the sum of all renditions.",
 )
 @click.option(
+    "--peering-link",
+    type=click.FloatRange(0.1, 8),
+    default=_DEFAULT.peering_link,
+    help="In bad-peering: bandwidth over what its viewers need at the lowest bitrate.",
+)
+@click.option(
+    "--peering-queue-ms",
+    type=click.IntRange(10, 5000),
+    default=_DEFAULT.peering_queue_ms,
+    help="In bad-peering: how long packets may wait at that link.",
+)
+@click.option(
+    "--fault-seconds",
+    "fault_s",
+    type=click.IntRange(10, 900),
+    help="In bad-peering and monsoon-loss: time until the repair.  [default: 120 and 60]",
+)
+@click.option(
     "--session-seconds",
     "session_s",
     type=click.IntRange(10, 86_400),
@@ -111,8 +129,8 @@ def comparison_command(
     """Compare edge with nginx caches behind HAProxy, with the same viewers and faults. Needs root.
 
     SCENARIO is flash-crowd, node-lost, zone-overload, origin-cut, thin-link, thin-uplink, low-latency,
-    balancer-lost, zone-lost, frozen-origin, peak-2x, peak-5x, peak-beyond, cold-zone or highlight;
-    without one, all are run.
+    balancer-lost, zone-lost, frozen-origin, peak-2x, peak-5x, peak-beyond, bad-peering, monsoon-loss,
+    cold-zone or highlight; without one, all are run.
     """
     parameters = Parameters(**options)
     chosen = set(scenarios or _NAMES)
@@ -172,11 +190,12 @@ def _compare(
         _write_report(results, parameters, out)  # what is done outlasts an interruption
     sections: dict[str, list[Result]] = {}
     for result in results:
-        sections.setdefault("peaks" if result.peak else "results", []).append(result)
+        section = "peaks" if result.peak else "results"
+        sections.setdefault("bad paths" if result.groups else section, []).append(result)
     click.echo("\n".join(map(format_table, sections.values())), nl=False)
     if write:
         count = "one run" if parameters.seeds == 1 else f"{parameters.seeds} runs"
-        _write_page(sections, f"{count} of {parameters.seconds} s")
+        _write_page(sections, count, parameters.seconds)
 
 
 def _write_table(section: str, table: str, runs: str) -> None:
@@ -185,9 +204,11 @@ def _write_table(section: str, table: str, runs: str) -> None:
     PAGE.write_text(with_results(PAGE.read_text("utf-8"), f"{table}\n{note}", section), "utf-8")
 
 
-def _write_page(sections: dict[str, list[Result]], runs: str) -> None:
+def _write_page(sections: dict[str, list[Result]], count: str, seconds: int) -> None:
     for section, results in sections.items():
-        _write_table(section, format_table(results), runs)
+        _write_table(
+            section, format_table(results), count if results[0].groups else f"{count} of {seconds} s"
+        )
     if "results" in sections:
         from loadtest.checks.comparison import plot  # noqa: PLC0415  # matplotlib takes a second to import
 
@@ -197,7 +218,8 @@ def _write_page(sections: dict[str, list[Result]], runs: str) -> None:
 def _check_page(*, is_standard: bool) -> None:
     if not is_standard:
         hint = "name the scenarios of a whole table or none, and leave out "
-        hint += "--system, --seed, --runs, --demand, --origin-link, --session-seconds, --media3 and --http1"
+        hint += "--system, --seed, --runs, --demand, --origin-link, --peering-link, --peering-queue-ms, "
+        hint += "--fault-seconds, --session-seconds, --media3 and --http1"
         raise ConfigError("--write", "the page shows all runs with the default parameters", hint)
     if not PAGE.is_file():
         raise ConfigError("--write", f"there is no {PAGE}", "run it in a checkout")

@@ -3,6 +3,7 @@
 import csv
 import http.client
 import math
+import os
 import shutil
 import socket
 import subprocess
@@ -25,6 +26,7 @@ from loadtest.checks.comparison.balancer import balancer_config, floating_config
 from loadtest.checks.comparison.certificate import write_certificate
 from loadtest.checks.comparison.edge_settings import node_settings, write_cluster_files
 from loadtest.checks.comparison.http2 import proxy_config
+from loadtest.checks.comparison.paths.plan import BADLY_PEERED, HOST, PLACES
 from loadtest.checks.comparison.plain_cache import plain_cache_config
 from loadtest.checks.comparison.scenarios import Trouble
 from loadtest.checks.comparison.systems import System
@@ -36,6 +38,7 @@ from loadtest.checks.comparison.topology import (
     ORIGIN,
     ORIGIN_LOG,
     PUBLIC_PORT,
+    TROUBLED,
     VIEWER_RTT_MS,
     VIEWERS,
     ZONES,
@@ -57,8 +60,9 @@ _WAIT_S, _REQUEST_S = 120.0, 20.0
 _TUNE_TCP = """
 cd /proc/sys/net/ipv4
 echo 0 > tcp_slow_start_after_idle  # as operators of video do: a connection is idle between two segments
-echo 24 > tcp_min_tso_segs  # on a long link TCP would send pairs of packets, which cost more processor time
 """
+# On a long link TCP would send pairs of packets, which cost more processor time.
+_BATCH = "echo 24 > tcp_min_tso_segs\n"
 # The same for BBR, which ignores tcp_min_tso_segs: 32 KB at once at the viewers' round trip. Since Linux 5.18.
 _BATCH_BBR = "[ ! -e tcp_tso_rtt_log ] || echo {} > tcp_tso_rtt_log"
 
@@ -88,10 +92,14 @@ class Deployment:
         self._system, self._folder, self._stack = system, folder, stack
         self._programs: list[tuple[Host, Program, Path]] = []  # with their logs
         self._ladder = read_ladder()
-        self._token = write_cluster_files(folder)
+        self._token = write_cluster_files(folder, trouble.viewer_addresses)
         self._balancers = [host for zone in ZONES for host in trouble.balancers(zone)]
         self._caches = [host for zone in trouble.zones for host in zone.caches]
-        for near, far, rtt_ms in round_trips(trouble.origins, is_far=trouble.has_cold_zone):
+        for place in PLACES if trouble.path else ():
+            hosts.add_addresses(HOST, place.addresses.address)
+        for near, far, rtt_ms in round_trips(
+            trouble.origins, trouble.viewer_addresses, is_far=trouble.has_cold_zone
+        ):
             hosts.delay(near, far, rtt_ms / 2)
             hosts.delay(far, near, rtt_ms / 2)
         for host in (*trouble.origins, *self._balancers, *self._caches):
@@ -128,7 +136,8 @@ class Deployment:
         if http1:
             return Access(ca_file=str(self.certificate))
         path = self._folder / f"{zone.name}.sock"
-        file = self._write(f"{zone.viewers.name}.haproxy.cfg", proxy_config(path))
+        config = proxy_config(path, has_addresses=self.trouble.path is not None)
+        file = self._write(f"{zone.viewers.name}.haproxy.cfg", config)
         self.start(zone.viewers, "haproxy", _HAPROXY, "-db", "-f", file)
         self.wait_until(path.exists, "the viewers' proxy")
         return Access(proxy_socket=str(path))
@@ -181,6 +190,21 @@ class Deployment:
             self._freeze_encoder()
         if trouble.origin_link is not None:
             self.network.limit(*trouble.link_ends, trouble.origin_link * self._ladder.sum_kbps)
+        if trouble.path and trouble.path.loss:
+            self.network.set_random_loss(HOST, trouble.path.loss)
+        elif fault := trouble.path:
+            prefix = BADLY_PEERED.addresses.address
+            self.network.limit(
+                TROUBLED.servers, (HOST,), fault.link_kbps, prefix=prefix, queue_ms=fault.queue_ms
+            )
+
+    def repair_path(self) -> None:
+        """End the fault of a scenario with a bad path."""
+        assert self.trouble.path
+        if self.trouble.path.loss:
+            self.network.set_random_loss(HOST, 0)
+        else:
+            self.network.end_last_limit(HOST)
 
     def origin_requests(self) -> int:
         """The requests for the stream that have reached the origins."""
@@ -194,10 +218,11 @@ class Deployment:
             (self.out / f"{host.name}.metrics").write_bytes(self._get(host, ADMIN_PORT, "/metrics"))
 
     def _set_up_tcp(self, host: Host) -> None:
-        script = _TUNE_TCP
+        is_batched = not (self.trouble.path and host in self._balancers)  # bursts would overflow a thin link
+        script = _TUNE_TCP + (_BATCH if is_batched else "")
         if self._system.is_tuned and host not in self.trouble.origins:
             self.network.set_tcp(host, "bbr", INITIAL_WINDOW)
-            if host in self._balancers:
+            if is_batched and host in self._balancers:
                 rtt_ms = FAR_RTT_MS if self.trouble.has_cold_zone else VIEWER_RTT_MS
                 script += _BATCH_BBR.format(int(math.log2(1000 * rtt_ms)))
         subprocess.run(
@@ -244,7 +269,7 @@ class Deployment:
         else:
             settings = node_settings(host, zone, self._ladder, self._folder, self.trouble)
             settings |= self._system.edge_settings
-            config = render(load(Source.flags(settings)))
+            config = render(load(Source.flags(settings), Source.environment(os.environ)))
             self._start_edge(host, "run", *_flags(settings))
         file = self._write(f"{host.name}.nginx.conf", config)
         self.start(host, "nginx", "nginx", "-e", "stderr", "-p", str(folder), "-c", file)

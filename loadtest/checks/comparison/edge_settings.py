@@ -1,6 +1,7 @@
 """The settings of the nodes, as the documentation tells an operator to write them."""
 
 import base64
+import ipaddress
 import math
 import secrets
 from pathlib import Path
@@ -10,7 +11,6 @@ from loadtest.checks.comparison.topology import (
     ADMIN_PORT,
     AGENT_PORT,
     PUBLIC_PORT,
-    VIEWERS,
     ZONES,
     Ladder,
     Zone,
@@ -18,20 +18,23 @@ from loadtest.checks.comparison.topology import (
     zone_kbps,
     zone_url,
 )
-from loadtest.load.nodes.network import Host
+from loadtest.load.nodes.network import Host, Hosts
 
 _GOSSIP_PORT = 7700
 _CAPACITY = 300  # for a third of a core at the lowest bitrate, by docs/sizing.md
 _SMALL_CROWD = {"prewarm.rate_min": "0.2"}  # it has the effect that one of 25 times its size has by default
 
 
-def write_cluster_files(folder: Path) -> str:
+def write_cluster_files(folder: Path, viewers: Hosts) -> str:
     """Write the files that all nodes share; returns the token of their admin ports."""
     token = secrets.token_urlsafe(24)
     files = {
         "cluster.key": base64.b64encode(secrets.token_bytes(32)).decode(),
         "admin.token": token,
-        "places": "\n".join(f"{host.address}/32 {host.zone} - {host.region}" for host in VIEWERS),
+        "places": "\n".join(
+            f"{ipaddress.ip_network(host.address)} {host.zone} {host.isp or '-'} {host.region}"
+            for host in viewers
+        ),
     }
     for name, text in files.items():
         (folder / name).write_text(text + "\n")

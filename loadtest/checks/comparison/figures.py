@@ -5,13 +5,15 @@ from collections.abc import Mapping, Sequence
 from statistics import fmean
 from typing import Any
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from loadtest.load.drive.histograms import merge_histograms
 from loadtest.load.drive.verdicts import LATENESS_MAX_MS
 
 BUSY_MAX = 0.95
-_USUAL_START_S = 2.0  # a longer wait for the first picture counts as stalled
+ALL_AFFECTED = "affected"
+UNAFFECTED = "others"
+USUAL_START_S = 2.0  # a longer wait for the first picture counts as stalled
 
 Report = Mapping[str, Any]  # of `loadtest.load.drive`
 
@@ -55,6 +57,31 @@ class Peak(Struct, frozen=True, kw_only=True):
     back_s: int | None  # from the end of the peak until bitrates are as usual; None: not in this run
 
 
+class PathGroup(Struct, frozen=True, kw_only=True):
+    """What a group of viewers saw in a run with a bad path."""
+
+    sessions: int
+    present_s: float  # this and the next three: during the fault
+    stalled_s: float
+    media_s: float
+    media_bytes: float
+    stalled_later_s: float  # after the repair
+    well_s: int | None  # from the fault until 90% are well; None: not before the repair
+    back_s: int | None  # from the repair until all are in their own zone, and 90% well; None: not in this run
+    moved: int  # viewers who got video from another zone than their own
+    moves_max: int
+
+    @property
+    def stalled_share(self) -> float:
+        """The share of the viewers' time during the fault with a stall or an overdue start."""
+        return self.stalled_s / self.present_s if self.present_s else 1.0
+
+    @property
+    def bitrate_kbps(self) -> float:
+        """The mean of the media that came during the fault."""
+        return self.media_bytes / 125 / self.media_s if self.media_s else 0.0
+
+
 class Result(Struct, frozen=True, kw_only=True):
     """One scenario with one system, and one seed or the sum of several."""
 
@@ -69,6 +96,7 @@ class Result(Struct, frozen=True, kw_only=True):
     lateness_p99_ms: float  # of the viewers' timers, in the worst zone
     busy_share: float  # of the machine's processors, in the worst five seconds
     peak: Peak | None = None
+    groups: dict[str, PathGroup] = field(default_factory=dict)  # only with a bad path
 
     @property
     def is_too_slow(self) -> bool:
@@ -83,7 +111,7 @@ def add_playback(reports: Sequence[Report]) -> Playback:
         counts.update(one["counts"])
     startup = merge_histograms(one["histograms"]["startup"] for one in reports)
     starts_ms = (startup.percentile_ms(100 * rank / startup.count) for rank in range(1, startup.count + 1))
-    usual_s = sum(min(_USUAL_START_S, one / 1000) for one in starts_ms)
+    usual_s = sum(min(USUAL_START_S, one / 1000) for one in starts_ms)
     return Playback(
         sessions=counts["sessions"],
         failed_starts=counts["failed_starts"],
@@ -118,6 +146,7 @@ def add_seeds(results: Sequence[Result]) -> list[Result]:
             lateness_p99_ms=max(one.lateness_p99_ms for one in runs),
             busy_share=max(one.busy_share for one in runs),
             peak=_add_peaks([one.peak for one in runs if one.peak]),
+            groups={name: _add_path_groups([run.groups[name] for run in runs]) for name in runs[0].groups},
         )
         for (scenario, system), runs in groups.items()
     ]
@@ -126,15 +155,34 @@ def add_seeds(results: Sequence[Result]) -> list[Result]:
 def _add_peaks(peaks: Sequence[Peak]) -> Peak | None:
     if not peaks:
         return None
-    times_s = [peak.back_s for peak in peaks if peak.back_s is not None]
     return Peak(
         refused=sum(peak.refused for peak in peaks),
         crowd_kbps=fmean(peak.crowd_kbps for peak in peaks),
         elsewhere_kbps=fmean(peak.elsewhere_kbps for peak in peaks),
         played_share=fmean(peak.played_share for peak in peaks),
         sent_share=fmean(peak.sent_share for peak in peaks),
-        back_s=max(times_s) if len(times_s) == len(peaks) else None,
+        back_s=_slowest([peak.back_s for peak in peaks]),
     )
+
+
+def _add_path_groups(groups: Sequence[PathGroup]) -> PathGroup:
+    return PathGroup(
+        sessions=sum(group.sessions for group in groups),
+        present_s=sum(group.present_s for group in groups),
+        stalled_s=sum(group.stalled_s for group in groups),
+        media_s=sum(group.media_s for group in groups),
+        media_bytes=sum(group.media_bytes for group in groups),
+        stalled_later_s=sum(group.stalled_later_s for group in groups),
+        well_s=_slowest([group.well_s for group in groups]),
+        back_s=_slowest([group.back_s for group in groups]),
+        moved=sum(group.moved for group in groups),
+        moves_max=max(group.moves_max for group in groups),
+    )
+
+
+def _slowest(times_s: Sequence[int | None]) -> int | None:
+    """None stands for a time beyond the run."""
+    return None if None in times_s else max(time_s or 0 for time_s in times_s)
 
 
 def _add_groups(groups: Sequence[Playback]) -> Playback:

@@ -30,6 +30,7 @@ defaults
 frontend viewers
     bind unix@{socket}
     http-request set-var(txn.viewer) req.hdr({header})
+    http-request set-src req.hdr_ip({header})  # if the viewer has an address
     http-request del-header {header}
     use_backend %[req.hdr(host)]
 """
@@ -40,9 +41,11 @@ backend {address}
     default-server pool-purge-delay 1h pool-low-conn 4000  # idle connections stay open
     server zone {address} alpn h2 proto h2
 """
+_OWN_ADDRESS = "    source 0.0.0.0 usesrc clientip\n"
 
 
-def proxy_config(socket: Path) -> str:
-    """The configuration of that HAProxy, which listens at a Unix socket."""
-    zones = (_ZONE.format(address=f"{host.address}:{PUBLIC_PORT}") for host in BALANCERS)
+def proxy_config(socket: Path, *, has_addresses: bool = False) -> str:
+    """The configuration of that HAProxy, which listens at a Unix socket. Viewers may have addresses of their own."""
+    backend = _ZONE + (_OWN_ADDRESS if has_addresses else "")
+    zones = (backend.format(address=f"{host.address}:{PUBLIC_PORT}") for host in BALANCERS)
     return _PROXY.format(socket=socket, header=VIEWER_HEADER) + "".join(zones)

@@ -1,17 +1,22 @@
 """Runs scenarios with systems side by side. All start first and then begin together, so no start delays viewers."""
 
+import itertools
 import math
 import sys
 import time
 from collections.abc import Sequence
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
 
 from loadtest.checks.comparison.deployment import Deployment, deploy
-from loadtest.checks.comparison.figures import Result, add_playback
+from loadtest.checks.comparison.figures import PathGroup, Report, Result, add_playback
+from loadtest.checks.comparison.paths.plan import BACK_MAX_S, HOST, PathFault, plan_sessions
+from loadtest.checks.comparison.paths.timeline import STEADY_S
+from loadtest.checks.comparison.paths.viewers import Plan
 from loadtest.checks.comparison.peaks import measure_peak, peak_seconds
 from loadtest.checks.comparison.processors import busiest_share, read_ticks
 from loadtest.checks.comparison.scenarios import Parameters, Scenario
@@ -29,6 +34,7 @@ from loadtest.checks.comparison.topology import (
 from loadtest.checks.comparison.viewers import Audience, Files, files_of, write_whole
 
 _LEAD_S = 0.5  # for the viewers to learn when the run begins
+_PLAIN_BACK_MAX_S = 30  # plain caches bring no viewer back, so a longer wait would show nothing
 
 
 class Run(NamedTuple):
@@ -44,7 +50,8 @@ def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
     rounds: list[list[Run]] = []
     for run in runs:
         together = (*rounds[-1], run) if rounds else ()
-        has_one_length = len({one.scenario.trouble(Parameters()).recovery for one in together}) == 1
+        troubles = [other.scenario.trouble(Parameters()) for other in together]
+        has_one_length = len({(trouble.recovery, trouble.path) for trouble in troubles}) == 1
         if not has_one_length or sum(one.system.cores for one in together) > cores:
             rounds.append([])
         rounds[-1].append(run)
@@ -54,11 +61,12 @@ def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
 def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list[Result]:
     """Run all at the same time, with logs in `out`/SCENARIO/SYSTEM/SEED; raises ConfigError if a program fails."""
     with ExitStack() as stack:
-        started = []
+        started: list[_StartedRun] = []
         for run in runs:
             folder = out / run.scenario.name / run.system.name / str(run.seed)
             deployment = stack.enter_context(deploy(run.system, run.scenario.trouble(parameters), folder))
-            started.append(_StartedRun(run, parameters, deployment))
+            kind = _StartedPathRun if deployment.trouble.path else _StartedRun
+            started.append(kind(run, parameters, deployment))
         for one in started:
             one.wait_until_ready()
         # Runs begin with a segment, so that faults always hit the stream at the same point.
@@ -66,14 +74,14 @@ def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list
         for one in started:
             one.begin(begin_s)
         samples = []
-        for second in range(started[0].deployment.trouble.seconds(parameters) + 1):
+        for second in itertools.count():
             time.sleep(max(0.0, begin_s + second - time.time()))
             samples.append(read_ticks())
             for one in started:
                 one.deployment.check_programs()
-                one.count_links(second)
-                if second == parameters.trouble_at_s:
-                    one.deployment.cause_trouble()
+                one.on_second(second)
+            if all(started_run.is_over(second) for started_run in started):
+                break
         for one in started:
             one.count_origin()  # before anything waits, since caches go on fetching
         return [one.result(busiest_share(samples)) for one in started]
@@ -83,7 +91,7 @@ class _StartedRun:
     def __init__(self, run: Run, parameters: Parameters, deployment: Deployment) -> None:
         self.deployment = deployment
         self._run, self._parameters = run, parameters
-        self._files = {zone: self._start_viewers(zone) for zone in ZONES}
+        self._files = self._start_all_viewers()
         self._origin_requests = self._origin_bytes = 0
         self._peak_bytes = 0
 
@@ -98,12 +106,17 @@ class _StartedRun:
         for one in self._files.values():
             write_whole(one.start, str(begin_s).encode())
 
-    def count_links(self, second: int) -> None:
+    def is_over(self, second: int) -> bool:
+        return second >= self.deployment.trouble.seconds(self._parameters)
+
+    def on_second(self, second: int) -> None:
         peak = peak_seconds(self._parameters)
         if second == peak.start:
             self._peak_bytes -= self.deployment.network.limited_bytes()
         elif second == peak.stop:
             self._peak_bytes += self.deployment.network.limited_bytes()
+        if second == self._parameters.trouble_at_s:
+            self.deployment.cause_trouble()
 
     def count_origin(self) -> None:
         self._origin_requests = self.deployment.origin_requests()
@@ -114,7 +127,7 @@ class _StartedRun:
         trouble = self.deployment.trouble
         self.deployment.wait_until(lambda: all(one.report.exists() for one in files.values()), "the reports")
         self.deployment.save_statistics()
-        reports = {zone: msgspec.json.decode(one.report.read_bytes()) for zone, one in files.items()}
+        reports = self._read_reports()
         return Result(
             scenario=self._run.scenario.name,
             system=self._run.system.name,
@@ -130,6 +143,12 @@ class _StartedRun:
             if trouble.is_peak
             else None,
         )
+
+    def _read_reports(self) -> dict[Zone, Report]:
+        return {zone: msgspec.json.decode(files.report.read_bytes()) for zone, files in self._files.items()}
+
+    def _start_all_viewers(self) -> dict[Zone, Files]:
+        return {zone: self._start_viewers(zone) for zone in ZONES}
 
     def _start_viewers(self, zone: Zone) -> Files:
         trouble = self.deployment.trouble
@@ -153,3 +172,50 @@ class _StartedRun:
         module = "loadtest.checks.comparison.viewers"
         self.deployment.start(zone.viewers, "drive", sys.executable, "-m", module, str(files.audience))
         return files
+
+
+class _StartedPathRun(_StartedRun):
+    """One process has all viewers. Its report ends the run."""
+
+    @property
+    def _fault(self) -> PathFault:
+        assert self.deployment.trouble.path
+        return self.deployment.trouble.path
+
+    @property
+    def _seconds_max(self) -> int:
+        back_max_s = _PLAIN_BACK_MAX_S if self._run.system.edge_settings is None else BACK_MAX_S
+        return self._fault.repair_at_s + back_max_s + STEADY_S
+
+    def is_over(self, second: int) -> bool:
+        return second >= self._seconds_max or self._files[TROUBLED].report.exists()
+
+    def on_second(self, second: int) -> None:
+        if second == self._fault.at_s:
+            self.deployment.cause_trouble()
+        elif second == self._fault.repair_at_s:
+            self.deployment.repair_path()
+
+    def result(self, busy_share: float) -> Result:
+        result = super().result(busy_share)
+        groups = msgspec.convert(super()._read_reports()[TROUBLED]["groups"], dict[str, PathGroup])
+        return msgspec.structs.replace(result, groups=groups)
+
+    def _read_reports(self) -> dict[Zone, Report]:
+        reports = super()._read_reports()[TROUBLED]["zones"]
+        return {zone: reports[zone.name] for zone in ZONES}
+
+    def _start_all_viewers(self) -> dict[Zone, Files]:
+        parameters = self._parameters
+        media3 = self.deployment.trouble.media3(parameters)
+        plan = Plan(
+            path=self.deployment.prefix + STREAM_PATH,
+            access=replace(self.deployment.connect_viewers(TROUBLED, http1=parameters.http1), cmcd="off"),
+            fault=self._fault,
+            sessions=list(plan_sessions(self._seconds_max, parameters.session_s, media3, self._run.seed)),
+            seconds_max=self._seconds_max,
+        )
+        files = files_of(self.deployment.out / "viewers.json")
+        files.audience.write_bytes(msgspec.json.encode(plan))
+        self.deployment.start(HOST, "events", sys.executable, "-m", Plan.__module__, str(files.audience))
+        return {TROUBLED: files}

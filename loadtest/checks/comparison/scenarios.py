@@ -3,11 +3,13 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from loadtest.checks.comparison.paths.plan import BADLY_PEERED, PLACES, PathFault
 from loadtest.checks.comparison.topology import (
     ADDRESSES,
     BACKUP_ORIGIN,
     ORIGIN,
     TROUBLED,
+    VIEWERS,
     ZONE_CAPACITY,
     ZONES,
     Zone,
@@ -21,9 +23,12 @@ _LOW_LATENCY = 0.25  # each of these viewers sends four times as many requests
 _TROUBLE_AT = 0.25  # of the length of a run
 _RECOVERY = 0.6  # of that length, added after a peak
 _FULL_RECOVERY = 1.05  # from the lowest bitrate, players may need the whole minute of the aim
-_PEAK_MEDIA3 = 0.5
+_MIXED_MEDIA3 = 0.5
+_PATHS_CAPACITY = 60  # the troubled zone is half full, and each other zone has room for its viewers
+_MONSOON_LOSS = 0.02
 _BEYOND = 1.5  # of the viewers who fit at the lowest bitrate
 TENTH, NO_WORSE = 0.1, 1.0
+FIFTH = 0.2
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,6 +41,9 @@ class Parameters:
     seeds: int = 3  # how many
     demand: float = 1.3  # in zone-overload, as a share of the zone's bandwidth
     origin_link: float = 0.4  # in thin-link and thin-uplink, as a share of the sum of all renditions
+    peering_link: float = 0.9  # in bad-peering, as a share of what its viewers need at the lowest bitrate
+    peering_queue_ms: int = 200
+    fault_s: int | None = None  # in bad-peering and monsoon-loss; None: that of the scenario
     media3: float = 0.0  # share of the viewers with its rules
     http1: bool = False  # whether viewers have HTTP/1.1 in place of HTTP/2
 
@@ -63,6 +71,12 @@ class Trouble:
     cut: tuple[Hosts, Hosts] | None = None
     origin_link: float | None = None  # to the troubled zone, as a share of the sum of all renditions
     link_ends: tuple[Hosts, Hosts] = ((ORIGIN,), TROUBLED.caches)  # from which hosts it leads to which
+    path: PathFault | None = None  # it is repaired, and has viewers and times of its own
+
+    @property
+    def viewer_addresses(self) -> Hosts:
+        """The hosts and networks from which viewers come."""
+        return (*VIEWERS, *(place.addresses for place in PLACES if self.path))
 
     @property
     def origins(self) -> Hosts:
@@ -76,11 +90,11 @@ class Trouble:
 
     @property
     def zones(self) -> tuple[Zone, ...]:
-        """At a peak and beside a cold zone, each has only one cache, which leaves processor time for the crowd."""
+        """At a peak, with a bad path and beside a cold zone, each has only one cache, which saves processor time."""
         small = tuple(zone._replace(caches=zone.caches[:1]) for zone in ZONES)
         if self.has_cold_zone:
             return (TROUBLED, *small[1:])
-        return small if self.is_peak else ZONES
+        return small if self.is_peak or self.path else ZONES
 
     def balancers(self, zone: Zone) -> Hosts:
         """The hosts with a zone's HAProxy. A second one would be idle unless the first fails alone."""
@@ -96,8 +110,8 @@ class Trouble:
         return parameters.seconds + round(self.recovery * parameters.seconds)
 
     def media3(self, parameters: Parameters) -> float:
-        """The share of the viewers with its rules. A peak has both kinds of players."""
-        return parameters.media3 or self.is_peak * _PEAK_MEDIA3
+        """The share of the viewers with its rules. Peaks and bad paths have both kinds of players."""
+        return parameters.media3 or (_MIXED_MEDIA3 if self.is_peak or self.path else 0.0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,6 +188,22 @@ def _thin_uplink(parameters: Parameters) -> Trouble:
     return Trouble(origin_link=parameters.origin_link, link_ends=(outside, inside))
 
 
+def _bad_peering(parameters: Parameters) -> Trouble:
+    link_kbps = parameters.peering_link * BADLY_PEERED.seats * read_ladder().variants_kbps[0]
+    fault = PathFault(
+        at_s=30, for_s=parameters.fault_s or 120, link_kbps=link_kbps, queue_ms=parameters.peering_queue_ms
+    )
+    return Trouble(path=fault, zone_capacity=_PATHS_CAPACITY)
+
+
+def _monsoon_loss(parameters: Parameters) -> Trouble:
+    """The fault lasts for two intervals of steering, so that a needless move would show."""
+    fault = PathFault(at_s=20, for_s=parameters.fault_s or 60, loss=_MONSOON_LOSS)
+    return Trouble(path=fault, zone_capacity=_PATHS_CAPACITY)
+
+
+BAD_PEERING = Scenario("bad-peering", FIFTH, _bad_peering, "thin link to one provider")
+MONSOON_LOSS = Scenario("monsoon-loss", NO_WORSE, _monsoon_loss, "packet loss to all viewers")
 SCENARIOS = {
     one.name: one
     for one in (
@@ -190,6 +220,9 @@ SCENARIOS = {
         Scenario("peak-2x", NO_WORSE, _double_peak, "twice the zone's bandwidth"),
         Scenario("peak-5x", NO_WORSE, _fivefold_peak, "five times the zone's bandwidth"),
         Scenario("peak-beyond", TENTH, _peak_beyond, "too many for any bitrate"),
+        BAD_PEERING,
+        MONSOON_LOSS,
     )
 }
+PATHS = (BAD_PEERING.name, MONSOON_LOSS.name)
 PEAKS = tuple(name for name in SCENARIOS if name.startswith("peak-"))

@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 
 from edge.model import ConfigError
-from loadtest.checks.comparison.figures import Result, add_seeds
+from loadtest.checks.comparison.figures import ALL_AFFECTED, Result, add_seeds
 from loadtest.checks.comparison.scenarios import NO_WORSE, SCENARIOS
 from loadtest.checks.comparison.systems import EDGE, NO_MONSOON
 from loadtest.checks.comparison.verdicts import (
@@ -13,7 +13,10 @@ from loadtest.checks.comparison.verdicts import (
     judge,
     judge_aim,
     judge_all_monsoon,
+    judge_path,
     missed_at_peak,
+    missed_on_path,
+    path_pairs,
     worse_figures,
 )
 
@@ -40,12 +43,28 @@ _PEAK_COLUMNS = (
     ("back, s", True),
     ("aims", False),
 )
+_PATH_COLUMNS = (
+    *_COLUMNS[:2],
+    ("viewers", False),
+    ("stalled", True),
+    ("kbit/s", True),
+    ("well, s", True),
+    ("back, s", True),
+    ("later stalls, s", True),
+    ("moved", True),
+    ("most moves", True),
+    ("aims", False),
+)
 _BEGIN, _END = "<!-- {}: `make comparison ARGS=--write` -->\n", "<!-- end of {} -->\n"
 
 
 def format_table(results: Sequence[Result]) -> str:
-    """A row for each scenario and system, with aligned columns. Either all results have a peak, or none."""
+    """A row for each scenario and system, with aligned columns. All results have a peak, or a bad path, or neither."""
     aims = _aims(results)
+    if any(result.groups for result in results):
+        return format_rows(
+            _PATH_COLUMNS, [row for result in add_seeds(results) for row in _path_rows(result, aims)]
+        )
     columns = _PEAK_COLUMNS if any(one.peak for one in results) else _COLUMNS
     rows = [_row(result, aims.get((result.scenario, result.system), "")) for result in add_seeds(results)]
     return format_rows(columns, rows)
@@ -80,6 +99,7 @@ def with_results(page: str, results: str, section: str = "results") -> str:
 def _aims(results: Sequence[Result]) -> dict[tuple[str, str], str]:
     """The verdicts in words, by scenario and system."""
     aims = {(name, EDGE.name): _in_words(*pair) for name, pair in baseline_pairs(results).items()}
+    aims |= {(name, EDGE.name): _path_in_words(*pair) for name, pair in path_pairs(results).items()}
     harms = judge_all_monsoon(results).items()
     return aims | {(name, NO_MONSOON.name): f"edge is no worse: {verdict}" for name, verdict in harms}
 
@@ -100,11 +120,39 @@ def _in_words(edge: Result, baseline: Result) -> str:
     return f"no worse: {verdict}"
 
 
+def _path_in_words(edge: Result, baseline: Result | None) -> str:
+    verdict = judge_path(edge, baseline)
+    return f"missed in {', '.join(missed_on_path(edge, baseline))}" if verdict is Verdict.MISSED else verdict
+
+
+def _path_rows(result: Result, aims: dict[tuple[str, str], str]) -> list[list[str]]:
+    return [
+        [
+            result.scenario,
+            _system_cell(result),
+            name,
+            f"{group.stalled_share:.2%}",
+            f"{group.bitrate_kbps:,.0f}",
+            "never" if group.well_s is None else str(group.well_s),
+            "later" if group.back_s is None else str(group.back_s),
+            f"{group.stalled_later_s:.0f}",
+            f"{group.moved} of {group.sessions}",
+            str(group.moves_max),
+            aims.get((result.scenario, result.system), "") if name == ALL_AFFECTED else "",
+        ]
+        for name, group in result.groups.items()
+    ]
+
+
+def _system_cell(result: Result) -> str:
+    return result.system + (" (machine too slow)" if result.is_too_slow else "")
+
+
 def _row(result: Result, aim: str) -> list[str]:
     seen = result.everyone
     return [
         result.scenario,
-        result.system + (" (machine too slow)" if result.is_too_slow else ""),
+        _system_cell(result),
         f"{seen.stalled_share:.2%}",
         f"{seen.failed_starts} of {seen.sessions}",
         f"{seen.start_p50_ms / 1000:.2f} / {seen.start_p95_ms / 1000:.2f}",

@@ -64,15 +64,18 @@ def other_zones(zone: Zone) -> list[Zone]:
     return sorted(others, key=lambda one: one.balancer.region != zone.balancer.region)
 
 
-def round_trips(origins: Hosts = (ORIGIN,), *, is_far: bool = False) -> Iterator[tuple[Hosts, Hosts, int]]:
+def round_trips(
+    origins: Hosts = (ORIGIN,), viewers: Hosts = VIEWERS, *, is_far: bool = False
+) -> Iterator[tuple[Hosts, Hosts, int]]:
     """Each two groups of hosts that are apart, and the milliseconds of a round trip between them."""
     viewer_ms = FAR_RTT_MS if is_far else VIEWER_RTT_MS
     for index, zone in enumerate(ZONES):
         later = tuple(host for other in ZONES[index + 1 :] for host in other.servers)
         yield zone.servers, later, ZONE_RTT_MS
         yield zone.servers, origins, FAR_RTT_MS if is_far else ZONE_RTT_MS
+        local = tuple(host for host in viewers if host.zone == zone.name)
         for other in ZONES:
-            yield (zone.viewers,), other.servers, viewer_ms + (0 if other == zone else ZONE_RTT_MS)
+            yield local, other.servers, viewer_ms + (0 if other == zone else ZONE_RTT_MS)
 
 
 def zone_url(zone: Zone) -> str:

@@ -3,8 +3,9 @@
 from collections.abc import Sequence
 from enum import StrEnum
 
-from loadtest.checks.comparison.figures import Result, add_seeds
-from loadtest.checks.comparison.scenarios import NO_WORSE, SCENARIOS
+from loadtest.checks.comparison.figures import ALL_AFFECTED, UNAFFECTED, Result, add_seeds
+from loadtest.checks.comparison.paths.plan import BACK_MAX_S
+from loadtest.checks.comparison.scenarios import BAD_PEERING, MONSOON_LOSS, NO_WORSE, SCENARIOS
 from loadtest.checks.comparison.systems import BASELINE, EDGE, NO_MONSOON, TUNED
 from loadtest.checks.comparison.topology import VIEWER_RTT_MS
 
@@ -14,7 +15,10 @@ _START_P50_MS, _START_P95_MS = VIEWER_RTT_MS / 2, VIEWER_RTT_MS
 _BITRATE_MIN = 0.97  # of the other run's; sessions begin at different points of a segment
 _CROWD_GAIN = 1.3  # in bitrate, where other zones have room
 _PLAYED_MIN = 0.85  # of the bandwidth, beyond the limit
-_BACK_MAX_S = 60
+_PEAK_BACK_MAX_S = 60
+_WELL_MAX_S = 45
+_MOVES_MAX = 2
+_PATH_GAIN = 2  # in bitrate
 
 
 class Verdict(StrEnum):
@@ -24,6 +28,7 @@ class Verdict(StrEnum):
     MISSED = "missed"
     TIE = "not shown, since neither stalls"
     TOO_SLOW = "not judged, since the machine was too slow"
+    NO_BASELINE = "not judged, since its baseline has not run"
 
 
 def worse_figures(edge: Result, other: Result) -> list[str]:
@@ -54,8 +59,48 @@ def missed_at_peak(aim: float, edge: Result, baseline: Result) -> list[str]:
             "stalls": edge.everyone.interrupted_share > aim * baseline.everyone.interrupted_share,
             "played": ours.played_share < _PLAYED_MIN,
         }
-    is_missed["recovery"] = ours.back_s is None or ours.back_s > _BACK_MAX_S
+    is_missed["recovery"] = ours.back_s is None or ours.back_s > _PEAK_BACK_MAX_S
     return [name for name, missed in is_missed.items() if missed]
+
+
+def missed_on_path(edge: Result, baseline: Result | None) -> list[str]:
+    """The aims that `edge` misses with a bad path; without a baseline, only of those that need none."""
+    ours = edge.groups[ALL_AFFECTED]
+    is_missed = {}
+    if edge.scenario == MONSOON_LOSS.name:
+        is_missed["moves"] = ours.moved > 0
+    else:
+        others = edge.groups[UNAFFECTED]
+        is_missed["well"] = ours.well_s is None or ours.well_s > _WELL_MAX_S
+        is_missed["back"] = ours.back_s is None or ours.back_s > BACK_MAX_S
+        is_missed["moves"] = ours.moves_max > _MOVES_MAX
+        is_missed["others"] = others.moved > 0
+        if baseline:
+            theirs = baseline.groups
+            is_missed["others"] |= others.stalled_share > theirs[UNAFFECTED].stalled_share + RESOLUTION
+            is_missed["stalls"] = ours.stalled_share > BAD_PEERING.aim * theirs[ALL_AFFECTED].stalled_share
+    if baseline:
+        is_missed["bitrate"] = ours.bitrate_kbps < _PATH_GAIN * baseline.groups[ALL_AFFECTED].bitrate_kbps
+    return [name for name, missed in is_missed.items() if missed]
+
+
+def judge_path(edge: Result, baseline: Result | None) -> Verdict:
+    """Whether `edge` meets the aims of a scenario with a bad path."""
+    if edge.is_too_slow or (baseline and baseline.is_too_slow):
+        return Verdict.TOO_SLOW
+    if missed_on_path(edge, baseline):
+        return Verdict.MISSED
+    return Verdict.MET if baseline else Verdict.NO_BASELINE
+
+
+def path_pairs(results: Sequence[Result]) -> dict[str, tuple[Result, Result | None]]:
+    """By scenario with a bad path: the result of `edge`, and that of the baseline which its aims name."""
+    found = {}
+    for edge in add_seeds(results):
+        if edge.groups and edge.system == EDGE.name:
+            baseline = BASELINE if edge.scenario == MONSOON_LOSS.name else TUNED
+            found[edge.scenario] = pairs(results, baseline.name).get(edge.scenario, (edge, None))
+    return found
 
 
 def judge(aim: float, edge: Result, baseline: Result) -> Verdict:
@@ -90,7 +135,8 @@ def judge_monsoon(edge: Result, without: Result) -> Verdict:
 
 def judge_all(results: Sequence[Result]) -> dict[str, Verdict]:
     """For each scenario that has run with both `edge` and the baseline: whether `edge` meets its aim."""
-    return {name: judge_aim(*pair) for name, pair in baseline_pairs(results).items()}
+    verdicts = {name: judge_aim(*pair) for name, pair in baseline_pairs(results).items()}
+    return verdicts | {name: judge_path(*pair) for name, pair in path_pairs(results).items()}
 
 
 def judge_all_no_worse(results: Sequence[Result]) -> dict[str, Verdict]:

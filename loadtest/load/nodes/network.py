@@ -31,6 +31,12 @@ add table ip edge
 add chain ip edge traffic { type filter hook forward priority -1; policy accept; }
 add chain ip edge faults { type filter hook forward priority 0; policy accept; }
 """
+_RANDOM_LOSS = """
+add table ip edge
+add chain ip edge loss {{ type filter hook input priority 0; policy accept; }}
+flush chain ip edge loss
+add rule ip edge loss iifname eth0 numgen random mod 1000000 < {millionths} counter drop
+"""
 _QUEUE_MS = 100  # of a limited link; packets that would wait longer are dropped
 _BURST_S, _BURST_MIN_BYTES = 0.01, 3028  # at least two packets
 _DELAY_DEVICE, _DELAY_QUEUE_PACKETS = "delay-", 10_000
@@ -127,21 +133,49 @@ class Network:
         )
         self._run("ip", "-netns", host.name, "route", "change", *route.split())
 
-    def limit(self, sources: Hosts, targets: Hosts, kbps: float) -> None:
-        """Send all packets from `sources` to `targets` through one link of this rate, in place of earlier links."""
+    def add_addresses(self, host: Host, prefix: str) -> None:
+        """Let a host use all addresses of a network beside its own."""
+        self._run("ip", "route", "add", prefix, "via", host.address, "dev", host.name)
+        self._run("ip", "-netns", host.name, "route", "add", "local", prefix, "dev", "lo")
+
+    def set_random_loss(self, host: Host, share: float) -> None:
+        """Drop this share of the packets to a host, each by itself; 0 ends that."""
+        # TCP data passes the router in pieces of many packets. So its last device splits them, and the host drops.
+        self._run("ip", "link", "set", "dev", host.name, "gso_max_segs", "1")
+        rules = _RANDOM_LOSS.format(millionths=round(1e6 * share))
+        self._run("ip", "netns", "exec", host.name, "nft", "-f", "-", text=rules)
+
+    def limit(
+        self,
+        sources: Hosts,
+        targets: Hosts,
+        kbps: float,
+        *,
+        prefix: str = "0.0.0.0/0",
+        queue_ms: int = _QUEUE_MS,
+    ) -> None:
+        """Send all packets from `sources` to `targets` through one link of this rate, in place of earlier links.
+
+        With `prefix`, only those to the addresses of that network.
+        """
         self._limits += 1
         link, burst_bytes = f"limit-{self._limits}", max(_BURST_MIN_BYTES, round(125 * kbps * _BURST_S))
         self._run("ip", "link", "add", "name", link, "up", "type", "ifb")
-        rate = f"rate {round(1000 * kbps)}bit burst {burst_bytes} latency {_QUEUE_MS}ms"
+        rate = f"rate {round(1000 * kbps)}bit burst {burst_bytes} latency {queue_ms}ms"
         commands = [f"qdisc add dev {link} root tbf {rate}"]
         for target in targets:
             commands.append(f"qdisc replace dev {target.name} clsact")
             commands += [
                 f"filter add dev {target.name} egress protocol ip prio {1000 - self._limits} u32"
-                f" match ip src {source.address}/32 action mirred egress redirect dev {link}"
+                f" match ip src {source.address}/32 match ip dst {prefix}"
+                f" action mirred egress redirect dev {link}"
                 for source in sources
             ]
         self._run("tc", "-batch", "-", text="\n".join(commands))
+
+    def end_last_limit(self, target: Host) -> None:
+        """Let packets to a host bypass the newest link. Earlier links apply again."""
+        self._run("tc", "filter", "delete", "dev", target.name, "egress", "prio", str(1000 - self._limits))
 
     def limited_bytes(self) -> int:
         """What all links with a limit have carried, with all headers."""
