@@ -91,6 +91,20 @@ class _Report(msgspec.Struct):
     help="In bad-peering: how long packets may wait at that link.",
 )
 @click.option(
+    "--peering-onset-seconds",
+    "peering_onset_s",
+    type=click.IntRange(0, 900),
+    default=_DEFAULT.peering_onset_s,
+    help="In bad-peering: time in which that link narrows.",
+)
+@click.option(
+    "--back-seconds",
+    "back_s",
+    type=click.IntRange(0, 900),
+    default=_DEFAULT.back_s,
+    help="In bad-peering and monsoon-loss: the longest wait for viewers to return after the repair.",
+)
+@click.option(
     "--fault-seconds",
     "fault_s",
     type=click.IntRange(10, 900),
@@ -218,7 +232,7 @@ def _write_page(sections: dict[str, list[Result]], count: str, seconds: int) -> 
 def _check_page(*, is_standard: bool) -> None:
     if not is_standard:
         hint = "name the scenarios of a whole table or none, and leave out "
-        hint += "--system, --seed, --runs, --demand, --origin-link, --peering-link, --peering-queue-ms, "
+        hint += "--system, --seed, --runs, --demand, --origin-link, --peering-*, --back-seconds, "
         hint += "--fault-seconds, --session-seconds, --media3 and --http1"
         raise ConfigError("--write", "the page shows all runs with the default parameters", hint)
     if not PAGE.is_file():

@@ -195,7 +195,7 @@ class Deployment:
         elif fault := trouble.path:
             prefix = BADLY_PEERED.addresses.address
             self.network.limit(
-                TROUBLED.servers, (HOST,), fault.link_kbps, prefix=prefix, queue_ms=fault.queue_ms
+                TROUBLED.servers, (HOST,), fault.kbps_after(0), prefix=prefix, queue_ms=fault.queue_ms
             )
 
     def repair_path(self) -> None:

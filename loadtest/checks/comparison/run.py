@@ -14,7 +14,7 @@ import msgspec
 
 from loadtest.checks.comparison.deployment import Deployment, deploy
 from loadtest.checks.comparison.figures import PathGroup, Report, Result, add_playback
-from loadtest.checks.comparison.paths.plan import BACK_MAX_S, HOST, PathFault, plan_sessions
+from loadtest.checks.comparison.paths.plan import HOST, PathFault, plan_sessions
 from loadtest.checks.comparison.paths.timeline import STEADY_S
 from loadtest.checks.comparison.paths.viewers import Plan
 from loadtest.checks.comparison.peaks import measure_peak, peak_seconds
@@ -65,7 +65,7 @@ def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list
         for run in runs:
             folder = out / run.scenario.name / run.system.name / str(run.seed)
             deployment = stack.enter_context(deploy(run.system, run.scenario.trouble(parameters), folder))
-            kind = _StartedPathRun if deployment.trouble.path else _StartedRun
+            kind = StartedPathRun if deployment.trouble.path else _StartedRun
             started.append(kind(run, parameters, deployment))
         for one in started:
             one.wait_until_ready()
@@ -174,8 +174,8 @@ class _StartedRun:
         return files
 
 
-class _StartedPathRun(_StartedRun):
-    """One process has all viewers. Its report ends the run."""
+class StartedPathRun(_StartedRun):
+    """A run with a bad path. One process has all viewers, and its report ends the run."""
 
     @property
     def _fault(self) -> PathFault:
@@ -184,19 +184,27 @@ class _StartedPathRun(_StartedRun):
 
     @property
     def _seconds_max(self) -> int:
-        back_max_s = _PLAIN_BACK_MAX_S if self._run.system.edge_settings is None else BACK_MAX_S
+        back_max_s = self._parameters.back_s
+        if self._run.system.edge_settings is None:
+            back_max_s = min(back_max_s, _PLAIN_BACK_MAX_S)
         return self._fault.repair_at_s + back_max_s + STEADY_S
 
     def is_over(self, second: int) -> bool:
+        """Whether the viewers are back, or the wait for them has ended."""
         return second >= self._seconds_max or self._files[TROUBLED].report.exists()
 
     def on_second(self, second: int) -> None:
-        if second == self._fault.at_s:
+        """Begin, worsen or repair the fault, if this second of the run is the time for it."""
+        fault = self._fault
+        if second == fault.at_s:
             self.deployment.cause_trouble()
-        elif second == self._fault.repair_at_s:
+        elif second == fault.repair_at_s:
             self.deployment.repair_path()
+        elif 0 < second - fault.at_s <= fault.onset_s:
+            self.deployment.network.change_last_limit(fault.kbps_after(second - fault.at_s), fault.queue_ms)
 
     def result(self, busy_share: float) -> Result:
+        """Wait for the report, and return the figures."""
         result = super().result(busy_share)
         groups = msgspec.convert(super()._read_reports()[TROUBLED]["groups"], dict[str, PathGroup])
         return msgspec.structs.replace(result, groups=groups)

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from loadtest.checks.comparison.paths.plan import BADLY_PEERED, PLACES, PathFault
+from loadtest.checks.comparison.paths.plan import BACK_MAX_S, BADLY_PEERED, PLACES, PathFault
 from loadtest.checks.comparison.topology import (
     ADDRESSES,
     BACKUP_ORIGIN,
@@ -43,6 +43,8 @@ class Parameters:
     origin_link: float = 0.4  # in thin-link and thin-uplink, as a share of the sum of all renditions
     peering_link: float = 0.9  # in bad-peering, as a share of what its viewers need at the lowest bitrate
     peering_queue_ms: int = 200
+    peering_onset_s: int = 0
+    back_s: int = BACK_MAX_S  # the longest wait for viewers after a repair
     fault_s: int | None = None  # in bad-peering and monsoon-loss; None: that of the scenario
     media3: float = 0.0  # share of the viewers with its rules
     http1: bool = False  # whether viewers have HTTP/1.1 in place of HTTP/2
@@ -189,9 +191,14 @@ def _thin_uplink(parameters: Parameters) -> Trouble:
 
 
 def _bad_peering(parameters: Parameters) -> Trouble:
-    link_kbps = parameters.peering_link * BADLY_PEERED.seats * read_ladder().variants_kbps[0]
+    needs_kbps = [BADLY_PEERED.seats * kbps for kbps in read_ladder().variants_kbps]
     fault = PathFault(
-        at_s=30, for_s=parameters.fault_s or 120, link_kbps=link_kbps, queue_ms=parameters.peering_queue_ms
+        at_s=30,
+        for_s=parameters.fault_s or 120,
+        link_kbps=parameters.peering_link * needs_kbps[0],
+        queue_ms=parameters.peering_queue_ms,
+        onset_s=parameters.peering_onset_s,
+        first_kbps=needs_kbps[-1],
     )
     return Trouble(path=fault, zone_capacity=_PATHS_CAPACITY)
 

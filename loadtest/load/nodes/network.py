@@ -159,10 +159,10 @@ class Network:
         With `prefix`, only those to the addresses of that network.
         """
         self._limits += 1
-        link, burst_bytes = f"limit-{self._limits}", max(_BURST_MIN_BYTES, round(125 * kbps * _BURST_S))
+        link = f"limit-{self._limits}"
         self._run("ip", "link", "add", "name", link, "up", "type", "ifb")
-        rate = f"rate {round(1000 * kbps)}bit burst {burst_bytes} latency {queue_ms}ms"
-        commands = [f"qdisc add dev {link} root tbf {rate}"]
+        self.change_last_limit(kbps, queue_ms)
+        commands = []
         for target in targets:
             commands.append(f"qdisc replace dev {target.name} clsact")
             commands += [
@@ -172,6 +172,12 @@ class Network:
                 for source in sources
             ]
         self._run("tc", "-batch", "-", text="\n".join(commands))
+
+    def change_last_limit(self, kbps: float, queue_ms: int) -> None:
+        """Set the rate and the queue of the newest link."""
+        burst_bytes = max(_BURST_MIN_BYTES, round(125 * kbps * _BURST_S))
+        queue = f"root handle 1: tbf rate {round(1000 * kbps)}bit burst {burst_bytes} latency {queue_ms}ms"
+        self._run("tc", "qdisc", "replace", "dev", f"limit-{self._limits}", *queue.split())
 
     def end_last_limit(self, target: Host) -> None:
         """Let packets to a host bypass the newest link. Earlier links apply again."""

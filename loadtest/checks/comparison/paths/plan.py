@@ -51,11 +51,19 @@ class PathFault(NamedTuple):
     loss: float = 0.0  # share of the packets
     link_kbps: float = 0.0
     queue_ms: int = 0
+    onset_s: int = 0  # in which the link narrows to `link_kbps`
+    first_kbps: float = 0.0  # from this
 
     @property
     def repair_at_s(self) -> int:
         """When the fault ends."""
         return self.at_s + self.for_s
+
+    def kbps_after(self, seconds: int) -> float:
+        """The rate of the link, so long after the fault began. In the onset, each second takes the same share."""
+        if seconds >= self.onset_s:
+            return self.link_kbps
+        return self.first_kbps * math.pow(self.link_kbps / self.first_kbps, seconds / self.onset_s)
 
     def affects(self, place: str) -> bool:
         """Whether the fault hits the viewers of the place with this name."""
