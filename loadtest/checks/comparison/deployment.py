@@ -195,8 +195,9 @@ class Deployment:
         elif fault := trouble.path:
             prefix = BADLY_PEERED.addresses.address
             self.network.limit(
-                TROUBLED.servers, (HOST,), fault.kbps_after(0), prefix=prefix, queue_ms=fault.queue_ms
+                TROUBLED.servers, (HOST,), fault.link_kbps, prefix=prefix, queue_ms=fault.queue_ms
             )
+            self.network.change_last_limit(fault.kbps_after(0), fault.queue_ms)
 
     def repair_path(self) -> None:
         """End the fault of a scenario with a bad path."""

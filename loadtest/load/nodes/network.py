@@ -106,6 +106,9 @@ class Network:
         self._faults: list[Fault] = []
         self._effective: set[Loss] = set()  # losses that have dropped a packet
         self._limits = 0
+        self._burst_bytes = (
+            0  # of the newest link; if it shrank, a larger waiting packet would block the link
+        )
         self._delays = 0
         self._delay_tables: dict[
             float, int
@@ -161,6 +164,7 @@ class Network:
         self._limits += 1
         link = f"limit-{self._limits}"
         self._run("ip", "link", "add", "name", link, "up", "type", "ifb")
+        self._burst_bytes = max(_BURST_MIN_BYTES, round(125 * kbps * _BURST_S))
         self.change_last_limit(kbps, queue_ms)
         commands = []
         for target in targets:
@@ -175,8 +179,9 @@ class Network:
 
     def change_last_limit(self, kbps: float, queue_ms: int) -> None:
         """Set the rate and the queue of the newest link."""
-        burst_bytes = max(_BURST_MIN_BYTES, round(125 * kbps * _BURST_S))
-        queue = f"root handle 1: tbf rate {round(1000 * kbps)}bit burst {burst_bytes} latency {queue_ms}ms"
+        queue = (
+            f"root handle 1: tbf rate {round(1000 * kbps)}bit burst {self._burst_bytes} latency {queue_ms}ms"
+        )
         self._run("tc", "qdisc", "replace", "dev", f"limit-{self._limits}", *queue.split())
 
     def end_last_limit(self, target: Host) -> None:
