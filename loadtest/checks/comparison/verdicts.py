@@ -95,7 +95,7 @@ def judge_path(edge: Result, baseline: Result | None) -> Verdict:
 
 def path_pairs(results: Sequence[Result]) -> dict[str, tuple[Result, Result | None]]:
     """By scenario with a bad path: the result of `edge`, and that of the baseline which its aims name."""
-    found = {}
+    found: dict[str, tuple[Result, Result | None]] = {}
     for edge in add_seeds(results):
         if edge.groups and edge.system == EDGE.name:
             baseline = BASELINE if edge.scenario == MONSOON_LOSS.name else TUNED

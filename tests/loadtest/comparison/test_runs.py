@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -17,6 +18,7 @@ from comparison_results import result
 from edge.player.access import Ticket
 from loadtest.checks.comparison.command import comparison_command
 from loadtest.checks.comparison.deployment import PROGRAMS, deploy
+from loadtest.checks.comparison.paths.plan import HOST
 from loadtest.checks.comparison.scenarios import SCENARIOS, Parameters
 from loadtest.checks.comparison.systems import BASELINE, TUNED
 from loadtest.checks.comparison.topology import (
@@ -186,6 +188,50 @@ async def test_command_plays_the_same_sessions_with_both_systems(tmp_path):
         assert run["origin_bytes"] > 1000 * run["origin_requests"] > 0
     assert f"no worse: {report['is_no_worse']['origin-cut']}" in table.splitlines()[-1]
     assert "edge_" in (tmp_path / "origin-cut/edge/1/mumbai-1.metrics").read_text()
+
+
+async def test_loss_drops_single_packets_until_the_repair(start_baseline):
+    async def download():
+        """The bytes that came, and the packets and bytes that were dropped."""
+        _, size_bytes, _ = curl(baseline, HOST, TROUBLED.balancer, *[segment(0)] * 20)
+        rules = await output_of(*baseline.network.command_prefix(HOST), "nft", "list", "ruleset")
+        return size_bytes, *map(int, re.search(r"packets (\d+) bytes (\d+)", rules).groups())
+
+    baseline = start_baseline("monsoon-loss", TUNED)
+    size_bytes, lost, lost_bytes = await download()
+    assert 0.005 < lost_bytes / size_bytes < 0.05
+    assert lost_bytes <= 1500 * lost
+    baseline.repair_path()
+    assert (await download())[1:] == (0, 0)
+
+
+async def test_viewer_connects_from_their_own_address(start_baseline):
+    baseline = start_baseline("bad-peering")
+    access = baseline.connect_viewers(TROUBLED, http1=False)
+    addresses = ["10.80.0.1", "10.80.1.1", "10.81.0.1"]
+    for address in addresses * 2:
+        async with Ticket(access, 0, address=address).create_client(()) as client:
+            await client.head(zone_url(TROUBLED) + segment(0), raise_for_status=True)
+    sockets = await output_of(*baseline.network.command_prefix(TROUBLED.balancer), "ss", "-tnH")
+    assert sorted(re.findall(r"10\.8[\d.]+", sockets)) == addresses
+
+
+@pytest.mark.speed
+async def test_bad_peering_hits_one_provider_until_the_repair(tmp_path):
+    options = (
+        "--system=baseline-tuned",
+        "--seeds=1",
+        "--fault-seconds=12",
+        "--back-seconds=10",
+        f"--out={tmp_path}",
+    )
+    await output_of(*COMMAND, "bad-peering", *options, within_s=4 * PATIENCE_S)
+    groups = json.loads((tmp_path / "report.json").read_text())["runs"][0]["groups"]
+    assert min(groups[player]["stalled_s"] for player in ("hls.js", "Media3")) > 12
+    assert (groups["others"]["well_s"], groups["others"]["moved"]) == (0, 0)
+    timelines = json.loads((tmp_path / "bad-peering/baseline-tuned/1/timelines.json").read_text())
+    last = [viewer["seconds"]["61"] for viewer in timelines if "61" in viewer["seconds"]]
+    assert sum(second["kbps"] > 700 and not second["stalled_s"] for second in last) >= 30
 
 
 async def test_ctrl_c_leaves_no_process_and_no_file(tmp_path, tmp_path_factory):
