@@ -106,9 +106,8 @@ class Network:
         self._faults: list[Fault] = []
         self._effective: set[Loss] = set()  # losses that have dropped a packet
         self._limits = 0
-        self._burst_bytes = (
-            0  # of the newest link; if it shrank, a larger waiting packet would block the link
-        )
+        # Of the newest link. If it shrank, a larger packet in the queue would block the link.
+        self._burst_bytes = 0
         self._delays = 0
         self._delay_tables: dict[
             float, int
