@@ -5,18 +5,16 @@ because the image has no `ip`.
 """
 
 import errno
-import os
 import socket
 import struct
 from collections.abc import Iterator
 from typing import NamedTuple
 
-INITIAL_WINDOW = 32  # packets; Linux's default is 10
-_TIMEOUT_S = 5.0
+from edge.net.netlink import decode_attributes, encode_attributes, request
 
-_MESSAGE = struct.Struct("=IHH8x")  # length, type, flags
+INITIAL_WINDOW = 32  # packets; Linux's default is 10
+
 _ROUTE = struct.Struct("=8BI")
-_ATTRIBUTE = struct.Struct("=HH")  # length, type
 _NUMBER = struct.Struct("=i")
 
 _RTM_NEWROUTE = 24
@@ -84,14 +82,14 @@ def tune_default_routes() -> Iterator[str]:
 
 
 def _default_routes() -> Iterator[_Route]:
-    for body in _request(_RTM_GETROUTE, _DUMP, bytes(_ROUTE.size)):
+    for body in request(socket.NETLINK_ROUTE, _RTM_GETROUTE, _DUMP, bytes(_ROUTE.size)):
         header = _Header(*_ROUTE.unpack_from(body))
         if header.family in _FAMILIES and header.kind == _RTN_UNICAST and not header.destination_bits:
-            yield _Route(header, dict(_records(body[_ROUTE.size :], _ATTRIBUTE)))
+            yield _Route(header, decode_attributes(body[_ROUTE.size :]))
 
 
 def _tune(route: _Route) -> str:
-    metrics = dict(_records(route.attributes.get(_RTA_METRICS, b""), _ATTRIBUTE))
+    metrics = decode_attributes(route.attributes.get(_RTA_METRICS, b""))
     (window,) = _NUMBER.unpack(metrics.setdefault(_RTAX_INITCWND, _NUMBER.pack(INITIAL_WINDOW)))
     algorithm = metrics.get(_RTAX_CC_ALGO, b"bbr\0")
     try:
@@ -109,35 +107,12 @@ def _replace(route: _Route, metrics: dict[int, bytes]) -> None:
     header = route.header._replace(flags=route.header.flags & _RTNH_F_ONLINK)
     omitted = _RTA_NEXT_HOP if _RTA_NH_ID in route.attributes else ()
     attributes = {kind: value for kind, value in route.attributes.items() if kind not in omitted}
-    attributes[_RTA_METRICS] = _encode(metrics)
-    list(_request(_RTM_NEWROUTE, _REPLACE, _ROUTE.pack(*header) + _encode(attributes)))
-
-
-def _request(kind: int, flags: int, body: bytes) -> Iterator[bytes]:
-    """Send a message to the kernel, and yield the routes of its answer, which ends with a status."""
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as kernel:
-        kernel.settimeout(_TIMEOUT_S)
-        kernel.send(_MESSAGE.pack(_MESSAGE.size + len(body), kind, flags) + body)
-        while True:
-            for answer_kind, answer in _records(kernel.recv(65536), _MESSAGE):
-                if answer_kind == _RTM_NEWROUTE:
-                    yield answer
-                elif code := -_NUMBER.unpack_from(answer)[0]:
-                    raise OSError(code, os.strerror(code))
-                else:
-                    return
-
-
-def _records(data: bytes, header: struct.Struct) -> Iterator[tuple[int, bytes]]:
-    """Type and contents of messages or attributes, each of which is padded to four bytes."""
-    while data:
-        length, kind, *_ = header.unpack_from(data)
-        yield kind, data[header.size : length]
-        data = data[length + -length % 4 :]
-
-
-def _encode(attributes: dict[int, bytes]) -> bytes:
-    return b"".join(
-        _ATTRIBUTE.pack(_ATTRIBUTE.size + len(value), kind) + value + bytes(-len(value) % 4)
-        for kind, value in attributes.items()
+    attributes[_RTA_METRICS] = encode_attributes(metrics)
+    list(
+        request(
+            socket.NETLINK_ROUTE,
+            _RTM_NEWROUTE,
+            _REPLACE,
+            _ROUTE.pack(*header) + encode_attributes(attributes),
+        )
     )
