@@ -38,7 +38,7 @@ def nginx(file: str | None, reload: bool, **flags: str | None) -> None:
         raise ConfigError("nginx", "is not installed", "on Debian and Ubuntu: apt-get install nginx")
     text = _configuration(config, version)
     if not reload:
-        launch.run(config, text)
+        launch.run(config, text, _warn)
     is_new = launch.reload(config, text)
     click.echo("nginx reloads within a second" if is_new else "nginx has this configuration already")
 
@@ -71,10 +71,14 @@ def _configuration(config: Config, version: str) -> str:
         config = replace(config, public=public)
     machine = read_machine()
     if warning := capacity_warning(config, machine):
-        click.echo(f"warning: {warning}", err=True)
+        _warn(warning)
     text = render(config, machine)
     # If nginx is in another container, `nginx.sh` adapts the text there.
     return for_build(text, version) if version else text
+
+
+def _warn(warning: str) -> None:
+    click.echo(f"warning: {warning}", err=True)
 
 
 def _check_user(user: str) -> None:

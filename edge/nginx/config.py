@@ -21,6 +21,7 @@ from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.status import digest_of_prefixes
 from edge.playlists import variables
 from edge.public.connections import idle_timeout_s
+from edge.public.echo import CONNECTION_HEADER, ECHO_PATH
 from edge.state.networks import parse_network
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
@@ -38,8 +39,8 @@ def render(config: Config, machine: Machine | None = None) -> str:
         sizing=(sizing := size_nginx(config, machine)),
         filling_workers=filling_workers(config, sizing.workers),
         capacity_warning=capacity_warning(config, machine),
-        addresses=_addresses(public.bind, "public.bind"),
-        proxied_addresses=_addresses(public.proxy_protocol_bind, "public.proxy_protocol_bind"),
+        addresses=listen_addresses(public.bind, "public.bind"),
+        proxied_addresses=listen_addresses(public.proxy_protocol_bind, "public.proxy_protocol_bind"),
         status_address=Address.parse(config.nginx.status_bind, "nginx.status_bind"),
         advertised_port=urlsplit(public.advertise or f"//{public.bind}").port,
         advertised_prefix=quote(urlsplit(public.advertise).path.rstrip("/"), safe="/%"),
@@ -57,7 +58,9 @@ def render(config: Config, machine: Machine | None = None) -> str:
         modules=modules,
         pacing=pacing,
         BLOCKING_TIMEOUT_S=BLOCKING_TIMEOUT_S,
+        CONNECTION_HEADER=CONNECTION_HEADER,
         DEFAULT_CERTIFICATE=DEFAULT_CERTIFICATE,
+        ECHO_PATH=ECHO_PATH,
         MEDIA_SUFFIXES=sorted(MEDIA_SUFFIXES),
         PEER_HEADER=PEER_HEADER,
         QUESTION_PREFIX=QUESTION_PREFIX,
@@ -71,7 +74,7 @@ def render(config: Config, machine: Machine | None = None) -> str:
     )
 
 
-def _addresses(bind: str, field: str) -> list[Address]:
+def listen_addresses(bind: str, field: str) -> list[Address]:
     """The addresses to listen on. nginx takes only IPv6 at `::`."""
     if not bind:
         return []

@@ -5,13 +5,18 @@ import fcntl
 import os
 import shutil
 import signal
+import socket
 import subprocess
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import NoReturn
 
 from edge.chart_files import NGINX_SCRIPT
 from edge.config import Config
 from edge.model import ConfigError
+from edge.net.congestion import use_bbr
+from edge.nginx.config import listen_addresses
 from edge.nginx.shared_folder import FIELD
 
 _CONF = "nginx.conf"
@@ -20,6 +25,7 @@ _TIMEOUT_S = 10
 # As in the chart: nginx stops accepting just after the node has drained, and then waits as long as the node does.
 _AFTER_DRAIN_S = 0.5
 _CLOSE_MIN_S = 2.0
+_DESCRIPTOR_MAX = 9  # the script has to close its copies, and sh cannot name higher ones
 
 
 def nginx_version() -> str:
@@ -31,7 +37,7 @@ def nginx_version() -> str:
     return "" if done.returncode else done.stderr
 
 
-def run(config: Config, text: str) -> NoReturn:
+def run(config: Config, text: str, warn: Callable[[str], None]) -> NoReturn:
     """Write a configuration into `nginx.folder`, and replace this process by the script.
 
     Raises:
@@ -49,6 +55,10 @@ def run(config: Config, text: str) -> NoReturn:
         (folder / _CONF).write_text(text, "utf-8")
     except OSError as error:
         raise _unusable(folder, error) from None
+    listeners = _bind_listeners(config)
+    if warning := use_bbr(listeners):
+        warn(warning)
+    inherited = {"NGINX": "".join(f"{listener.fileno()};" for listener in listeners)} if listeners else {}
     drain_s = config.node.drain_s
     times = {"LEAVE_AFTER_S": f"{drain_s + _AFTER_DRAIN_S:g}", "CLOSE_S": f"{max(_CLOSE_MIN_S, drain_s):g}"}
     watched = filter(None, (config.public.tls_cert_file, config.public.tls_key_file))
@@ -56,7 +66,7 @@ def run(config: Config, text: str) -> NoReturn:
     for number in (signal.SIGPIPE, signal.SIGINT, signal.SIGQUIT):
         signal.signal(number, signal.SIG_DFL)
     command = ["sh", str(NGINX_SCRIPT), str(folder / _CONF), str(folder), *watched]
-    os.execve("/bin/sh", command, _environment() | times)  # noqa: S606
+    os.execve("/bin/sh", command, _environment() | times | inherited)  # noqa: S606
 
 
 def reload(config: Config, text: str) -> bool:
@@ -82,6 +92,27 @@ def reload(config: Config, text: str) -> bool:
     except OSError as error:
         raise _unusable(folder, error) from None
     return True
+
+
+def _bind_listeners(config: Config) -> list[socket.socket]:
+    """The TCP sockets for viewers, which nginx inherits because it has no directive for congestion control.
+
+    nginx keeps them across reloads. It binds any that are missing here, or says why that fails.
+    """
+    addresses = listen_addresses(config.public.bind, "public.bind")
+    addresses += listen_addresses(config.public.proxy_protocol_bind, "public.proxy_protocol_bind")
+    listeners = []
+    for address in addresses:
+        family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
+        with suppress(OSError):
+            listener = socket.create_server(address, family=family)
+            if listener.fileno() > _DESCRIPTOR_MAX:
+                listener.close()
+                break
+            listener.setblocking(False)
+            listener.set_inheritable(True)
+            listeners.append(listener)
+    return listeners
 
 
 def _lock(folder: Path) -> bool:

@@ -21,6 +21,7 @@ from edge.model import (
     Status,
     first_incarnation,
 )
+from edge.net.congestion import use_bbr
 from edge.net.sockets import bind, local_address, resolve
 
 log = logging.getLogger(__name__)
@@ -54,7 +55,7 @@ def bind_sockets(config: Config, undo: ExitStack) -> Sockets:
     is_embedded = config.cache.backend == "embedded"
     public = (config.public.bind, "public.bind") if is_embedded else (config.nginx.bind, "nginx.bind")
     proxied = config.public.proxy_protocol_bind if is_embedded else ""
-    return Sockets(
+    sockets = Sockets(
         bound(gossip, "gossip.bind", socket.SOCK_DGRAM),
         bound(backup, "gossip.backup_bind", socket.SOCK_DGRAM) if backup else None,
         bound(*public, socket.SOCK_STREAM),
@@ -69,6 +70,9 @@ def bind_sockets(config: Config, undo: ExitStack) -> Sockets:
             for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM)
         ),
     )
+    if is_embedded and (warning := use_bbr(filter(None, (sockets.public, sockets.proxied)))):
+        log.warning("%s", warning)
+    return sockets
 
 
 def _bind_dns(address: str, kind: socket.SocketKind) -> socket.socket:

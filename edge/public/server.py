@@ -32,7 +32,7 @@ from edge.net.connections import SERVER
 from edge.public.authorization import Authorizer
 from edge.public.caps import CapEnforcer
 from edge.public.counting import RequestCounter
-from edge.public.echo import ECHO_PATH, EchoApi
+from edge.public.echo import ECHO_PATH, EchoApi, with_connection
 from edge.public.editor import Editor
 from edge.public.finished import Finished
 from edge.public.front import FrontCache
@@ -119,6 +119,8 @@ class PublicServer:
             refusal = refuse_target(request, error, self._cache.counters)
             self._log(request, refusal, len(refusal.body))
             return self._finish(to_web_response(refusal, lambda _: None))
+        if request.raw_path == ECHO_PATH and not features.front:
+            request = with_connection(request, received.transport)
         with features.observer.request(request) as on_response:
             if request.method == PURGE and features.purge:
                 purged = await features.purge(received.clone(remote=request.address), request.path)

@@ -136,6 +136,10 @@ data:
     nginx=$!
     trap leave TERM QUIT INT # nginx images use QUIT as their stop signal
     trap '' HUP              # it would end this script, and leave nginx behind
+    # nginx has inherited the sockets in NGINX. A copy here would keep a port open after nginx has closed it.
+    for descriptor in 3 4 5 6 7 8 9; do
+      case ";${NGINX:-}" in *";$descriptor;"*) eval "exec $descriptor<&-" ;; esac
+    done
     watch "$@" &
     watch=$!
     wait "$nginx"
@@ -406,7 +410,7 @@ spec:
       annotations:
         kubectl.kubernetes.io/default-container: edge
         # Changed settings restart the pods, one after another.
-        checksum/config: 517416b803d070c7f1074f910eaec69dbf51ea1d0edd820c06e451ac305bdddf
+        checksum/config: 2bedcf11b6426da3b9d0e8802c1cd679482b4003365c595d6efafa6b6a4fa8a6
     spec:
       dnsPolicy: ClusterFirst
       topologySpreadConstraints:

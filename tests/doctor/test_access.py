@@ -146,6 +146,7 @@ async def test_echo_has_only_the_callers_own_request_and_pages_cannot_read_it(ru
         assert "Access-Control-Allow-Origin" not in response.headers
         assert response.headers["Cache-Control"] == "no-store"
         assert await response.json() == {
+            "congestion_control": "",
             "zone_address": "",
             "node": "pune",
             "time": pytest.approx(time.time(), abs=1),

@@ -106,6 +106,10 @@ nginx -e stderr -p "$folder" -c "$running" &
 nginx=$!
 trap leave TERM QUIT INT # nginx images use QUIT as their stop signal
 trap '' HUP              # it would end this script, and leave nginx behind
+# nginx has inherited the sockets in NGINX. A copy here would keep a port open after nginx has closed it.
+for descriptor in 3 4 5 6 7 8 9; do
+  case ";${NGINX:-}" in *";$descriptor;"*) eval "exec $descriptor<&-" ;; esac
+done
 watch "$@" &
 watch=$!
 wait "$nginx"
