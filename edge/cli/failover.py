@@ -10,6 +10,7 @@ from edge.failover.haproxy import AGENT_PORT, haproxy_config
 from edge.failover.keepalived import FIRST_ROUTER_ID, keepalived_config
 from edge.failover.tickets import update_ticket_keys
 from edge.model import ConfigError
+from edge.net.congestion import MAKE_BBR_DEFAULT
 
 _PORT = click.IntRange(1, 65535)
 _to_option = click.option("--to", metavar="FILE", help="Write it to this file [default: standard output].")
@@ -24,7 +25,9 @@ Next steps:
      trusted_proxies = ["HAPROXY-ADDRESS"]   # with those of zones that have this one as --backup
 2. Point ZONE-NAME in DNS to this machine, and reload HAProxy: sudo systemctl reload haproxy
    An Ingress in front of a --backup must accept ZONE-NAME too, unless you use --rewrite-host.
-3. For faster starts, run `sudo edge tune-tcp`, now and after each boot (docs/transport.md).
+3. Turn on BBR, which keeps viewers' bitrate under packet loss:
+     {bbr}
+   For faster starts, run `sudo edge tune-tcp`, now and after each boot (docs/transport.md).
 4. So that HAProxy is no single point of failure, run it on two machines: edge failover-config keepalived --help"""
 
 _KEEPALIVED_STEPS = """
@@ -39,7 +42,9 @@ Next steps:
      backend = "nginx"   # with TLS it has HTTP/2, by which players notice at once that an address has moved
    If they run HAProxy, it must listen on {everywhere}:{port}.
 3. Point ZONE-NAME in DNS to {floating}.
-4. Allow VRRP (IP protocol 112) between the hosts, install curl, and run: sudo systemctl restart keepalived"""
+4. Allow VRRP (IP protocol 112) between the hosts, install curl, and run: sudo systemctl restart keepalived
+5. Turn on BBR on each host, which keeps viewers' bitrate under packet loss:
+     {bbr}"""
 
 
 @click.group(
@@ -125,7 +130,9 @@ def haproxy(
     )
     _output(text, to)
     port = "" if bind.endswith(default_port) else bind[bind.rindex(":") :]
-    click.echo(_HAPROXY_STEPS.format(scheme=scheme, port=port, agent_port=agent_port), err=True)
+    click.echo(
+        _HAPROXY_STEPS.format(bbr=MAKE_BBR_DEFAULT, scheme=scheme, port=port, agent_port=agent_port), err=True
+    )
 
 
 @failover_config.command(
@@ -181,6 +188,7 @@ def keepalived(
     )
     _output(text, to)
     steps = _KEEPALIVED_STEPS.format(
+        bbr=MAKE_BBR_DEFAULT,
         everywhere="[::]" if ":" in address else "0.0.0.0",  # noqa: S104
         port=port,
         scheme="https" if tls else "http",

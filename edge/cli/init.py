@@ -22,6 +22,7 @@ SETTINGS = "edge.toml"
 UNIT = "edge.service"
 KEY = "cluster.key"
 NGINX_UNIT = "edge-nginx.service"
+SYSCTL = "60-edge.conf"
 SAMPLES = Path(__file__).with_name("samples")
 _SERVICE_STATE = Path("/var/lib/edge")  # StateDirectory in the unit
 _GOSSIP_PORT = 7700
@@ -115,7 +116,11 @@ def init(
         Source.toml(settings, SETTINGS),
     )
     units = {unit: _unit(unit, folder, state) for unit in ((UNIT, NGINX_UNIT) if nginx else (UNIT,))}
-    _write(folder, {KEY: f"{new_gossip_key()}\n", **units, SETTINGS: settings}, state)
+    _write(
+        folder,
+        {KEY: f"{new_gossip_key()}\n", **units, SYSCTL: _fill_sample(SYSCTL), SETTINGS: settings},
+        state,
+    )
     defaults = {
         "gossip.bind, public.bind": address == _LOOPBACK,
         "gossip.seeds": not seeds,
@@ -238,6 +243,9 @@ def _print_next_steps(folder: Path, state: Path, defaults: list[str], *, nginx: 
     steps = [
         "Before a large event, set admission.kbps and node.capacity: by default, a node admits 1,000 viewers.",
         f"Copy {KEY} to the same directory on every other node, then run `edge init` there.",
+        f"""Turn on BBR, which keeps viewers' bitrate under packet loss:
+     sudo cp {shlex.quote(str(folder / SYSCTL))} /etc/sysctl.d/
+     sudo sysctl -p /etc/sysctl.d/{SYSCTL}""",
         f"""Start the node as a service, which also tunes this machine's TCP (edge tune-tcp --help):
      sudo useradd --system edge
      sudo chown edge: {directory} {key}{chown_state}

@@ -13,6 +13,7 @@ import aiohttp
 from edge.dns.explain import DnsExplanation
 from edge.doctor import clocks, proxies
 from edge.doctor.addresses import Addresses
+from edge.doctor.congestion import check_congestion_control
 from edge.doctor.encoders import check_encoders
 from edge.doctor.failover import check_failover
 from edge.doctor.members import AdminError, Member, check_members, fetch_json, fetch_members
@@ -68,6 +69,7 @@ async def examine(options: Options, admin: Admin) -> Report:
     viewer.addresses.summarize()
     for node in nodes.answers:
         proxies.check_proxy(report, node)
+        check_congestion_control(report, node)
     clocks.check_nodes(report, nodes.answers)
     if viewer.servers and not nodes.answers:
         text = f"Clocks and proxies were not checked: {ECHO_PATH} does not lead to a node of version 0.3.0 or later."

@@ -16,6 +16,7 @@ Topic = Literal[
     "certificates",
     "cors",
     "proxy",
+    "transport",
     "clocks",
     "cluster",
     "failover",

@@ -14,6 +14,8 @@ from aiohttp.http import HttpProcessingError
 from yarl import URL
 
 from edge.http_client import create_client, create_viewer_client
+from edge.model import Address
+from edge.net.congestion import congestion_control
 
 TIMEOUT_S = 15.0  # longer than a node waits for its origin by default
 CONNECT_TIMEOUT_S = 5.0
@@ -35,6 +37,7 @@ class Reply:
     local_address: str
     server_address: str
     certificate: Mapping[str, Any]  # as `ssl.SSLSocket.getpeercert` gives it; empty without TLS
+    congestion_control: str  # of the server's end; empty unless that is on this machine
 
 
 class NoReplyError(Exception):
@@ -51,12 +54,14 @@ class _Response(aiohttp.ClientResponse):
 
     addresses = ("", "")
     certificate: Mapping[str, Any] = {}
+    congestion_control = ""
 
     async def start(self, connection: Connection) -> aiohttp.ClientResponse:
         if transport := connection.transport:
-            local, server = (transport.get_extra_info(name) or ("",) for name in ("sockname", "peername"))
+            local, server = (transport.get_extra_info(name) or ("", 0) for name in ("sockname", "peername"))
             self.addresses = (local[0], server[0])
             self.certificate = transport.get_extra_info("peercert") or {}
+            self.congestion_control = congestion_control(Address(*server[:2]), Address(*local[:2]))
         return await super().start(connection)
 
 
@@ -96,6 +101,7 @@ async def send(http: aiohttp.ClientSession, method: str, url: str, headers: Mapp
         duration_s,
         *response.addresses,
         response.certificate,
+        response.congestion_control,
     )
 
 

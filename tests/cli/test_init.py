@@ -15,7 +15,7 @@ from needs import needs
 from programs import FREE_PORTS, Node, run_edge
 from wait import PATIENCE_S
 
-FILES = ["cluster.key", "edge.service", "edge.toml", "state"]
+FILES = ["60-edge.conf", "cluster.key", "edge.service", "edge.toml", "state"]
 
 
 @pytest.mark.integration
