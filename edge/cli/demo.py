@@ -58,6 +58,9 @@ def demo(viewers: int, seed: int, arrive_s: float, browser: bool) -> None:
     "--match-url", default="", metavar="URL", help="Says how many of the viewers watch at the moment."
 )
 @click.option(
+    "--faults-url", default="", metavar="URL", help="Says which providers of the demo have a fault."
+)
+@click.option(
     "--connect-to",
     multiple=True,
     metavar="HOST:PORT=HOST:PORT",
@@ -71,6 +74,7 @@ def demo_viewers(
     seed: int,
     arrive_s: float,
     match_url: str,
+    faults_url: str,
     connect_to: tuple[str, ...],
     exit_with_parent: bool,
 ) -> None:
@@ -82,6 +86,7 @@ def demo_viewers(
         arrive_s=arrive_s,
         shares={zone: float(share) for zone, _, share in (text.partition("=") for text in shares)},
         match_url=match_url,
+        faults_url=faults_url,
         connect_to={
             address: Address.parse(other, "--connect-to")
             for address, _, other in (text.partition("=") for text in connect_to)

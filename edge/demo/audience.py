@@ -9,6 +9,7 @@ import aiohttp
 import orjson
 
 from edge.demo.cluster import fetch
+from edge.demo.providers import ProviderPaths, subscribe
 from edge.demo.viewers import Viewer, ViewerContext, ViewerCounts, ViewerSettings
 from edge.http_client import create_client
 from edge.model import Address, ConfigError
@@ -44,12 +45,17 @@ class Audience:
 
     def resize(self, viewers: int) -> None:
         """Let viewers arrive or leave, those who came last first, until so many watch; at most `settings.viewers`."""
-        seed = self._context.settings.seed
         while len(self._tasks) > max(0, viewers):
             self._tasks.pop().cancel()
         for number in range(len(self._tasks), min(viewers, len(self._zones))):
-            viewer = Viewer(self._zones[number], self._context, random.Random(f"{seed}:{number}"))
-            self._tasks.append(self._group.create_task(viewer.run()))
+            self._tasks.append(self._group.create_task(self._watch(number)))
+
+    async def _watch(self, number: int) -> None:
+        settings = self._context.settings
+        zone = self._zones[number]
+        if settings.faults_url:
+            subscribe(zone, self._zones[:number].count(zone))
+        await Viewer(zone, self._context, random.Random(f"{settings.seed}:{number}")).run()
 
 
 def assign_zones(shares: Mapping[str, float], viewers: int) -> list[str]:
@@ -78,7 +84,8 @@ async def run_viewers(
     """Run the audience until `stop`; prints counters as JSON every `REPORT_EVERY_S`."""
     counts = ViewerCounts()
     connector = aiohttp.TCPConnector(limit=_CONNECTIONS)
-    middlewares = (_connect_to(settings.connect_to),) if settings.connect_to else ()
+    paths = ProviderPaths(settings.nodes)
+    middlewares = (paths.send, _connect_to(settings.connect_to))
     async with (
         create_client(connector=connector, timeout=_TIMEOUT, middlewares=middlewares) as session,
         asyncio.TaskGroup() as group,
@@ -86,6 +93,8 @@ async def run_viewers(
         audience = Audience(ViewerContext(settings, session, counts), group)
         wanted = _follow_match(settings.match_url, session) if settings.match_url else _arrive(settings)
         tasks = [group.create_task(_report(counts, out)), group.create_task(audience.follow(wanted))]
+        if settings.faults_url:
+            tasks.append(group.create_task(paths.follow_faults(settings.faults_url, session)))
         await stop.wait()
         for task in tasks:
             task.cancel()

@@ -40,7 +40,8 @@ class Faults:
 
     cities: tuple[str, ...] = ()  # disconnected from all other cities
     regions: tuple[str, ...] = ()  # disconnected from all other regions
-    isps: tuple[str, ...] = ()  # providers that drop `PACKET_LOSS` of their nodes' datagrams
+    # Providers that drop `PACKET_LOSS` of their nodes' datagrams, and have a thin path (`edge.demo.providers`).
+    isps: tuple[str, ...] = ()
     origin_away: bool = False  # the primary and the backup
     encoder_frozen: bool = False  # of the primary origin, whose web server still answers
     without_power: tuple[str, ...] = ()  # cities whose node is silent

@@ -1,7 +1,7 @@
 """Relays the demo's fills: to each node's URL for other nodes, and to the sites of the origin.
 
 The first request of a connection names its sender in Via. Across a cut nothing arrives and nothing is refused, as on a
-cut cable, so the sender waits for its own timeout. Viewers use the public ports, which no fault affects.
+cut cable, so the sender waits for its own timeout. Viewers use the public ports, which have no relay.
 """
 
 import asyncio

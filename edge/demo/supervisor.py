@@ -33,6 +33,7 @@ from edge.demo.match.controller import MatchController
 from edge.demo.match.moments import MatchAudience
 from edge.demo.ports import HOST, PAGE_PORT, DemoPorts, choose_ports, claim_default_ports
 from edge.demo.processes import ProcessSettings, SupervisedProcess, describe_exit, edge_command
+from edge.demo.providers import places_table
 from edge.model import ConfigError
 from edge.wire.keys import KEY_BYTES
 
@@ -136,6 +137,8 @@ class Demo:
         city, ports = node
         keys = self._process_settings.directory / f"{city.name}.keys"
         _write_secret(keys, key + "\n")
+        places = self._process_settings.directory / f"{city.name}.places"
+        places.write_text(places_table(), "ascii")
         others = [other for other in self.nodes if other is not node]
         tags = f"lat={city.lat},lon={city.lon},faults={self._control_server.url}"
         if city in ORIGIN_SITES:  # the map marks the origin with this priority here
@@ -157,7 +160,10 @@ class Demo:
             "public-bind": f"{HOST}:{ports.public}",
             "public-zone-advertise": node.public,  # each city has one node
             "public-peer-advertise": peer_url,
+            "routing-places-file": str(places),
+            "routing-trusted-proxies": HOST,
             "steering-enabled": "true",
+            "steering-ttl-s": "10",
             "admin-bind": f"{HOST}:{ports.admin}",
             "admin-page-origins": ",".join(other.admin for other in self.nodes),
             "cache-origins": ",".join(f"{url};priority={rank}" for rank, url in enumerate(origins, 1)),
@@ -170,6 +176,7 @@ class Demo:
             f"--viewers={self._audience.peak}",
             f"--seed={settings.seed}",
             f"--match-url={self._control_server.url}{MATCH}",
+            f"--faults-url={self._control_server.url}{FAULTS}",
         ]
         for node in self.nodes:
             arguments += [f"--node={node.name}={node.public}", f"--share={node.name}={node.city.share}"]

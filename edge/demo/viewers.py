@@ -47,6 +47,7 @@ class ViewerSettings:
     path: str = "/live/main.m3u8"
     shares: Mapping[str, float] = field(default_factory=dict)  # of the viewers by zone; empty: equal shares
     match_url: str = ""  # says how many of `viewers` watch at the moment; empty: all, after `arrive_s`
+    faults_url: str = ""  # of the demo, whose cities the zones must be; empty: viewers have no providers
     # Where to connect in place of the HOST:PORT of a URL, for addresses that only the user's machine can reach.
     connect_to: Mapping[str, Address] = field(default_factory=dict)
 

@@ -10,12 +10,12 @@ from wait import PATIENCE_S
 
 
 class Demo(Process):
-    """`edge demo` with 40 viewers."""
+    """`edge demo` with few viewers."""
 
     url = ""  # of the live page
 
-    def __init__(self, folder, name="demo"):
-        command = (sys.executable, "-m", "edge", "demo", "--viewers=40", "--arrive-s=1")
+    def __init__(self, folder, name="demo", viewers=40):
+        command = (sys.executable, "-m", "edge", "demo", f"--viewers={viewers}", "--arrive-s=1")
         super().__init__(name, folder, *command, start_new_session=True)  # as if it had its own terminal
 
     async def wait_until_running(self):
