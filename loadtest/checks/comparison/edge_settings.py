@@ -68,6 +68,7 @@ def node_settings(host: Host, zone: Zone, ladder: Ladder, folder: Path, trouble:
         "routing.places_file": str(folder / "places"),
         **({"cache.origins": ranked} if origins[1:] else {"cache.origin": url_of(origins[0])}),
         **(_SMALL_CROWD if trouble.has_cold_zone else {}),
+        **({"steering.ttl_s": "10"} if trouble.path else {}),  # by docs/routing.md
         "cache.backend": "nginx",
         "nginx.folder": str(folder / host.name),
         "nginx.user": "root",

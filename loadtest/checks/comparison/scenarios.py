@@ -43,7 +43,7 @@ class Parameters:
     origin_link: float = 0.4  # in thin-link and thin-uplink, as a share of the sum of all renditions
     peering_link: float = 0.9  # in bad-peering, as a share of what its viewers need at the lowest bitrate
     peering_queue_ms: int = 200
-    peering_onset_s: int = 0
+    peering_onset_s: int = 30
     back_s: int = BACK_MAX_S  # the longest wait for viewers after a repair
     fault_s: int | None = None  # in bad-peering and monsoon-loss; None: that of the scenario
     media3: float = 0.0  # share of the viewers with its rules

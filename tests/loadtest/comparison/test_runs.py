@@ -222,6 +222,7 @@ async def test_bad_peering_hits_one_provider_until_the_repair(tmp_path):
         "--system=baseline-tuned",
         "--seeds=1",
         "--fault-seconds=12",
+        "--peering-onset-seconds=0",
         "--back-seconds=10",
         f"--out={tmp_path}",
     )
