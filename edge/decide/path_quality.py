@@ -4,12 +4,13 @@ Each address is one sample, however many sessions it has. The fewer samples ther
 """
 
 import math
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
 from edge.decide.quality import FRESH_S, Place
-from edge.model import PATHS_TOLD, PathQuality
+from edge.model import PATHS_TOLD, PathQuality, Status
 from edge.state.quality import STALLED_ADDRESSES_MIN
 from edge.state.traffic import round_to_two_digits
 from edge.state.view import ClusterView
@@ -133,15 +134,30 @@ def path_reports(
 
 
 def cluster_paths(view: ClusterView, now: float) -> dict[NetworkPath, PathStats]:
-    """The sums of all nodes; in a large cluster, those of one region."""
-    return sum_paths(
-        (NetworkPath((report.zone, report.isp), report.source or node.member.zone), _stats_of(report))
-        for node in view.alive
-        if node.quality and now - node.quality.at < FRESH_S and not node.quarantined
-        for report in node.quality.health.paths
-    )
+    """The sums of all nodes; in a large cluster, those of one region.
+
+    These reports spread more slowly than loads. Nodes without a fresh one count as if they were like their zone.
+    """
+    viewers = Counter[str]()  # by zone
+    reported = Counter[str]()
+    parts = list[tuple[NetworkPath, PathStats]]()
+    for node in view.nodes:
+        if node.member.status > Status.SUSPECT or node.quarantined:
+            continue
+        zone = node.member.zone
+        streams = node.load.value.streams if node.load else 0
+        viewers[zone] += streams
+        if node.quality and now - node.quality.at < FRESH_S:
+            reported[zone] += streams
+            parts += (_read(report, zone) for report in node.quality.health.paths)
+    sums = sum_paths(parts)
+    for (_, source), stats in sums.items():
+        if reported[source]:
+            stats.viewers *= viewers[source] / reported[source]
+    return sums
 
 
-def _stats_of(report: PathQuality) -> PathStats:
+def _read(report: PathQuality, zone: str) -> tuple[NetworkPath, PathStats]:
     log_kbps = report.addresses * math.log(max(report.kbps, _KBPS_MIN))
-    return PathStats(report.viewers, report.addresses, min(report.poor, report.addresses), 0, log_kbps)
+    stats = PathStats(report.viewers, report.addresses, min(report.poor, report.addresses), 0, log_kbps)
+    return NetworkPath((report.zone, report.isp), report.source or zone), stats

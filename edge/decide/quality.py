@@ -141,7 +141,7 @@ class BitrateCaps:
     def apply_agreed(self, view: ClusterView, now: float) -> list[tuple[Place, int | None, str]]:
         """Apply the caps that nodes agree on; return each changed cap with its place and reason."""
         before, self.agreed = self.agreed, agreed_caps(view, now)
-        for place in self.uncapped & self.agreed.keys():
+        for place in sorted(self.uncapped & self.agreed.keys()):
             self.agreed[place] = self.agreed[place]._replace(kbps=None)
         changed = []
         for place in sorted({**before, **self.agreed}):

@@ -13,6 +13,8 @@ _QUALITY_SHARE = 0.05  # part of the regular share, reserved for quality reports
 _REGIONS_SHARE = 0.05  # likewise for sums of regions
 _DETAIL_SHARE = 0.1  # likewise for loads of nodes in other regions
 _OTHER_REGION_SHARES = (0.4, 0.2, 0.4)  # of a datagram to another region: urgent, sums, loads
+# A report of several places exceeds `_QUALITY_SHARE`. So in some datagrams, it gets the free space before loads.
+_QUALITY_FIRST_EVERY = 3
 _SEPARATOR_BYTES = 1  # the comma between two messages
 _SKIPPED_MAX = 8  # updates that are too large for the remaining space, after which no smaller ones are tried
 
@@ -143,6 +145,7 @@ class Broadcasts:
         self.detail = Queue(4, LOADS_FRAME)
         self.bulk = Queue(5, TOPS_FRAME)
         self.bulk_paused = False  # while this node is overloaded
+        self._taken = 0  # selections
         self._queues = (self.urgent, self.regular, self.quality, self.regions, self.detail, self.bulk)
 
     def take(self, max_bytes: int, *, other_region: bool = False) -> Selection:
@@ -156,6 +159,10 @@ class Broadcasts:
         free = space = max_bytes - sum([queue.overhead_bytes + _SEPARATOR_BYTES for queue in framed])
         for queue, share in shares:
             free -= queue.take(int(space * share), selection)
+        self._taken += 1
+        if self._taken % _QUALITY_FIRST_EVERY == 0 and len(self.quality) and not other_region:
+            for queue in (self.urgent, self.quality):
+                free -= queue.take(free, selection)
         for queue, _ in shares:
             free -= queue.take(free, selection)
         selection.bytes = space - free

@@ -28,6 +28,7 @@ from edge.wire.messages import (
 QUALITY_EVERY_S = 2.0  # if stalls or trouble have changed; changes of a bitrate cap are published at once
 QUALITY_REPEAT_S = 10.0  # otherwise, for nodes that have joined meanwhile
 _STALLS_STEP = 10  # per mille; smaller changes do not count
+_POOR_SHARE = 0.1  # of the viewers on a path; some always have bad links
 _OFTEN_PER_S = 5.0  # changes of a load; the next one comes before all nodes could know the present one
 _SENDS_IF_OFTEN = 3
 _VERSION_MAX = 2**48
@@ -258,7 +259,7 @@ def _fitting(row: QualityRow) -> QualityRow:
     """A row without what does not fit into a datagram, because of very long names. Bitrate caps need the quality."""
     while len(encode(row)) > _ROW_MAX_BYTES:
         health = row.health
-        if len(health.paths) > len(health.places):
+        if len(health.paths) > len(health.places) // 2:
             row = replace(row, health=replace(health, paths=health.paths[:-1]))
         elif health.stuck_streams:
             row = replace(row, health=replace(health, stuck_streams=health.stuck_streams[:-1]))
@@ -271,7 +272,7 @@ def _fitting(row: QualityRow) -> QualityRow:
 
 def _trouble(health: ViewerHealth) -> object:
     troubled = [place for place in health.places if any(place.troubled.values())]
-    paths = [path for path in health.paths if path.poor or path.is_rerouted]
+    paths = [path for path in health.paths if path.poor > _POOR_SHARE * path.addresses or path.is_rerouted]
     return troubled, paths, health.refused, health.stuck_streams
 
 

@@ -160,16 +160,7 @@ class Serving:
         self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, audience, self.front)
         self._meter = HealthMeter(self.traffic.viewers, locator, lambda: live.durations)
         self.health = self._create_health_monitor()
-        self.load_shedder = LoadShedder(
-            config.node.name,
-            rng,
-            audience=audience,
-            sessions=self.sessions,
-            live=live,
-            holds=self.backend.holds,
-            traffic=self.traffic,
-            cdns=cdns,
-        )
+        self.load_shedder = self._create_load_shedder(rng, cdns)
         self._update_services()
         self.services.subscribe(self._update_services)
 
@@ -306,6 +297,18 @@ class Serving:
             reroutes=self.reroutes,
         )
         return Audience(node.config, quality)
+
+    def _create_load_shedder(self, rng: random.Random, cdns: CdnRedirects) -> LoadShedder:
+        return LoadShedder(
+            self._node.config.node.name,
+            rng,
+            audience=self.audience,
+            sessions=self.sessions,
+            live=self.cache.live,
+            holds=self.backend.holds,
+            traffic=self.traffic,
+            cdns=cdns,
+        )
 
     def _create_health_monitor(self) -> HealthMonitor:
         return HealthMonitor(

@@ -93,3 +93,11 @@ def test_newer_update_replaces_the_one_with_the_same_key():
 
 def test_retransmit_limit_grows_with_the_logarithm_of_the_cluster():
     assert [retransmit_limit(4, members) for members in (1, 8, 9, 99, 999, 5000)] == [4, 4, 4, 8, 12, 16]
+
+
+def test_a_quality_report_above_its_share_is_sent_although_loads_fill_all_datagrams():
+    broadcasts = filled([], [40] * 1000, [90] * 100)
+    broadcasts.quality.put("a", b"q" * 400, 1)
+    for _ in range(3):
+        broadcasts.mark_sent(broadcasts.take(3000))
+    assert not len(broadcasts.quality)
