@@ -41,6 +41,7 @@ _MOVE_EVERY_S = 4.0
 _SETTLE_S = 25.0  # until players have followed a step, and the figures show it
 _RETURN_AFTER_S = 60.0  # doubles with each relapse
 _DOUBLINGS_MAX = 4
+_OLD_S = 120.0  # later moves mostly make room at a target, and must not delay the return
 _RETURN_FACTOR = 1.5  # by which each step raises the viewers on the old path
 _RETURN_GROUPS_MAX = 3
 _RETRY_AFTER_S = 600.0  # if no other path was better
@@ -97,9 +98,15 @@ class Situation(NamedTuple):
         is_cut = not here.viewers and expected >= _TRIAL_VIEWERS
         return is_cut or (reroute.place, reroute.bad_zone) in self.bad
 
+    def needs_move(self, reroute: Reroute, standard_errors: float = 1.0) -> bool:
+        """Whether those who stay do badly, or get less than those who have moved."""
+        return self.is_bad(reroute) or any(
+            self.is_better(reroute, target, standard_errors) for target in reroute.used
+        )
+
     def group_size(self, reroute: Reroute) -> float:
         """The viewers in one group."""
-        sources = (reroute.bad_zone, *(target.source for target in reroute.used))
+        sources = (reroute.bad_zone, *(target.source for target in reroute.targets))
         at_cdns = sum(len(target.groups) for target in reroute.targets if target.cdn)
         viewers = sum(self.stats(reroute, source).viewers for source in sources)
         return max(1.0, viewers) / max(1, reroute.groups - at_cdns)
@@ -109,12 +116,29 @@ class Situation(NamedTuple):
         if source.startswith(CDN_PREFIX):
             return GROUPS_MAX  # steering keeps within its bound
         zone = self.loads.get(source, ZoneLoad())
-        coming = sum(self._coming(other, source) for other in self.reroutes.values())
+        # Viewers of other zones make room a step ahead of those who return.
+        ahead = 0 if source == reroute.bad_zone else _RETURN_GROUPS_MAX
+        coming = sum(self._coming(other, source, ahead) for other in self.reroutes.values())
         return math.floor((load * zone.capacity - zone.viewers - coming) / self.group_size(reroute))
 
-    def _coming(self, reroute: Reroute, zone: str) -> float:
-        if zone == reroute.bad_zone and reroute.phase is Phase.RETURNING:
+    def share_of_room(self, reroute: Reroute, source: str, load: float) -> int:
+        """One place's part of `room`. The others that use a zone may take a step at the same moment."""
+        places = {reroute.place} | {
+            other.place
+            for other in self.reroutes.values()
+            for target in other.used
+            if target.source == source
+        }
+        room = self.room(reroute, source, load)
+        if source.startswith(CDN_PREFIX):
+            return room
+        return math.ceil(room / len(places)) if room > 0 else room // len(places)
+
+    def _coming(self, reroute: Reroute, zone: str, ahead: int) -> float:
+        if zone == reroute.bad_zone:
             groups = len(reroute.staying)
+            if reroute.phase is Phase.RETURNING:
+                groups = min(reroute.groups, groups + ahead)
         elif target := reroute.target_at(zone):
             groups = len(target.groups)
         else:
@@ -143,13 +167,30 @@ def _leave_target(reroute: Reroute, seen: Situation) -> Reroute | None:
         is_bad = (reroute.place, target.source) in seen.bad
         if target.has_helped and is_bad and not seen.is_better(reroute, target):
             return _with_verdict(reroute, target, seen, has_helped=False)
-        if (room := seen.room(reroute, target.source, _KEEP_LOAD)) < 0:
-            fewer = _with_target(reroute, replace(target, groups=target.groups[:room]), Phase.MOVED)
-            if moved := _add_groups(fewer, seen, len(target.groups[room:])):
-                return moved
-            if (room := max(room, -seen.room(reroute, reroute.bad_zone, 1.0))) < 0:
-                return _with_target(reroute, replace(target, groups=target.groups[:room]), Phase.MOVED)
+        excess = -seen.share_of_room(reroute, target.source, _KEEP_LOAD)
+        if excess > 0 and (step := _give_up_groups(reroute, seen, target, min(excess, len(target.groups)))):
+            return step
     return None
+
+
+def _give_up_groups(reroute: Reroute, seen: Situation, target: Target, count: int) -> Reroute | None:
+    """Make room at a target: by a return if that is enough, else with another target, else on the old path."""
+    back = None if reroute.relapses else _step_back(reroute, seen)
+    if back and sum(group in back.staying for group in target.groups) >= count:
+        return back
+    # A return goes on, or those who are back would be moved again.
+    phase = Phase.RETURNING if reroute.phase is Phase.RETURNING else Phase.MOVED
+    fewer = _with_target(reroute, replace(target, groups=target.groups[:-count]), phase)
+    if moved := _add_groups(fewer, seen, target.groups[-count:]):
+        moved = replace(moved, phase=phase)
+    elif phase is Phase.MOVED and not _on_trial(reroute):
+        moved = _begin_trial(fewer, seen, target.groups[-count:])
+    step = moved or fewer
+    # What fits neither there nor into the bad zone has to stay.
+    left = [group for group in target.groups if group in step.staying]
+    home = left[: max(0, seen.room(reroute, reroute.bad_zone, 1.0))]
+    kept = (*target.groups[:-count], *left[len(home) :])
+    return _with_target(step, replace(target, groups=kept), step.phase) if moved or home else None
 
 
 def _end_trial(reroute: Reroute, seen: Situation) -> Reroute | None:
@@ -159,33 +200,33 @@ def _end_trial(reroute: Reroute, seen: Situation) -> Reroute | None:
         reroute = _with_verdict(reroute, target, seen, has_helped=True)
         return _move_more(reroute, seen) or reroute
     has_samples = seen.stats(reroute, target.source).addresses >= _TRIAL_VIEWERS
-    if seen.now < reroute.changed_at + _TRIAL_S * (1 if has_samples else 2) or not seen.is_bad(reroute):
+    if seen.now < reroute.changed_at + _TRIAL_S * (1 if has_samples else 2) or not seen.needs_move(reroute):
         return None
     reroute = _with_verdict(reroute, target, seen, has_helped=False)
-    return _begin_trial(reroute, seen) or replace(reroute, phase=Phase.STAYING)
+    return _begin_trial(reroute, seen, _movable(reroute)) or replace(reroute, phase=Phase.STAYING)
 
 
 def _move_more(reroute: Reroute, seen: Situation) -> Reroute | None:
     """Double the groups that have moved. After a relapse, only undo one step of the return."""
     staying = len(reroute.staying)
-    is_bad = seen.is_bad(reroute)
     if reroute.phase is Phase.RETURNING:
         reroute = replace(reroute, relapses=reroute.relapses + 1)
     if reroute.relapses:
-        is_needed = is_bad
+        is_needed = seen.is_bad(reroute)
         pause_s = _SETTLE_S
         count = staying - math.floor(staying / _RETURN_FACTOR)
     else:
-        is_needed = is_bad or any(seen.is_better(reroute, target) for target in reroute.used)
+        is_needed = seen.needs_move(reroute)
         pause_s = _MOVE_EVERY_S
         count = max(1, reroute.groups - staying)
     if not is_needed or (reroute.used and (staying == 1 or seen.now < reroute.changed_at + pause_s)):
         return None
     if _on_trial(reroute):
         return None
-    if step := _add_groups(reroute, seen, count) or _begin_trial(reroute, seen):
+    groups = _movable(reroute)
+    if step := _add_groups(reroute, seen, groups[:count]) or _begin_trial(reroute, seen, groups):
         return step
-    return replace(reroute, phase=Phase.STAYING) if is_bad and reroute.phase is not Phase.STAYING else None
+    return replace(reroute, phase=Phase.STAYING) if reroute.phase is not Phase.STAYING else None
 
 
 def _return(reroute: Reroute, seen: Situation) -> Reroute | None:
@@ -194,17 +235,24 @@ def _return(reroute: Reroute, seen: Situation) -> Reroute | None:
         pause_s = _RETRY_AFTER_S if reroute.phase is Phase.STAYING else 0.0
         return reroute.ended() if waited_s >= pause_s else None
     first_pause_s = _RETURN_AFTER_S * 2 ** min(reroute.relapses, _DOUBLINGS_MAX)
-    if waited_s < (_SETTLE_S if reroute.phase is Phase.RETURNING else first_pause_s):
-        return None
+    is_old = not reroute.relapses and seen.now >= reroute.since + _OLD_S
+    pause_s = _SETTLE_S if reroute.phase is Phase.RETURNING or is_old else first_pause_s
+    return _step_back(reroute, seen) if waited_s >= pause_s else None
+
+
+def _step_back(reroute: Reroute, seen: Situation) -> Reroute | None:
+    """Return some groups if the old path is as good: from targets that need their room, else from the farthest."""
     # The margin is wider, or a few small screens on the old path would keep all others away.
-    if seen.is_bad(reroute) or any(seen.is_better(reroute, target, 1.5) for target in reroute.used):
+    if seen.needs_move(reroute, 1.5):
         return None
     wanted = min(_RETURN_GROUPS_MAX, math.ceil(len(reroute.staying) * (_RETURN_FACTOR - 1)))
     if (count := min(wanted, seen.room(reroute, reroute.bad_zone, 1.0))) <= 0:
         return None
+    rooms = {target.source: seen.room(reroute, target.source, _KEEP_LOAD) for target in reroute.used}
     for _ in range(min(count, reroute.groups - len(reroute.staying))):
-        farthest = reroute.used[-1]
-        reroute = _with_target(reroute, replace(farthest, groups=farthest.groups[:-1]), Phase.RETURNING)
+        first = min(reversed(reroute.used), key=lambda target: min(1, rooms[target.source]))
+        rooms[first.source] += 1
+        reroute = _with_target(reroute, replace(first, groups=first.groups[:-1]), Phase.RETURNING)
     return reroute if reroute.used else reroute.ended()
 
 
@@ -212,7 +260,12 @@ def _on_trial(reroute: Reroute) -> Target | None:
     return next((target for target in reroute.used if target.has_helped is None), None)
 
 
-def _begin_trial(reroute: Reroute, seen: Situation) -> Reroute | None:
+def _movable(reroute: Reroute) -> tuple[int, ...]:
+    """The groups that may leave the bad zone, from the last one on."""
+    return tuple(reversed(reroute.staying[1:]))
+
+
+def _begin_trial(reroute: Reroute, seen: Situation, offered: tuple[int, ...]) -> Reroute | None:
     judged = tuple(target for target in reroute.targets if target.has_helped is not None)
     reroute = replace(reroute, targets=judged)
     failed = sum(not target.has_helped for target in judged)
@@ -221,24 +274,23 @@ def _begin_trial(reroute: Reroute, seen: Situation) -> Reroute | None:
         is_open = not reroute.target_at(source) and (
             failed < _FAILED_ZONES_MAX or source.startswith(CDN_PREFIX)
         )
-        if is_open and (groups := _groups_for(reroute, seen, source, wanted)):
+        if is_open and (groups := _groups_for(reroute, seen, source, offered[:wanted])):
             return replace(reroute, phase=Phase.TRYING, targets=(*judged, Target(source, groups)))
     return None
 
 
-def _add_groups(reroute: Reroute, seen: Situation, count: int) -> Reroute | None:
+def _add_groups(reroute: Reroute, seen: Situation, offered: tuple[int, ...]) -> Reroute | None:
     """Send groups to the nearest target that has helped and has room."""
     for target in reroute.targets:
         is_usable = target.has_helped and target.source in seen.choices
-        if is_usable and (groups := _groups_for(reroute, seen, target.source, count)):
+        if is_usable and (groups := _groups_for(reroute, seen, target.source, offered)):
             return _with_target(reroute, replace(target, groups=target.groups + groups), Phase.MOVED)
     return None
 
 
-def _groups_for(reroute: Reroute, seen: Situation, source: str, count: int) -> tuple[int, ...]:
-    """As many of `count` groups as have room, from the last one on."""
-    count = max(0, min(count, seen.room(reroute, source, _FILL_LOAD)))
-    return tuple(reversed(reroute.staying[1:]))[:count]
+def _groups_for(reroute: Reroute, seen: Situation, source: str, offered: tuple[int, ...]) -> tuple[int, ...]:
+    """As many of some groups as have room."""
+    return offered[: max(0, seen.share_of_room(reroute, source, _FILL_LOAD))]
 
 
 def _with_verdict(reroute: Reroute, target: Target, seen: Situation, *, has_helped: bool) -> Reroute:

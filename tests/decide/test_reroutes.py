@@ -1,12 +1,14 @@
 """Reroutes, in a closed loop with modelled viewers."""
 
+import math
+
 import pytest
 from msgspec.structs import replace
 
 from decide.path_model import AIRTEL, JIO, PUNE, World
 from decide.views import node, view
 from edge.decide.path_quality import NetworkPath, PathStats, path_reports
-from edge.decide.reroute_planner import other_zones
+from edge.decide.reroute_planner import Situation, ZoneLoad, next_step, other_zones
 from edge.decide.reroutes import Phase, Reroute, Target, parse_reroute, quality_for_caps, uncapped_places
 from edge.decide.shards import Shard
 from edge.model import PATHS_TOLD, ZONE_URL_TAG, PathQuality, PlaceHealth, PlaceQuality, ViewerHealth
@@ -14,6 +16,7 @@ from edge.model import PATHS_TOLD, ZONE_URL_TAG, PathQuality, PlaceHealth, Place
 HALF_MOVED = Reroute(
     JIO, "mumbai", 16, 0, 0, 80, Phase.MOVED, (Target("pune", (*range(8, 16),), True, 2400, 300),)
 )
+AT_TWO = replace(HALF_MOVED, targets=(*HALF_MOVED.targets, Target("delhi", (*range(1, 8),), True)))
 
 
 def with_thin_link(world, kbps=250, place=JIO, zone="mumbai"):
@@ -126,6 +129,72 @@ def test_returns_that_cause_stalls_become_rare_and_affect_few():
     world.run(3600)
     assert 1 <= world.reroutes[JIO].relapses <= 6
     assert world.share(JIO, lambda viewer: viewer.moves > 2) < 0.25
+
+
+def situation(reroutes, viewers, *, home_kbps=300, is_bad=True, now=1000):
+    """All have followed the reroutes. A group has 10 viewers, and a zone has room for 1,000."""
+    paths = {}
+    for reroute in reroutes:
+        at_targets = [(target.source, target.groups, 3000) for target in reroute.used]
+        for zone, groups, kbps in [(reroute.bad_zone, reroute.staying, home_kbps), *at_targets]:
+            count = 10 * len(groups)
+            paths[NetworkPath(reroute.place, zone)] = PathStats(count, count, log_kbps=count * math.log(kbps))
+    bad = {(reroute.place, reroute.bad_zone) for reroute in reroutes if is_bad}
+    loads = {zone: ZoneLoad(count, 1000) for zone, count in ({"mumbai": 500, "goa": 500} | viewers).items()}
+    return Situation(
+        paths, bad, loads, ["pune", "delhi"], {reroute.place: reroute for reroute in reroutes}, now
+    )
+
+
+def groups_by_zone(reroute):
+    return {target.source: len(target.groups) for target in reroute.used}
+
+
+@pytest.mark.parametrize(("viewers", "groups"), [(740, 11), (1010, 5)])
+def test_zones_that_act_at_once_share_the_room_or_the_excess_of_a_target(viewers, groups):
+    both = HALF_MOVED, replace(HALF_MOVED, place=("goa", "jio"), bad_zone="goa")
+    seen = situation(both, {"pune": viewers})
+    assert [groups_by_zone(next_step(reroute, seen)) for reroute in both] == [{"pune": groups}] * 2
+
+
+def test_a_group_goes_from_a_full_target_straight_to_the_next():
+    step = next_step(HALF_MOVED, situation([HALF_MOVED], {"pune": 960, "delhi": 0}))
+    assert (groups_by_zone(step), step.staying) == ({"pune": 7, "delhi": 1}, HALF_MOVED.staying)
+
+
+def test_a_full_target_does_not_overfill_the_bad_zone():
+    step = next_step(AT_TWO, situation([AT_TWO], {"pune": 1010, "delhi": 790, "mumbai": 980}))
+    assert groups_by_zone(step) == {"pune": 5, "delhi": 8}
+
+
+def test_a_full_target_does_not_undo_a_paused_return():
+    paused = replace(AT_TWO, phase=Phase.RETURNING)
+    step = next_step(paused, situation([paused], {"pune": 960, "delhi": 100}, is_bad=False))
+    assert (step.phase, groups_by_zone(step)) == (Phase.RETURNING, {"pune": 7, "delhi": 8})
+
+
+@pytest.mark.parametrize(
+    ("viewers", "groups"), [(960, {"pune": 7, "delhi": 7}), (500, {"pune": 8, "delhi": 6})]
+)
+def test_the_return_begins_soon_after_a_late_move_and_at_a_full_target(viewers, groups):
+    reroute = replace(AT_TWO, changed_at=970)
+    step = next_step(
+        reroute, situation([reroute], {"pune": viewers, "delhi": 100}, home_kbps=3000, is_bad=False)
+    )
+    assert (step.phase, groups_by_zone(step)) == (Phase.RETURNING, groups)
+
+
+def test_a_target_makes_room_before_its_own_viewers_return():
+    own = Reroute(PUNE, "pune", 16, 0, 0, 80, Phase.RETURNING, AT_TWO.targets[1:])
+    assert groups_by_zone(next_step(HALF_MOVED, situation([HALF_MOVED, own], {"pune": 940}))) == {"pune": 6}
+
+
+@pytest.mark.parametrize("trials", [(), (Target("delhi", (7,)),)])
+def test_fast_polls_end_if_a_slow_path_cannot_be_left(trials):
+    reroute = replace(HALF_MOVED, targets=(*HALF_MOVED.targets, *trials))
+    seen = situation([reroute], {"pune": 800, "delhi": 800}, is_bad=False)
+    seen.paths[JIO, "delhi"] = PathStats(10, 10, log_kbps=10 * math.log(300))
+    assert (reroute.ttl_s(30), next_step(reroute, seen).ttl_s(30)) == (3, 10)
 
 
 def test_what_hits_all_places_moves_nobody():
