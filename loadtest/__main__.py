@@ -17,6 +17,7 @@ JOBS = {  # their commands, and the module of each
     },
     "Simulations": {
         "sim": "loadtest.simulations.match.command",
+        "reroutes": "loadtest.simulations.bad_paths.command",
         "epidemic": "loadtest.simulations.epidemic.command",
         "liars": "loadtest.simulations.liars.command",
     },

@@ -1,0 +1,1 @@
+"""Reroutes in the final, while the paths of several providers are bad."""
