@@ -41,7 +41,6 @@ _MOVE_EVERY_S = 4.0
 _SETTLE_S = 25.0  # until players have followed a step, and the figures show it
 _RETURN_AFTER_S = 60.0  # doubles with each relapse
 _DOUBLINGS_MAX = 4
-_OLD_S = 120.0  # later moves mostly make room at a target, and must not delay the return
 _RETURN_FACTOR = 1.5  # by which each step raises the viewers on the old path
 _RETURN_GROUPS_MAX = 3
 _RETRY_AFTER_S = 600.0  # if no other path was better
@@ -175,30 +174,31 @@ def _leave_target(reroute: Reroute, seen: Situation) -> Reroute | None:
 
 def _give_up_groups(reroute: Reroute, seen: Situation, target: Target, count: int) -> Reroute | None:
     """Make room at a target: by a return if that is enough, else with another target, else on the old path."""
-    back = None if reroute.relapses else _step_back(reroute, seen)
+    back = _step_back(reroute, seen)
     if back and sum(group in back.staying for group in target.groups) >= count:
         return back
-    # A return goes on, or those who are back would be moved again.
-    phase = Phase.RETURNING if reroute.phase is Phase.RETURNING else Phase.MOVED
-    fewer = _with_target(reroute, replace(target, groups=target.groups[:-count]), phase)
-    if moved := _add_groups(fewer, seen, target.groups[-count:]):
-        moved = replace(moved, phase=phase)
-    elif phase is Phase.MOVED and not _on_trial(reroute):
+    fewer = _with_target(reroute, replace(target, groups=target.groups[:-count]), Phase.MOVED)
+    moved = _add_groups(fewer, seen, target.groups[-count:])
+    if not (moved or _on_trial(reroute)):
         moved = _begin_trial(fewer, seen, target.groups[-count:])
     step = moved or fewer
+    # A return goes on, or those who are back would be moved again.
+    phase = Phase.RETURNING if reroute.phase is Phase.RETURNING else step.phase
     # What fits neither there nor into the bad zone has to stay.
     left = [group for group in target.groups if group in step.staying]
     home = left[: max(0, seen.room(reroute, reroute.bad_zone, 1.0))]
     kept = (*target.groups[:-count], *left[len(home) :])
-    return _with_target(step, replace(target, groups=kept), step.phase) if moved or home else None
+    return _with_target(step, replace(target, groups=kept), phase) if moved or home else None
 
 
 def _end_trial(reroute: Reroute, seen: Situation) -> Reroute | None:
     if (target := _on_trial(reroute)) is None:
         return None
     if seen.is_better(reroute, target):
-        reroute = _with_verdict(reroute, target, seen, has_helped=True)
-        return _move_more(reroute, seen) or reroute
+        judged = _with_verdict(reroute, target, seen, has_helped=True)
+        if reroute.phase is Phase.RETURNING:
+            return replace(judged, phase=Phase.RETURNING)
+        return _move_more(judged, seen) or judged
     has_samples = seen.stats(reroute, target.source).addresses >= _TRIAL_VIEWERS
     if seen.now < reroute.changed_at + _TRIAL_S * (1 if has_samples else 2) or not seen.needs_move(reroute):
         return None
@@ -234,14 +234,13 @@ def _return(reroute: Reroute, seen: Situation) -> Reroute | None:
     if not reroute.used:
         pause_s = _RETRY_AFTER_S if reroute.phase is Phase.STAYING else 0.0
         return reroute.ended() if waited_s >= pause_s else None
-    first_pause_s = _RETURN_AFTER_S * 2 ** min(reroute.relapses, _DOUBLINGS_MAX)
-    is_old = not reroute.relapses and seen.now >= reroute.since + _OLD_S
-    pause_s = _SETTLE_S if reroute.phase is Phase.RETURNING or is_old else first_pause_s
-    return _step_back(reroute, seen) if waited_s >= pause_s else None
+    return _step_back(reroute, seen) if waited_s >= _SETTLE_S else None
 
 
 def _step_back(reroute: Reroute, seen: Situation) -> Reroute | None:
     """Return some groups if the old path is as good: from targets that need their room, else from the farthest."""
+    if seen.now < reroute.left_at + _RETURN_AFTER_S * 2 ** min(reroute.relapses, _DOUBLINGS_MAX):
+        return None
     # The margin is wider, or a few small screens on the old path would keep all others away.
     if seen.needs_move(reroute, 1.5):
         return None
@@ -378,7 +377,8 @@ class ReroutePlanner:
                 key = (place, reroutes.get(place), step.phase)
                 since = self._due_since[key] = was_due.get(key, now)
                 if now >= since + _CONFIRM_S[step.phase] + turn_s(view, self._zone):
-                    current[place] = replace(step, changed_at=int(now))
+                    left_at = int(now) if len(step.staying) < len(reroute.staying) else step.left_at
+                    current[place] = replace(step, changed_at=int(now), left_at=left_at)
                     steps.append(current[place])
         return steps
 

@@ -65,6 +65,7 @@ class Reroute(Struct, frozen=True, array_like=True):
     phase: Phase = Phase.TRYING
     targets: tuple[Target, ...] = ()
     relapses: Annotated[int, Meta(ge=0)] = 0  # returns that have made the path bad again
+    left_at: int = 0  # when groups last left the bad zone
 
     @property
     def key(self) -> str:

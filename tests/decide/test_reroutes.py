@@ -177,11 +177,19 @@ def test_a_full_target_does_not_undo_a_paused_return():
     ("viewers", "groups"), [(960, {"pune": 7, "delhi": 7}), (500, {"pune": 8, "delhi": 6})]
 )
 def test_the_return_begins_soon_after_a_late_move_and_at_a_full_target(viewers, groups):
-    reroute = replace(AT_TWO, changed_at=970)
+    reroute = replace(AT_TWO, changed_at=970, relapses=1, left_at=880)
     step = next_step(
         reroute, situation([reroute], {"pune": viewers, "delhi": 100}, home_kbps=3000, is_bad=False)
     )
     assert (step.phase, groups_by_zone(step)) == (Phase.RETURNING, groups)
+
+
+def test_a_paused_return_tries_a_new_target_and_stays_paused():
+    reroute = replace(HALF_MOVED, phase=Phase.RETURNING)
+    for viewers, has_helped in ((960, None), (950, True)):
+        reroute = next_step(reroute, situation([reroute], {"pune": viewers, "delhi": 100}, is_bad=False))
+        assert (reroute.phase, groups_by_zone(reroute)) == (Phase.RETURNING, {"pune": 7, "delhi": 1})
+        assert reroute.target_at("delhi").has_helped is has_helped
 
 
 def test_a_target_makes_room_before_its_own_viewers_return():
@@ -248,6 +256,8 @@ def test_only_those_who_have_to_stay_are_capped():
 
 
 def test_the_stored_form_opens_and_others_are_ignored():
-    body = '[["mumbai","jio"],"mumbai",16,0,0,80,"moved",[["pune",[8,9,10,11,12,13,14,15],true,2400,300]],0]'
+    body = (
+        '[["mumbai","jio"],"mumbai",16,0,0,80,"moved",[["pune",[8,9,10,11,12,13,14,15],true,2400,300]],0,0]'
+    )
     assert (HALF_MOVED.key, HALF_MOVED.body, parse_reroute(body)) == ("reroute/mumbai/jio", body, HALF_MOVED)
     assert [parse_reroute(text) for text in ("", "{}", body.replace(",16,", ",0,"))] == [None] * 3
