@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from edge.decide.quality import FRESH_S, Place
+from edge.decide.quality import Place
 from edge.model import PATHS_TOLD, PathQuality, Status
 from edge.state.quality import STALLED_ADDRESSES_MIN
 from edge.state.traffic import round_to_two_digits
@@ -20,6 +20,7 @@ from edge.state.view import ClusterView
 CDN_PREFIX = "cdn:"
 REPORTED = "players:"
 
+_FRESH_S = 15.0  # nodes send a report at least every 10 s
 ADDRESSES_MIN = 3  # fewer say nothing about a goodput
 _POOR_MIN = 5  # addresses; fewer may have bad links of their own
 _POOR_SHARE = 0.25  # above the share at other places, and at least twice that
@@ -147,7 +148,7 @@ def cluster_paths(view: ClusterView, now: float) -> dict[NetworkPath, PathStats]
         zone = node.member.zone
         streams = node.load.value.streams if node.load else 0
         viewers[zone] += streams
-        if node.quality and now - node.quality.at < FRESH_S:
+        if node.quality and now - node.quality.at < _FRESH_S:
             reported[zone] += streams
             parts += (_read(report, zone) for report in node.quality.health.paths)
     sums = sum_paths(parts)

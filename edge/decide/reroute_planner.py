@@ -10,6 +10,7 @@ Each node plans for the paths to its own zone, and waits for its turn before it 
 has done so by then. Times are Unix seconds.
 """
 
+import dataclasses
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -23,7 +24,7 @@ from edge.decide.reroutes import GROUPS_MAX, Phase, Reroute, Reroutes, Target
 from edge.decide.routing.tiers import zone_distances
 from edge.decide.zone_address import fitness
 from edge.model import Status
-from edge.state.view import ClusterView
+from edge.state.view import ClusterView, NodeView
 
 REROUTES_MAX = 32
 TURN_S = 2.0
@@ -79,9 +80,8 @@ class Situation(NamedTuple):
 
     def compared(self, reroute: Reroute, target: Target) -> tuple[PathStats, PathStats]:
         """The figures at a target, and those of the same kind at the bad zone."""
-        return self.stats(reroute, target.source), self.stats(
-            reroute, REPORTED if target.cdn else reroute.bad_zone
-        )
+        here = REPORTED if target.cdn else reroute.bad_zone
+        return self.stats(reroute, target.source), self.stats(reroute, here)
 
     def is_better(self, reroute: Reroute, target: Target, standard_errors: float = 1.0) -> bool:
         """Whether viewers get more at a target than at the bad zone."""
@@ -269,7 +269,12 @@ def _begin_trial(reroute: Reroute, seen: Situation, offered: tuple[int, ...]) ->
     reroute = replace(reroute, targets=judged)
     failed = sum(not target.has_helped for target in judged)
     wanted = min(math.ceil(_TRIAL_VIEWERS / seen.group_size(reroute)), len(reroute.staying) // 2)
-    for source in seen.choices if len(judged) < _TARGETS_MAX else ():
+    # A zone with room for only a part of the trial may get too few viewers for a verdict.
+    sources = sorted(
+        seen.choices,
+        key=lambda source: (source.startswith(CDN_PREFIX), seen.room(reroute, source, _FILL_LOAD) < wanted),
+    )
+    for source in sources if len(judged) < _TARGETS_MAX else ():
         is_open = not reroute.target_at(source) and (
             failed < _FAILED_ZONES_MAX or source.startswith(CDN_PREFIX)
         )
@@ -304,11 +309,18 @@ def _with_target(reroute: Reroute, new: Target, phase: Phase) -> Reroute:
     return replace(reroute, phase=phase, targets=targets)
 
 
+def _serves_normally(node: NodeView) -> bool:
+    """Also while it is only suspect: with packet loss, healthy nodes often are."""
+    if node.member.status is Status.SUSPECT:
+        node = dataclasses.replace(node, member=replace(node.member, status=Status.ALIVE))
+    return fitness(node) == 0
+
+
 def zone_loads(view: ClusterView, full_load: float) -> dict[str, ZoneLoad]:
     """The zones that take viewers."""
     loads = dict[str, ZoneLoad]()
     for node in view.nodes:
-        if node.load and fitness(node) == 0:
+        if node.load and _serves_normally(node):
             zone = loads.setdefault(node.member.zone, ZoneLoad())
             zone.viewers += node.load.value.streams
             zone.capacity += full_load * node.load.value.capacity
@@ -323,9 +335,7 @@ def other_zones(view: ClusterView) -> list[str]:
     distances = zone_distances(view).get(own.zone, {})
     ranks = {
         member.zone: (member.region != own.region, distances.get(member.zone, math.inf), member.zone)
-        for member in (
-            node.member for node in view.nodes if node.takes_viewers or node.member.status is Status.SUSPECT
-        )
+        for member in (node.member for node in view.nodes if node.takes_viewers or _serves_normally(node))
         if member.zone not in ("", own.zone)
         and member.viewer_url != own.viewer_url
         and (member.region == own.region or not view.regions)

@@ -7,7 +7,6 @@ nodes, and the newest of a place counts. `reroute_planner` decides.
 from collections.abc import Mapping
 from enum import StrEnum
 from typing import Annotated
-from urllib.parse import quote
 
 import msgspec
 from msgspec import Meta, Struct, structs
@@ -70,7 +69,7 @@ class Reroute(Struct, frozen=True, array_like=True):
     @property
     def key(self) -> str:
         """Key of its durable event."""
-        return KEY_PREFIX + "/".join(quote(name, safe="") for name in self.place)
+        return KEY_PREFIX + "/".join(name.replace("/", "%2F") for name in self.place)
 
     @property
     def body(self) -> str:
@@ -90,7 +89,8 @@ class Reroute(Struct, frozen=True, array_like=True):
     def ttl_s(self, usual_s: int) -> int:
         """The TTL of steering manifests: short, so that players follow the next step soon."""
         is_moving = self.phase in (Phase.TRYING, Phase.MOVED) and len(self.staying) > 1
-        return min(usual_s, max(2, usual_s // (8 if is_moving else 3))) if self.used else usual_s
+        short_s = max(4, usual_s // 8) if is_moving else max(10, usual_s // 3)
+        return min(usual_s, short_s) if self.used else usual_s
 
     def ended(self) -> "Reroute":
         """The last state. It is kept for a while, until all players have learned of it."""

@@ -144,6 +144,9 @@ class Broadcasts:
         self.regions = Queue(3, REGIONS_FRAME)
         self.detail = Queue(4, LOADS_FRAME)
         self.bulk = Queue(5, TOPS_FRAME)
+        # A message for each gossip round in the region: this node's quality while a path is bad. The queues of a
+        # busy cluster would take too long for it.
+        self.own_quality = b""
         self.bulk_paused = False  # while this node is overloaded
         self._taken = 0  # selections
         self._queues = (self.urgent, self.regular, self.quality, self.regions, self.detail, self.bulk)

@@ -11,7 +11,7 @@ from edge.gossip.purge_sync import PurgeSync
 from edge.gossip.purges import Purges
 from edge.gossip.regions import is_next_detail
 from edge.gossip.version_clock import VersionClock
-from edge.model import NO_HEALTH, TOP_SEGMENTS, Demand, Load, Quality, TopSegments, ViewerHealth
+from edge.model import NO_HEALTH, TOP_SEGMENTS, Demand, Load, PathQuality, Quality, TopSegments, ViewerHealth
 from edge.state.reports import Report
 from edge.wire.messages import (
     LOADS_FRAME,
@@ -28,7 +28,7 @@ from edge.wire.messages import (
 QUALITY_EVERY_S = 2.0  # if stalls or trouble have changed; changes of a bitrate cap are published at once
 QUALITY_REPEAT_S = 10.0  # otherwise, for nodes that have joined meanwhile
 _STALLS_STEP = 10  # per mille; smaller changes do not count
-_POOR_SHARE = 0.1  # of the viewers on a path; some always have bad links
+_POOR_SHARE = 0.2  # of the viewers on a path; some always have bad links
 _OFTEN_PER_S = 5.0  # changes of a load; the next one comes before all nodes could know the present one
 _SENDS_IF_OFTEN = 3
 _VERSION_MAX = 2**48
@@ -111,8 +111,9 @@ class Publisher:
             return False
         self._quality_version = self._versions.next(self._quality_version, now)
         core.qualities.put(core.name, Report(self._quality_version, new.quality, now, health=new.health))
-        row = encode(replace(new, version=self._quality_version))
-        core.broadcasts.quality.put(core.name, row, core.retransmit_limit())
+        row = replace(new, version=self._quality_version)
+        core.broadcasts.quality.put(core.name, encode(row), core.retransmit_limit())
+        core.broadcasts.own_quality = encode(Loads([], [row])) if _urgent_paths(row.health) else b""
         return True
 
     def on_known_version(self, version: int, now: float) -> bool:
@@ -272,8 +273,11 @@ def _fitting(row: QualityRow) -> QualityRow:
 
 def _trouble(health: ViewerHealth) -> object:
     troubled = [place for place in health.places if any(place.troubled.values())]
-    paths = [path for path in health.paths if path.poor > _POOR_SHARE * path.addresses or path.is_rerouted]
-    return troubled, paths, health.refused, health.stuck_streams
+    return troubled, _urgent_paths(health), health.refused, health.stuck_streams
+
+
+def _urgent_paths(health: ViewerHealth) -> list[PathQuality]:
+    return [path for path in health.paths if path.poor > _POOR_SHARE * path.addresses or path.is_rerouted]
 
 
 def _caps(quality: Quality) -> list[tuple[str, str, int]]:

@@ -62,6 +62,8 @@ class Ticker:
             core.outbox.send(peer.address, *messages)
         else:
             is_other = core.regions.is_other(peer.name)
+            if core.broadcasts.own_quality and not is_other:
+                messages.append(core.broadcasts.own_quality)
             core.outbox.send_gossip(peer.address, *messages, other_region=is_other)
 
     def _pause_s(self, now: float) -> float:

@@ -11,7 +11,7 @@ from edge.decide.path_quality import NetworkPath, PathStats, path_reports
 from edge.decide.reroute_planner import Situation, ZoneLoad, next_step, other_zones
 from edge.decide.reroutes import Phase, Reroute, Target, parse_reroute, quality_for_caps, uncapped_places
 from edge.decide.shards import Shard
-from edge.model import PATHS_TOLD, ZONE_URL_TAG, PathQuality, PlaceHealth, PlaceQuality, ViewerHealth
+from edge.model import PATHS_TOLD, ZONE_URL_TAG, PathQuality, PlaceHealth, PlaceQuality, Status, ViewerHealth
 
 HALF_MOVED = Reroute(
     JIO, "mumbai", 16, 0, 0, 80, Phase.MOVED, (Target("pune", (*range(8, 16),), True, 2400, 300),)
@@ -261,3 +261,9 @@ def test_the_stored_form_opens_and_others_are_ignored():
     )
     assert (HALF_MOVED.key, HALF_MOVED.body, parse_reroute(body)) == ("reroute/mumbai/jio", body, HALF_MOVED)
     assert [parse_reroute(text) for text in ("", "{}", body.replace(",16,", ",0,"))] == [None] * 3
+
+
+def test_a_suspect_target_keeps_its_viewers():
+    statuses = {"a": Status.ALIVE, "b": Status.SUSPECT, "c": Status.UNREACHABLE}
+    cluster = view(*(node(name, zone=name, status=status) for name, status in statuses.items()))
+    assert (other_zones(cluster), list(zone_loads(cluster, 1.0))) == (["b"], ["a", "b"])
