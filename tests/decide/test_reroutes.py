@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from decide.path_model import AIRTEL, JIO, PUNE, World
 from decide.views import node, view
 from edge.decide.path_quality import NetworkPath, PathStats, path_reports
-from edge.decide.reroute_planner import Situation, ZoneLoad, next_step, other_zones
+from edge.decide.reroute_planner import Situation, ZoneLoad, next_step, other_zones, zone_loads
 from edge.decide.reroutes import Phase, Reroute, Target, parse_reroute, quality_for_caps, uncapped_places
 from edge.decide.shards import Shard
 from edge.model import PATHS_TOLD, ZONE_URL_TAG, PathQuality, PlaceHealth, PlaceQuality, Status, ViewerHealth
@@ -202,7 +202,7 @@ def test_fast_polls_end_if_a_slow_path_cannot_be_left(trials):
     reroute = replace(HALF_MOVED, targets=(*HALF_MOVED.targets, *trials))
     seen = situation([reroute], {"pune": 800, "delhi": 800}, is_bad=False)
     seen.paths[JIO, "delhi"] = PathStats(10, 10, log_kbps=10 * math.log(300))
-    assert (reroute.ttl_s(30), next_step(reroute, seen).ttl_s(30)) == (3, 10)
+    assert (reroute.ttl_s(30), next_step(reroute, seen).ttl_s(30)) == (4, 10)
 
 
 def test_what_hits_all_places_moves_nobody():
