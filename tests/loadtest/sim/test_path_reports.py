@@ -2,7 +2,8 @@
 
 import random
 
-from edge.config import GossipConfig
+import pytest
+
 from edge.decide.path_quality import cluster_paths
 from edge.model import PathQuality, PlaceHealth, ViewerHealth
 from loadtest.simulations.gossip.measure import ChangingLoads, joined_cluster
@@ -10,14 +11,15 @@ from loadtest.simulations.gossip.measure import ChangingLoads, joined_cluster
 ISPS = ("jio", "airtel", "vi", "bsnl")
 
 
-def test_a_zone_knows_most_reports_of_its_bad_path_within_six_seconds():
-    """Sixty nodes with a fifth of the datagrams are as busy as 300."""
-    world, rng = joined_cluster(60, GossipConfig(tick_min_s=0.3)), random.Random(1)
+@pytest.mark.sim
+@pytest.mark.nightly
+def test_a_zone_knows_most_reports_of_its_bad_path_within_four_seconds():
+    world, rng = joined_cluster(300), random.Random(1)
     ChangingLoads(world, 2)
-    for second in range(12):
+    for second in range(8):
         for host in world.hosts.values():
             city, count = host.place.city, rng.randrange
-            poor = {"jio": 100} if city == "mumbai" and second >= 6 else {}
+            poor = {"jio": 100} if city == "mumbai" and second >= 4 else {}
             places = tuple(PlaceHealth(city, isp, count(9999), count(99)) for isp in ISPS)
             paths = tuple(
                 PathQuality(city, isp, "", count(9999), 100, poor.get(isp, 3), count(3000), False)
