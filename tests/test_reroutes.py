@@ -173,6 +173,25 @@ async def test_new_viewers_are_routed_to_the_target_and_belong_to_the_reroute_th
     assert 56 <= zones["10.1", "pune"] < zones["10.2", "mumbai"] == 64
 
 
+async def test_a_program_that_asks_for_all_viewers_gets_both_zones(scene):
+    await scene.start("mumbai", "pune")
+    await scene.announce(MOVED)
+    target = f"/v1/route?path={MAIN}&zone=mumbai&isp=jio&format=json"
+    nodes = Counter(
+        [orjson.loads((await scene.get("mumbai", target, "10.9.0.1"))[1])["node"] for _ in range(250)]
+    )
+    assert 0 < nodes["mumbai"] < 50
+
+
+async def test_a_live_mpd_keeps_its_shard_at_the_target(scene, origin):
+    origin.serve("/live/a.mpd", b'<MPD type="dynamic" minimumUpdatePeriod="PT2S"><Period id="1"/></MPD>')
+    await scene.start("mumbai", "pune")
+    await scene.announce(MOVED)
+    for shard, zone in enumerate(("mumbai", "pune")):
+        mpd = (await scene.get("pune", f"/live/a.mpd?edge-shard={shard}", "10.1.0.1"))[1].decode()
+        assert f"{scene.nodes[zone].member.public}/v1/steering/dash/mumbai/{shard}<" in mpd
+
+
 async def test_a_reroute_is_renewed_and_ends_without_its_zone(scene, running):
     await scene.start("mumbai", "pune")
     await scene.announce(MOVED)

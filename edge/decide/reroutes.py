@@ -106,7 +106,7 @@ class Reroute(Struct, frozen=True, array_like=True):
 
     def group_of(self, client: str) -> int:
         """The group of a new viewer, by its address or subnet."""
-        return hash64(client) % self.groups
+        return hash64(client) % self.groups if client.isascii() else 0
 
     def zone_for(self, client: str, zone: str) -> str:
         """Where a new viewer goes who would else go to a zone. Only steering leads to CDNs."""

@@ -150,14 +150,12 @@ class Routes:
         else:
             path = _inside(self._services, request.host, fields.path)
             route = _route_query(path, self.locator.place(request, fields.place), fields.node, request.viewer)
-            route = self._rerouted(route, request.address)
+            is_json = wants_json(request, fields)
+            # A program that asks for all viewers must not put them into one group.
+            route = self._rerouted(route, str(self._rng.random()) if is_json else request.address)
             target = _with_query(path, fields.rest)
             found = self._find(request, route, target, admit)
-            response = (
-                self._json(found, target)
-                if wants_json(request, fields)
-                else self._redirect(request, found, target)
-            )
+            response = self._json(found, target) if is_json else self._redirect(request, found, target)
         self.answer_seconds.observe(time.perf_counter() - started_at)
         return response
 
@@ -258,23 +256,20 @@ class Routes:
 
     def _was_led_here(self, place: Place, given: Place) -> bool:
         """Whether a new viewer counts as one of this zone; `given` is what its query says of its place."""
-        if (
-            (reroute := self._reroutes.get((place.zone, place.isp)))
-            and reroute.used
-            and (me := self._member())
-        ):
+        reroute = self._reroutes.get((place.zone, place.isp))
+        if reroute and reroute.used and (me := self._member()):
             return any(target.source == me.zone for target in reroute.used)
         is_unknown = bool(self.zone_url) and not (place.zone or place.region)
         return is_unknown or (not (given.zone or given.region) and self._keeps(place))
 
-    def _rerouted(self, query: RouteQuery, address: str) -> RouteQuery:
+    def _rerouted(self, query: RouteQuery, client: str) -> RouteQuery:
         """The query with the zone to which the viewer's group is rerouted, if it would else use the bad path."""
         if not self._reroutes or (reroute := self._reroutes.get((query.zone, query.isp))) is None:
             return query
         table = self.router.table(time.monotonic())
         usual = table.route(query._replace(previous=""))
         node = table.view.node(usual.node) if usual else None
-        if node is None or (zone := reroute.zone_for(address, node.member.zone)) == node.member.zone:
+        if node is None or (zone := reroute.zone_for(client, node.member.zone)) == node.member.zone:
             return query
         return query._replace(zone=zone, region="")
 
