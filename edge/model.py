@@ -374,6 +374,10 @@ class ViewerHealth(Struct, frozen=True, array_like=True):
     stuck_streams: Annotated[tuple[Path, ...], Meta(max_length=STUCK_STREAMS_TOLD)] = ()
     paths: Annotated[tuple[PathQuality, ...], Meta(max_length=PATHS_TOLD)] = ()
 
+    def __repr__(self) -> str:
+        """Without empty `paths`, so that programs of earlier releases print the same."""
+        return super().__repr__().replace(", paths=())", ")")
+
 
 NO_HEALTH = ViewerHealth()  # of a node without viewers, or of an earlier version
 
