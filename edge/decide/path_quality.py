@@ -44,7 +44,7 @@ class PathStats:
     viewers: float = 0.0
     addresses: int = 0  # that were measured
     poor: int = 0  # those that have just stalled, or get far less than they had
-    stalled: int = 0  # only the former; other nodes are not told
+    stalled: int = 0  # addresses that have just stalled; not sent in gossip
     log_kbps: float = 0.0  # sum of the logarithms of their goodputs
 
     @classmethod

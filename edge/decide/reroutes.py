@@ -130,7 +130,7 @@ class Reroute(Struct, frozen=True, array_like=True):
         return Shard(self.bad_zone, max(group, shard.number - (shard.number - group) % self.groups))
 
     def describe(self) -> str:
-        """Who was moved where, why, and whether it has helped."""
+        """One sentence for operators, with the place, the cause, the targets and their results."""
         zone, isp = self.place
         who = f"viewers of {isp} in {zone}" if isp else f"viewers in {zone}"
         if self.phase is Phase.ENDED:
