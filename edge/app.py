@@ -21,7 +21,7 @@ from edge.admin.port import AdminPort
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
 from edge.admin.services import service_totals, services_json
-from edge.admin.view_json import served_json, view_json
+from edge.admin.view_json import served_json, streams_json, view_json
 from edge.admin.viewers_json import viewers_json
 from edge.config import Config
 from edge.decide.scheduled import ScheduledEvent, parse_event
@@ -273,6 +273,7 @@ class Node:
     def _create_collector(self) -> NodeCollector:
         sources = MetricSources(
             cluster=self.config.node.cluster,
+            streams_max=self.config.admin.metrics_streams_max,
             node=self.gossip,
             transport=self._transport,
             backup=self._backup,
@@ -390,6 +391,9 @@ class Node:
             "cdn-purges": self.cdn_purges.run,
             "quality": self.serving.audience.quality.run,
             "health": partial(self.serving.health.run, lambda: self._server.draining),
+            "census": self.serving.census.run,
+            "usage": self.serving.census.run_usage,
+            "unknown-tracks": self.serving.unknown_tracks.run,
             "load-visits": LoadVisitor(self.gossip, self.serving.routes.last_paths, self._peer_tls).run,
             "places-file": self.serving.routes.locator.places.files.run,
             **(front.jobs if front else {}),
@@ -527,7 +531,9 @@ class Node:
         origins = self._origins.status()
         streams = self.streams.status()
         health = self.serving.health
+        view["totals"]["streams"] = self.serving.census.watching
         view["viewers"] = viewers_json(health.cluster(), view["totals"]["streams"], health.streams)
+        view["viewers"]["by_stream"] = streams_json(self.serving.census.cluster)
         view["reroutes"] = self.rerouter.status()
         return view | {"origins": origins, "streams": streams, "served": served, "services": services}
 

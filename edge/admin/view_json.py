@@ -8,6 +8,7 @@ from msgspec.structs import asdict
 
 from edge.cache.backend import Figures
 from edge.cache.counters import CacheCounters
+from edge.decide.census import Census
 from edge.model import PROTOCOL_TAG, RegionSum
 from edge.state.view import ClusterView, NodeView, Partition
 from edge.wire.signatures import fingerprint
@@ -52,6 +53,20 @@ def view_json(
         ],
         "events": [asdict(event) for event in events],
     }
+
+
+def streams_json(census: Census) -> list[dict[str, Any]]:
+    """The viewers of each stream."""
+    return [
+        {
+            "stream": stream,
+            "viewers": viewers,
+            "zones": {
+                zone: round(part) for zone, part in sorted(census.streams[stream].items()) if round(part)
+            },
+        }
+        for stream, viewers in census.by_stream.items()
+    ]
 
 
 def served_json(counters: CacheCounters, figures: Figures) -> dict[str, int]:

@@ -3,7 +3,7 @@
 import asyncio
 import math
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from edge.cache.backend import Figures
@@ -12,6 +12,7 @@ from edge.cache.linked_paths import Renditions
 from edge.cache.live import LiveStreams
 from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
+from edge.cache.tracks import Link
 from edge.cache.upstream.origin import Origins
 from edge.cache.upstream.remedies import Remedies
 from edge.cache.upstream.streams import Streams
@@ -98,6 +99,10 @@ class NodeCache(ABC):
     def live_streams(self) -> list[str]:
         """See `Streams.live`."""
         return self.streams.live()
+
+    def add_links(self, links: Mapping[str, Link]) -> None:
+        """`Tracks.merge`, in all processes."""
+        self.streams.tracks.merge(links)
 
     def update_services(self, table: ServiceTable) -> None:
         """Use these services from now on, and revalidate what is stored for paths that have changed hands.

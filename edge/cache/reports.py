@@ -11,6 +11,7 @@ from typing import Any
 from edge.cache.base import NodeCache
 from edge.cache.counters import CacheCounters
 from edge.cache.live import LiveReport
+from edge.cache.tracks import Link
 from edge.decide.degradation import DegradationPolicy
 from edge.decide.origin_link import LinkReport, LinkVerdict
 from edge.decide.origins import Health, OriginPool, OriginState
@@ -33,12 +34,15 @@ class CacheReport:
     live: LiveReport
     names: dict[str, str]  # of streams, by path of a playlist
     decided: Counter[str]  # moves, by reason
+    tracks: dict[str, Link]
+    unknown: list[str]  # see `Tracks.add_unknown`
 
     @property
     def has_news(self) -> bool:
         """Whether it has anything that the next report would not repeat."""
         counts = (self.counters, self.services, self.origins, self.fills.ended, self.detours, self.decided)
-        return any((*counts, *self.live, self.names, *(link.late for link in self.links.values())))
+        learned = (*self.live, self.names, self.tracks, self.unknown)
+        return any((*counts, *learned, *(link.late for link in self.links.values())))
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +73,8 @@ def take_report(cache: NodeCache) -> CacheReport:
         cache.live.take_report(),
         cache.streams.names.take_changes(),
         decided,
+        cache.streams.tracks.take_changes(),
+        cache.streams.tracks.take_unknown(),
     )
 
 
@@ -90,6 +96,8 @@ def add_report(cache: NodeCache, part: int, report: CacheReport) -> dict[str, st
     links.detours += report.detours
     cache.live.add_report(report.live)
     streams.decided += report.decided
+    cache.add_links(report.tracks)
+    streams.tracks.add_unknown(report.unknown)
     others = [path for path, name in report.names.items() if name != streams.name_of(path)]
     for path, name in report.names.items():
         streams.on_name(path, name)

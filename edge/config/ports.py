@@ -179,6 +179,15 @@ class AdminConfig:
     writes_burst: Annotated[
         int, setting("Changes that one caller may make at once after a pause.", ge=1, le=100_000)
     ] = 50
+    metrics_streams_max: Annotated[
+        int,
+        setting(
+            "For how many of the largest streams the metrics have the viewers, with the path as a label. Metrics need "
+            "no token, so set 0 if the paths are secret.",
+            ge=0,
+            le=50,
+        ),
+    ] = 50
     connections_max: Annotated[
         int,
         setting(

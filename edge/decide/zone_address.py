@@ -8,8 +8,9 @@ from dataclasses import replace
 from msgspec import structs
 
 from edge.decide.degradation import is_last_resort
+from edge.state.counts import HASHES
 from edge.state.view import ClusterView, NodeView
-from edge.state.viewers import HASHES, SAMPLE_SIZE, ViewerSample
+from edge.state.viewers import SAMPLE_SIZE, ViewerSample
 
 _BUSY_LOAD = 0.5  # below this load a node keeps its whole weight
 _LOAD_BOUND = 1.1  # and also below this multiple of the mean load of its address

@@ -68,6 +68,11 @@ class Request(Struct, frozen=True, eq=False, gc=False):
         return self.headers.get("Host", "")
 
     @property
+    def user_agent(self) -> str:
+        """The User-Agent field."""
+        return self.headers.get("User-Agent", "")
+
+    @property
     def viewer_path(self) -> str:
         """`path` as the viewer knows it."""
         return self.path.removeprefix(self.scope)

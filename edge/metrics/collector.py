@@ -14,6 +14,7 @@ from edge.gossip import GossipNode
 from edge.kubernetes.platform import Kubernetes
 from edge.metrics import cache, cluster, operations, viewers
 from edge.metrics.cdns import cdn_metrics
+from edge.metrics.census import census_metrics
 from edge.metrics.dns import dns_metrics
 from edge.metrics.families import counter, gauge
 from edge.metrics.health import health_metrics, reroute_metrics
@@ -47,6 +48,7 @@ if TYPE_CHECKING:  # an extra, which may not be installed
 class MetricSources:
     """The parts of one node that metrics are read from."""
 
+    streams_max: int  # that are named
     cluster: str  # its name
     node: GossipNode
     transport: GossipTransport
@@ -121,6 +123,7 @@ class NodeCollector(Collector):
         yield from cdn_metrics(serving.cdns, sources.cdn_purges)
         yield from viewers.routing_metrics(serving.traffic, serving.routes, serving.shared_viewers.share)
         yield from health_metrics(serving.health, node.view(), serving.cache.services)
+        yield from census_metrics(serving.census, sources.streams_max)
         yield from reroute_metrics(sources.rerouter)
         yield from viewers.admission_metrics(serving.sessions, serving.editor)
         yield from viewers.quality_metrics(serving.audience)

@@ -39,7 +39,7 @@ from edge.nginx.strain import StrainMeter
 from edge.nginx.vouching import Doubt, Vouching
 from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.coordinator import Coordinator
-from edge.nginx.workers.messages import Finish, TokenAddresses
+from edge.nginx.workers.messages import CountViewers, Finish, TokenAddresses
 from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.nginx.workers.volume import Volume
@@ -49,6 +49,7 @@ from edge.public.front import Decider, Forwarding
 from edge.public.health import Survey
 from edge.public.session_start import Admit
 from edge.public.uri_tokens import UriTokens
+from edge.state.counts import Selection, ViewerCounts
 from edge.state.revocations import Revocations
 from edge.state.token_use import Addresses
 from edge.state.viewers import Sampling, ViewerSample
@@ -246,6 +247,10 @@ class NginxBackend:
         """Ask all workers for a `Viewers.sample`, and return those of the last call."""
         self.workers.tell(sampling)
         return [report.viewer_sample for report in self.workers.reports.values()]
+
+    async def count_viewers(self, selection: Selection) -> list[ViewerCounts]:
+        """`HealthMeter.count` of each worker that answers in time."""
+        return await self.workers.call_all(CountViewers(selection), _ANSWER_S)
 
     def surveys(self) -> list[Survey]:
         """The latest survey of each worker."""

@@ -37,6 +37,7 @@ from edge.nginx.workers.pool import WorkerPool
 from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.node.cdns import Cdns
+from edge.node.census import CensusTaker
 from edge.node.health import HealthMonitor
 from edge.node.member_queries import MemberQueries
 from edge.node.memory import in_flight_bytes
@@ -44,6 +45,7 @@ from edge.node.operator_changes import stored_changes
 from edge.node.s3_keys import s3_key_files
 from edge.node.services import Services
 from edge.node.shared_viewers import SharedViewers
+from edge.node.unknown_tracks import UnknownTracks
 from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
 from edge.public.caps import CapEnforcer
@@ -157,9 +159,7 @@ class Serving:
         )
         self.editor = Editor(gossip.member, node_urls)
         self.backend, self.front = self._create_backend()
-        self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, audience, self.front)
-        self._meter = HealthMeter(self.traffic.viewers, locator, lambda: live.durations)
-        self.health = self._create_health_monitor()
+        self._set_up_counting()
         self.load_shedder = self._create_load_shedder(rng, cdns)
         self._update_services()
         self.services.subscribe(self._update_services)
@@ -310,9 +310,16 @@ class Serving:
             cdns=cdns,
         )
 
-    def _create_health_monitor(self) -> HealthMonitor:
-        return HealthMonitor(
-            self._node.gossip,
+    def _set_up_counting(self) -> None:
+        gossip = self._node.gossip
+        self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, self.audience, self.front)
+        self._meter = HealthMeter(
+            self.traffic.viewers, self.routes.locator, lambda: self.cache.live.durations
+        )
+        self.census = CensusTaker(gossip, self.queries, self.traffic, self._meter, self.front)
+        self.unknown_tracks = UnknownTracks(self.cache, self.queries)
+        self.health = HealthMonitor(
+            gossip,
             self._meter,
             self.cache,
             self.front,

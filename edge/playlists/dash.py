@@ -46,6 +46,7 @@ class Mpd(Struct, frozen=True, gc=False):
     # From its last periods
     period_s: float = 0.0  # the start of the last one
     templates: tuple[str, ...] = ()  # URIs of all their media, with `NUMBER` in place of a number or time
+    variants: tuple[str, ...] = ()  # those of them with video; in a stream without it, with audio
     has_other_media: bool = True  # in earlier periods, or without a template
     inits: tuple[str, ...] = ()  # URIs of the initialization segments that new viewers need
     schedules: tuple[Schedule, ...] = ()  # of the first video or audio of each, if it has no `end_s`

@@ -198,12 +198,15 @@ def _range_kbps(period: _Period) -> tuple[int, int] | None:
 
 def _with_templates(mpd: Mpd, periods: list[_Period], *, has_more: bool) -> Mpd:
     templates = [template for period in periods for template in period.templates]
+    essential = [template for period in periods for template in period.essential]
+    video = [template for template in essential if not template.kind.startswith("audio")]
     return replace(
         mpd,
         period_s=max((period.start_s for period in periods), default=0.0),
         templates=tuple(
             dict.fromkeys(uri for template in templates for uri in (template.numbered, template.init) if uri)
         ),
+        variants=tuple(template.numbered for template in video or essential),
         inits=tuple(template.init for last in periods[:1] for template in last.templates if template.init),
         range_kbps=_range_kbps(periods[0]) if periods else None,
         has_other_media=has_more or not templates or not all(map(_has_distinct_number, templates)),

@@ -4,11 +4,15 @@ import time
 from dataclasses import dataclass
 from typing import Protocol
 
+from edge.cache.tracks import Tracks
 from edge.http.request import Client, Request
 from edge.http.response import Response
 from edge.public.finished import Finished
 from edge.public.health import HealthMeter
+from edge.state.players import UNKNOWN_OBJECT, StreamObject
 from edge.state.token_use import TokenUse
+
+_FAILED_FROM = 400
 
 
 class TrafficSink(Protocol):
@@ -26,6 +30,8 @@ class TrafficSink(Protocol):
         *,
         client: str,
         is_guest: bool,
+        sent: StreamObject,
+        is_copy: bool,
     ) -> None:
         """See `Traffic.record`."""
 
@@ -39,6 +45,7 @@ class RequestCounter:
 
     traffic: TrafficSink
     health: HealthMeter | None
+    tracks: Tracks
 
     def count(self, done: Finished, now: float) -> bool:
         """Count a viewer's request; return whether a segment was sent."""
@@ -53,6 +60,8 @@ class RequestCounter:
                 done.address,
                 client=done.client,
                 is_guest=done.is_guest,
+                sent=self.tracks.find(done.target, now) if done.status < _FAILED_FROM else UNKNOWN_OBJECT,
+                is_copy=not done.session and done.is_whole,
             )
             if done.token_id:
                 self.traffic.tokens.record(done.token_id, done.address, now)
@@ -67,7 +76,7 @@ class RequestCounter:
             return False
         return self.count(Finished.of(request, response, size_bytes), time.monotonic())
 
-    def on_refused(self, viewer: str, address: str, refusal: str) -> None:
+    def on_refused(self, viewer: str, address: str, user_agent: str, refusal: str) -> None:
         """A viewer has got a response with a `Response.refusal`."""
         if self.health:
-            self.health.on_refused(viewer, address, refusal, time.monotonic())
+            self.health.on_refused(viewer, address, user_agent, refusal, time.monotonic())

@@ -57,6 +57,11 @@ class Finished(Struct, gc=False):
         return self.status not in _NOT_SERVED
 
     @property
+    def is_whole(self) -> bool:
+        """Whether the response was a whole object. ffmpeg and VLC request that as a range, which looks like a part."""
+        return self.status == 200 and self.method != "HEAD"
+
+    @property
     def viewer(self) -> str:
         """The name that tells viewers apart."""
         return self.session or client_name(self.address, self.user_agent)

@@ -11,6 +11,7 @@ from edge.http.response import Response
 from edge.public.gate import GateSnapshot, Question
 from edge.public.health import Survey
 from edge.public.uri_tokens import UriTokens
+from edge.state.counts import Selection, ViewerCounts
 from edge.state.token_use import Addresses
 from edge.state.viewers import Sampling, ViewerSample
 
@@ -80,6 +81,9 @@ class FrontCache(Backend, Protocol):
 
     def sample_viewers(self, sampling: Sampling) -> list[ViewerSample]:
         """Ask each process that counts its viewers for a `Viewers.sample`, and return those of the last call."""
+
+    async def count_viewers(self, selection: Selection) -> list[ViewerCounts]:
+        """`HealthMeter.count` of each process that counts its viewers."""
 
     def surveys(self) -> list[Survey]:
         """The latest survey of each process that counts its viewers."""

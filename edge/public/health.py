@@ -16,13 +16,15 @@ from edge.decide.restrictions import REASONS as PLACE_REASONS
 from edge.decide.restrictions import UNKNOWN
 from edge.http.cmcd import NOTHING, parse
 from edge.http.keys import Kind
+from edge.http.request import client_name
 from edge.http.response import DEGRADED, FULL
 from edge.public.finished import Finished
 from edge.public.geo import Locator
 from edge.state.bounded import BoundedDict
+from edge.state.counts import Selection, ViewerCounts
 from edge.state.goodput import Goodput
 from edge.state.networks import client_network
-from edge.state.refused_viewers import RefusedViewers
+from edge.state.refused_viewers import Refusal, RefusedViewers
 from edge.state.session_health import BUFFER_SEGMENTS, Segment, SessionHealth, State
 from edge.state.viewers import Viewers
 
@@ -112,11 +114,16 @@ class HealthMeter:
         said = parse(cmcd, fields) if may_matter else NOTHING
         session.on_segment(segment, now, buffer_s=(said.bl or 0) / 1000, has_stalled=said.bs)
 
-    def on_refused(self, viewer: str, address: str, refusal: str, now: float) -> None:
+    def on_refused(self, viewer: str, address: str, user_agent: str, refusal: str, now: float) -> None:
         """A viewer has got a response with a `Response.refusal`."""
         is_token = refusal not in (FULL, DEGRADED, *PLACE_REASONS)
         reason = f"token_{refusal}" if is_token else "unknown_country" if refusal == UNKNOWN else refusal
-        self._refused.add(viewer, address, reason, now)
+        refused = Refusal(address, client_name(address, user_agent), reason)
+        self._refused.add(viewer, refused, now, has_played=self._viewers.has_played(viewer))
+
+    def count(self, selection: Selection, now: float) -> ViewerCounts:
+        """Who watches and who is refused, for the census."""
+        return ViewerCounts(self._viewers.by_stream(selection, now), self._refused.count(selection, now))
 
     def survey(self, is_stuck: Callable[[str], bool], now: float) -> Survey:
         """How the viewers are. `is_stuck` says whether the stream of a playlist is."""

@@ -94,7 +94,7 @@ class PublicServer:
         self._parser = parser
         self._cache = cache
         self._traffic = traffic
-        self._counter = RequestCounter(traffic, features.health)
+        self._counter = RequestCounter(traffic, features.health, cache.streams.tracks)
         self._objects = _object_phases(cache, features) if isinstance(cache, EdgeCache) else None
         self._gate = Gate(
             cache=cache,
@@ -131,7 +131,7 @@ class PublicServer:
             on_response(response)
             log_response(request, response)
         if response.refusal:
-            self._counter.on_refused(request.viewer, request.address, response.refusal)
+            self._counter.on_refused(request.viewer, request.address, request.user_agent, response.refusal)
         if response is _NO_RESPONSE and received.transport:
             received.transport.abort()
         if features.request_log and request.client is not Client.PEER:
@@ -233,9 +233,13 @@ class PublicServer:
         """Count a piece of a body that was sent, as far as no other process does."""
         if self._objects:
             self._objects.count(request, size_bytes, requests=0)
-        if request.client is not Client.FRONT:
-            address = request.address if request.client is Client.VIEWER else ""
-            self._traffic.add_bytes(size_bytes, time.monotonic(), address)
+        now = time.monotonic()
+        if request.client is Client.VIEWER:
+            track = self._counter.tracks.find(request.key.target, now).track
+            stream = track.stream or self._traffic.viewers.stream_of(request.viewer)
+            self._traffic.add_bytes(size_bytes, now, request.address, stream)
+        elif request.client is Client.PEER:
+            self._traffic.add_bytes(size_bytes, now)
 
     async def _send_and_log(
         self, received: web.BaseRequest, request: Request, response: Response

@@ -1,6 +1,7 @@
 """Traffic of this node: viewers, request rates and the most requested segments."""
 
 import heapq
+from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from itertools import islice
@@ -8,6 +9,7 @@ from itertools import islice
 from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, Demand, HotSegment, Load, TopSegments
 from edge.state.bounded import BoundedDict
 from edge.state.decaying_sum import RATE_TAU_S, DecayingSum
+from edge.state.players import UNKNOWN_OBJECT, StreamObject
 from edge.state.token_use import TokenUse
 from edge.state.viewers import Sampling, Viewers, ViewerSample
 
@@ -108,6 +110,7 @@ class Batch:
     size_bytes: int = 0
     segments: dict[str, int] = field(default_factory=dict)  # requests by path
     clients: dict[str, set[str]] = field(default_factory=dict)  # by path with a query
+    sent_bytes: Counter[str] = field(default_factory=Counter)  # to viewers, by stream
 
 
 class Traffic:
@@ -124,6 +127,7 @@ class Traffic:
         self._starts = HotSegments()
         self.is_rewind: Callable[[str], bool] = lambda _: False  # see `LiveStreams.is_rewind`
         self._known_rewinds = BoundedDict[str, bool](SEGMENTS_MAX)  # its answers since the last `demand`
+        self._sent_bytes = Counter[str]()  # to viewers, by stream
         self.requests_total = 0
         self.bytes_total = 0
         self.tokens = TokenUse()  # of the requests that this process answers to viewers
@@ -138,6 +142,8 @@ class Traffic:
         *,
         client: str = "",
         is_guest: bool = False,
+        sent: StreamObject = UNKNOWN_OBJECT,
+        is_copy: bool = False,
     ) -> None:
         """Count one answered request.
 
@@ -149,8 +155,12 @@ class Traffic:
             address: of the viewer, if it is known.
             client: its address and User-Agent; needed if the segment has a query.
             is_guest: whether the viewer gets its media from another node.
+            sent: the object.
+            is_copy: see `Viewers.record`.
         """
-        (self._guests if is_guest else self.viewers).record(viewer, now, address, size_bytes)
+        viewers = self._guests if is_guest else self.viewers
+        viewers.record(viewer, now, address, size_bytes, sent, is_copy=is_copy)
+        self._sent_bytes[sent.track.stream or viewers.stream_of(viewer)] += size_bytes
         self._requests.add(1, now)
         self._bits.add(8 * size_bytes, now)
         self.requests_total += 1
@@ -164,6 +174,7 @@ class Traffic:
         self._bits.add(8 * batch.size_bytes, now)
         self.requests_total += batch.requests
         self.bytes_total += batch.size_bytes
+        self._sent_bytes.update(batch.sent_bytes)
         for segment, count in batch.segments.items():
             self._add_segment(segment, now, count, batch.clients.get(segment, ()))
 
@@ -178,18 +189,25 @@ class Traffic:
         for viewer in arrived:
             self.viewers.remove(viewer)
 
-    def add_bytes(self, size_bytes: int, now: float, address: str = "") -> None:
+    def add_bytes(self, size_bytes: int, now: float, address: str = "", stream: str = "") -> None:
         """Count bytes that `record` does not: sent to another node, or a part of a body that is still streaming.
 
         Args:
             size_bytes: how many.
             now: the time.
             address: of the viewer who received them; empty for a node.
+            stream: that the viewer watches.
         """
         if address:
             self.viewers.add_bytes(address, size_bytes, now)
+            self._sent_bytes[stream] += size_bytes
         self._bits.add(8 * size_bytes, now)
         self.bytes_total += size_bytes
+
+    def take_sent_bytes(self) -> Counter[str]:
+        """What viewers have got since the last call, by stream."""
+        sent_bytes, self._sent_bytes = self._sent_bytes, Counter()
+        return +sent_bytes
 
     def load(self, vitals: Vitals, now: float) -> Load:
         """Return the load report. Its numbers are rounded, so that noise causes no gossip."""

@@ -38,6 +38,7 @@ LABELS = {
     "isp": "the node's own, or one of PLACES_SHOWN",
     "key": "one series",
     "member": "members: gossip.members_max",
+    "stream": "admin.metrics_streams_max, and other",
     "mode": "the modes of monsoon",
     "name": "one series",
     "origin": "the configured origins",

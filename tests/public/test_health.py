@@ -220,9 +220,9 @@ def test_sessions_that_one_address_invents_have_little_weight():
 def test_refused_viewers_count_once_until_they_are_served_or_forgotten():
     process = Process()
     for viewer, refusal in (("a", "key"), ("a", "key"), ("b", "unknown"), ("c", "full")):
-        process.meter.on_refused(viewer, "10.0.0.1", refusal, 0)
+        process.meter.on_refused(viewer, "10.0.0.1", viewer, refusal, 0)
     for number in range(2 * PER_ADDRESS_MAX):
-        process.meter.on_refused(str(number), "10.9.9.9", "missing", 1)
+        process.meter.on_refused(str(number), "10.9.9.9", str(number), "missing", 1)
     process.request(PLAYLIST, 1, viewer="c")
     survey = process.meter.survey(lambda _: False, 2)
     assert survey.refused == {"token_key": 1, "unknown_country": 1, "token_missing": PER_ADDRESS_MAX}

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from edge.cache.purge import Purge
 from edge.cache.segment_names import PATTERNS_MAX, find_media, media_names, split_number
+from edge.cache.tracks import Tracks
 from edge.cache.upstream.fetch import GONE, NO_SOURCE, Failure, Fetch, Source, UpstreamResponse
 from edge.cache.upstream.peer import is_stale_copy
 from edge.decide.playlist_watch import PlaylistWatch
@@ -74,6 +75,7 @@ class Streams:
         self.wall = wall
         self.revalidate = revalidate
         self.names = TrackedDict[str, str](PATTERNS_MAX)  # by path of a playlist
+        self.tracks = Tracks(self.name_of)
         self._is_auxiliary = BoundedDict[str, bool](PATTERNS_MAX)  # by path or target of a playlist
         self._listed = BoundedDict[str, _Listed](PATTERNS_MAX)  # by path of a rendition
         self._entries = Cooldown[str](REOPEN_EVERY_S, PATTERNS_MAX)  # by stream
@@ -123,6 +125,7 @@ class Streams:
     def learn(self, target: str, playlist: Playlist | None, origin: str, listed: Sequence[str]) -> None:
         """Take over a version of a playlist that viewers get. `listed` are the targets of its newest media."""
         target, path = without_directives(target), path_of(target)
+        self.tracks.learn(path, playlist)
         if isinstance(playlist, MultivariantPlaylist):
             self.on_renditions(path, playlist)
         elif isinstance(playlist, MediaPlaylist) and not playlist.ended:

@@ -73,7 +73,9 @@ class WorkerAccess:
         self._counter.counts.authorized += 1
         if response.refusal:
             session = session_id(cmcd_argument(question.headers.get(URI, "").partition("?")[2]), "")
-            self._counter.requests.on_refused(session or question.viewer, question.address, response.refusal)
+            self._counter.requests.on_refused(
+                session or question.viewer, question.address, question.user_agent, response.refusal
+            )
         return response
 
     def forget_outdated(self) -> None:

@@ -31,6 +31,7 @@ from edge.nginx.workers.messages import (
     Snapshot,
     StreamMoved,
     StreamNames,
+    TrackLinks,
     Update,
     Watched,
 )
@@ -153,6 +154,8 @@ class WorkerCache:
             case StreamNames(names):
                 for path, name in names.items():
                     cache.streams.on_name(path, name)
+            case TrackLinks(links):
+                cache.add_links(links)
             case StreamMoved(stream, moved):
                 # The worker that fills the playlist renews or ends the move.
                 known = cache.streams.moved.get(stream)

@@ -3,7 +3,7 @@
 import math
 import time
 from collections import Counter, defaultdict, deque
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from itertools import chain
 
@@ -12,6 +12,7 @@ from edge.cache.base import DEFAULT_PREWARM, NodeCache, PrewarmOptions, PrewarmR
 from edge.cache.purge import Purge
 from edge.cache.reports import add_report
 from edge.cache.tiers import Tier
+from edge.cache.tracks import Link
 from edge.cache.upstream.fetch import Failure
 from edge.cache.upstream.origin import Origins
 from edge.config import Config
@@ -27,6 +28,7 @@ from edge.nginx.workers.messages import (
     Report,
     StreamMoved,
     StreamNames,
+    TrackLinks,
 )
 from edge.nginx.workers.pool import WorkerPool
 from edge.state.decaying_sum import DecayingSum
@@ -126,6 +128,12 @@ class WorkerCaches(NodeCache):
         """See `Streams.live`."""
         return [name for report in self.workers.reports.values() for name in report.live_streams]
 
+    def add_links(self, links: Mapping[str, Link]) -> None:
+        """See `NodeCache.add_links`."""
+        if links:
+            super().add_links(links)
+            self.workers.tell(TrackLinks(links))
+
     def shares(self) -> list[float]:
         """Each worker's share of the memory, and of what nginx may write."""
         now = self._clock()
@@ -140,6 +148,7 @@ class WorkerCaches(NodeCache):
         return [
             self.purges,
             StreamNames(dict(self.streams.names)),
+            TrackLinks(dict(self.streams.tracks.links)),
             *moves,
             *(order for order, _ in self._unrecorded),
         ]

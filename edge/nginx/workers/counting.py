@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
 from functools import lru_cache
 
+from edge.cache.tracks import Tracks
 from edge.http.cmcd import FIELDS, parse, session_id
 from edge.http.keys import Kind, kind_of, path_of
 from edge.http.request import Request
@@ -22,6 +23,7 @@ from edge.public.geo import Locator
 from edge.public.health import SURVEY_EVERY_S, HealthMeter, Survey
 from edge.public.quality import Sampler, sample_of
 from edge.public.request_log import RequestLog
+from edge.state.players import StreamObject
 from edge.state.token_use import TokenUse
 from edge.state.traffic import CLIENTS_MIN, Batch
 from edge.state.viewers import Sampling, Viewers, ViewerSample
@@ -63,6 +65,8 @@ class ReportedTraffic:
         *,
         client: str,
         is_guest: bool,
+        sent: StreamObject,
+        is_copy: bool,
     ) -> None:
         """See `Traffic.record`."""
         batch = self._batch
@@ -70,8 +74,9 @@ class ReportedTraffic:
         batch.size_bytes += size_bytes
         if is_guest:
             self._guests.record(viewer, now, address, size_bytes)
-        elif self.viewers.record(viewer, now, address, size_bytes):
+        elif self.viewers.record(viewer, now, address, size_bytes, sent, is_copy=is_copy):
             self._arrived.append(viewer)
+        batch.sent_bytes[sent.track.stream or self.viewers.stream_of(viewer)] += size_bytes
         if segment:
             batch.segments[segment] = batch.segments.get(segment, 0) + 1
             if client and len(clients := batch.clients.setdefault(segment, set())) < CLIENTS_MIN:
@@ -108,6 +113,7 @@ class LogCounter:
         sampler: selects the CMCD data that are evaluated; None: none are.
         request_log: gets all requests of viewers; None: there is none.
         durations: see `HealthMeter`.
+        tracks: has the streams of objects.
     """
 
     def __init__(
@@ -119,6 +125,7 @@ class LogCounter:
         request_log: RequestLog | None = None,
         *,
         durations: Callable[[], Mapping[str, float]] = dict,
+        tracks: Tracks | None = None,
     ) -> None:
         self._own_user_agent = own_user_agent
         self._viewer_address = viewer_address
@@ -127,8 +134,8 @@ class LogCounter:
         self._request_log = request_log
         self.counts = Counts()  # of the whole worker
         self.traffic = ReportedTraffic()
-        self._health = HealthMeter(self.traffic.viewers, locator, durations)
-        self.requests = RequestCounter(self.traffic, self._health)
+        self.health = HealthMeter(self.traffic.viewers, locator, durations)
+        self.requests = RequestCounter(self.traffic, self.health, tracks or Tracks())
         self._viewer_sample = ViewerSample()
         self._survey = Survey()
         self._surveyed_at = -math.inf
@@ -148,7 +155,7 @@ class LogCounter:
             if self._request_log and line.ended_s:
                 self._request_log.add(done, line.ended_s, line.duration_s)
             if line.cache_status == SHED:
-                self.requests.on_refused(done.viewer, done.address, DEGRADED)
+                self.requests.on_refused(done.viewer, done.address, done.user_agent, DEGRADED)
             if not line.is_counted:
                 continue
             if self.requests.count(done, now) and (done.cmcd or line.cmcd_request or line.cmcd_session):
@@ -166,7 +173,7 @@ class LogCounter:
         report, self._report = self._report, Report()
         now = time.monotonic()
         if now >= self._surveyed_at + SURVEY_EVERY_S:
-            self._survey = self._health.survey(is_stuck, now)
+            self._survey = self.health.survey(is_stuck, now)
             self._surveyed_at = now
         report.survey = self._survey
         report.viewer_sample = self._viewer_sample

@@ -11,6 +11,7 @@ from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
 from edge.cache.reports import CacheReport, OriginSnapshot
 from edge.cache.settings import CacheSettings
+from edge.cache.tracks import Link
 from edge.cache.upstream.origin import Credentials
 from edge.cache.upstream.streams import Moved
 from edge.config import Config
@@ -36,6 +37,7 @@ from edge.public.health import Survey
 from edge.public.ladders import Ladder
 from edge.public.session_start import Admission, SessionStart
 from edge.public.uri_tokens import UriTokens
+from edge.state.counts import Selection, ViewerCounts
 from edge.state.quality import Sample
 from edge.state.token_use import Addresses
 from edge.state.traffic import Batch
@@ -126,6 +128,12 @@ class StreamNames(NamedTuple):
     names: dict[str, str]
 
 
+class TrackLinks(NamedTuple):
+    """See `Tracks.merge`."""
+
+    links: Mapping[str, Link]
+
+
 class StreamMoved(NamedTuple):
     """A stream comes from another origin now."""
 
@@ -139,7 +147,7 @@ class Watched(NamedTuple):
     requests: dict[str, int]
 
 
-Order = PurgeOrder | PurgeLog | StreamNames | StreamMoved | Watched | Sampling
+Order = PurgeOrder | PurgeLog | StreamNames | TrackLinks | StreamMoved | Watched | Sampling
 
 
 class Update(NamedTuple):
@@ -164,6 +172,13 @@ class TokenAddresses(Call[Addresses]):
     """To a worker: see `TokenUse.addresses`."""
 
     token_ids: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class CountViewers(Call[ViewerCounts]):
+    """To a worker: see `HealthMeter.count`."""
+
+    selection: Selection
 
 
 @dataclass(frozen=True, slots=True)

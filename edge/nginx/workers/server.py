@@ -181,7 +181,9 @@ class WorkerServer:
         reply = await personalize(transaction, reply, self.local.cache.services, self.setup.placeholder)
         response = reply.response
         if response.refusal:
-            self.counter.requests.on_refused(request.viewer, request.address, response.refusal)
+            self.counter.requests.on_refused(
+                request.viewer, request.address, request.user_agent, response.refusal
+            )
         elif response.lease and response.lease.starts_session:
             self.counter.traffic.add_viewer(request)
         try:

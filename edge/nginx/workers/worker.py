@@ -34,6 +34,7 @@ from edge.nginx.workers.links import Links
 from edge.nginx.workers.main_process import MainProcess
 from edge.nginx.workers.messages import (
     CheckStream,
+    CountViewers,
     Finish,
     GetObject,
     NewPlaylist,
@@ -141,6 +142,7 @@ class Worker:
             sampler,
             self._request_log,
             durations=lambda: self._local.snapshot.durations,
+            tracks=self._local.cache.streams.tracks,
         )
         counts = self._counter.counts
         self._main = MainProcess(self._channel, Epoch(files.epoch), counts)
@@ -268,6 +270,8 @@ class Worker:
                 return True
             case TokenAddresses(token_ids):
                 return self._counter.traffic.tokens.addresses(token_ids, time.monotonic())
+            case CountViewers(selection):
+                return self._counter.health.count(selection, time.monotonic())
             case Prewarm(target, options):
                 result = await self._responder.prewarm(target, options)
                 await self._playlists.wait(

@@ -1,0 +1,51 @@
+"""Asks other nodes for the streams of objects whose playlists this node has not seen.
+
+That happens after a start, and if viewers get their playlists from another node.
+"""
+
+import asyncio
+import random
+import time
+
+from edge.cache.base import NodeCache
+from edge.cache.tracks import UNKNOWN_MAX, Link
+from edge.node.member_queries import MemberQueries, is_serving
+from edge.state.token_bucket import TokenBucket
+
+_QUESTION = "tracks"
+_CHECK_EVERY_S = 0.25
+_ANSWER_S = 1.5
+_ASKED_MAX = 8  # nodes
+# Some objects belong to no stream, so the questions may never end.
+_ROUNDS_PER_S = 0.1
+_ROUNDS_AT_ONCE = 16
+_SEPARATOR = "?"  # no path has it
+
+
+class UnknownTracks:
+    """Asks and answers."""
+
+    def __init__(self, cache: NodeCache, queries: MemberQueries) -> None:
+        self._cache = cache
+        self._queries = queries
+        queries.handlers[_QUESTION] = self._answer
+
+    async def run(self) -> None:
+        """Ask until cancelled."""
+        rounds = TokenBucket(_ROUNDS_PER_S, _ROUNDS_AT_ONCE, time.monotonic())
+        while True:
+            await asyncio.sleep(_CHECK_EVERY_S)
+            if (paths := self._cache.streams.tracks.take_unknown()) and rounds.take(time.monotonic()):
+                await self._ask(paths)
+
+    async def _ask(self, paths: list[str]) -> None:
+        others = [node for node in self._queries.others() if is_serving(node) and node.member.knows_starts]
+        asked = random.sample(others, min(len(others), _ASKED_MAX))
+        answers = await self._queries.ask(
+            asked, _QUESTION, _SEPARATOR.join(paths), dict[str, Link], _ANSWER_S
+        )
+        for links in answers.values():
+            self._cache.add_links(links)
+
+    async def _answer(self, paths: str) -> dict[str, Link]:
+        return self._cache.streams.tracks.links_to(paths.split(_SEPARATOR)[:UNKNOWN_MAX])
