@@ -42,7 +42,7 @@ class Census(Struct):
 
     streams: Annotated[dict[str, Amounts], Meta(max_length=STREAMS_NAMED + 1)] = {}  # each by zone
     refused: Amounts = {}  # by reason
-    counted: list[str] = []  # the nodes that have answered
+    counted: list[str] = []  # the nodes that have answered; in an idle cluster, all
     busy: list[str] = []  # those of them whose viewers would be missed
 
     @property
@@ -113,9 +113,8 @@ def add_up(view: ClusterView, parts: Mapping[str, Part]) -> Census:
             zones[zone] = round(zones.get(zone, 0.0) + viewers, 3)
     noticeable = _NOTICEABLE_SHARE * sum(totals.values())
     busy = [node for node, part in parts.items() if sum(part.watching.values()) > noticeable]
-    return Census(
-        streams, _sum(item for _, part in known for item in part.refused.items()), list(parts), busy
-    )
+    counted = list(parts) if counted_nodes(view) else [node.name for node in view.alive]
+    return Census(streams, _sum(item for _, part in known for item in part.refused.items()), counted, busy)
 
 
 def _distinct(counts: Mapping[str, Count], share: float) -> tuple[dict[str, Amounts], dict[str, Amounts]]:

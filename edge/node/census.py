@@ -38,6 +38,7 @@ _RESULT = "census"
 _COUNTS = "counts"
 _CLOCK_ERROR_S = 0.2  # between nodes; with more, a node gets the result of the interval before
 _TIMEOUT_SHARE = 0.75  # of an interval, for the counts
+_MISSED_MAX = 2  # for so many intervals a node keeps its part, while another one takes over
 _AFTER_LEAVING_S = VIEWER_TTL_S - 1  # a viewer still counts; it leaves about a second after its last request
 
 
@@ -76,6 +77,7 @@ class CensusTaker:
         self.on_usage: Callable[[Usage], None] = lambda _: None
         self._secret = secrets.randbits(32)
         self._complete_at = -math.inf  # of `cluster`
+        self._missed = 0  # intervals in a row without a part
         self._own_at = time.monotonic()
         self._reported_at = time.monotonic()
         self._collecting = asyncio.Lock()
@@ -111,19 +113,23 @@ class CensusTaker:
                 self._report_usage()
 
     async def _update(self, every_s: float) -> None:
+        result = await self._ask(every_s + 1)
+        if result and result.own:
+            self._missed = 0
+            self._set_own(result.own)
+        else:
+            self._missed += 1
+        if self._missed > _MISSED_MAX:
+            counts = {self._name: await self._count(Selection())}
+            self._set_own(divide(counts, self._traffic.viewers.share)[self._name])
+        self._set_cluster(result.census if result else add_up(self._gossip.view(), {self._name: self.own}))
+
+    async def _ask(self, timeout_s: float) -> _Result | None:
         nodes = counted_nodes(self._gossip.view())
         if not nodes or nodes[0].name == self._name:
-            result: _Result | None = await self._result_for(self._name)
-        else:
-            answers = await self._queries.ask(nodes[:1], _RESULT, quote(self._name), _Result, every_s + 1)
-            result = answers.get(nodes[0].name)
-        own = result.own if result else None
-        if own is None:
-            own = divide({self._name: await self._count(Selection())}, self._traffic.viewers.share)[
-                self._name
-            ]
-        self._set_own(own)
-        self._set_cluster(result.census if result else add_up(self._gossip.view(), {self._name: own}))
+            return await self._result_for(self._name)
+        answers = await self._queries.ask(nodes[:1], _RESULT, quote(self._name), _Result, timeout_s)
+        return answers.get(nodes[0].name)
 
     def _set_cluster(self, census: Census) -> None:
         now = time.monotonic()

@@ -61,7 +61,7 @@ class DataCentre:
         authority = Authority(self.folder)
         names = {f"{one.zone}.cdn.test" for one in machines if one.zone} | {one.address for one in machines}
         self._cert_file, self._key_file = authority.sign("cdn", *names)
-        self._ca_file = authority.ca_file
+        self.ca_file = authority.ca_file
 
     def start(self, machine, name, *command):
         """Start a program, which starts again whenever the machine gets power."""
@@ -88,7 +88,7 @@ class DataCentre:
         pem = self.folder / "haproxy.pem"
         pem.write_text(self._cert_file.read_text() + self._key_file.read_text())
         flags = [f"--node=https://{node.address}" for node in self.nodes]
-        flags += [f"--cert-file={pem}", f"--ca-file={self._ca_file}", f"--tls-name={machine.zone}.cdn.test"]
+        flags += [f"--cert-file={pem}", f"--ca-file={self.ca_file}", f"--tls-name={machine.zone}.cdn.test"]
         file = await self._write_config(machine, "haproxy", *flags, f"--stats-bind=0.0.0.0:{ADMIN_PORT}")
         self.start(machine, "haproxy", program, "-db", "-n", "200", "-f", file)
 
@@ -117,6 +117,11 @@ class DataCentre:
     def drain(self, machine):
         """Let the node of a machine begin to stop."""
         self._programs[machine][-1].signal(signal.SIGTERM)
+
+    async def restart(self, machine):
+        """Let the node of a machine drain and stop, and start it again."""
+        await asyncio.to_thread(self._programs[machine][-1].stop)
+        self._programs[machine][-1].restart()
 
     async def cut_power(self, machine):
         """From now on the machine sends nothing, not even a reset."""
@@ -189,7 +194,7 @@ class DataCentre:
             "public_agent_bind": f"{machine.address}:{AGENT_PORT}",
             "public_tls_cert_file": self._cert_file,
             "public_tls_key_file": self._key_file,
-            "public_tls_ca_file": self._ca_file,
+            "public_tls_ca_file": self.ca_file,
             "cache_origin": self.origin.url,
             "prewarm_enabled": "false",  # so that a request reaches the origin while the player waits for it
         }

@@ -1,0 +1,88 @@
+"""The counts of several nodes give the distinct viewers, also where only some clients are compared."""
+
+import random
+from collections import Counter
+
+import msgspec
+import pytest
+
+from decide import views
+from edge.decide.census import STREAMS_NAMED, add_up, counted_nodes, divide, interval_s, select
+from edge.model import PROTOCOL, PROTOCOL_TAG, Status
+from edge.state.counts import HASHES, LISTED_MAX, Count, Selection, ViewerCounts
+from edge.state.players import StreamObject, Track
+from edge.state.viewers import UNPROVEN_MAX, Viewers
+
+SECRET = 0x9E3779B1
+
+
+def node(name, streams=0, **fields):
+    return views.node(name, streams, tags={PROTOCOL_TAG: PROTOCOL}, **fields)
+
+
+def segment(stream, number=0):
+    return StreamObject(Track(stream, is_listed=True, is_variant=True, ident=len(stream), segment_s=2), number)
+
+
+def answer_of(viewers, selection, now=1.0):
+    return msgspec.json.encode(ViewerCounts(viewers.by_stream(selection, now), Count(0)))
+
+
+def census_of(nodes, now=1.0, others=()):
+    members = [node(str(number), viewers.count(now)) for number, viewers in enumerate(nodes)]
+    answers = (answer_of(viewers, select(members, SECRET), now) for viewers in nodes)
+    counts = {str(number): msgspec.json.decode(text, type=ViewerCounts) for number, text in enumerate(answers)}
+    return add_up(views.view(*members, *others), divide(counts))
+
+
+@pytest.mark.parametrize(("size", "connections"), [(4, 1), (4, 3), (300, 2)])
+def test_large_audience_is_within_5_percent(size, connections):
+    rng, nodes = random.Random(1), [Viewers() for _ in range(size)]
+    audience = {"/final": 20_000, "/news": 3000, "/a": 300}
+    for number, stream in enumerate(Counter(audience).elements()):
+        for viewers in rng.choices(nodes, k=connections):
+            viewers.record(f"viewer {number}", 0.0, sent=segment(stream))
+    assert census_of(nodes).by_stream == pytest.approx(audience, rel=0.05 if connections > 1 else 0)
+
+
+@pytest.mark.parametrize("sizes", [[2000], [2] * 1500], ids=["one crowd", "many pairs"])
+def test_players_of_one_name_add_up_over_nodes(sizes):
+    rng, nodes = random.Random(1), [Viewers() for _ in range(4)]
+    players = [(f"client {name}", rng.choice(nodes)) for name, size in enumerate(sizes) for _ in range(size)]
+    for number in range(6):
+        for name, viewers in players:
+            viewers.record(name, 2.0 * number, sent=segment("/final", number), is_copy=True)
+    assert census_of(nodes, now=11.0).watching == pytest.approx(len(players), rel=0.01)
+
+
+def test_invented_sessions_neither_count_nor_enlarge_the_answer():
+    nodes = [Viewers(), Viewers()]
+    for number in range(4000):
+        nodes[0].record(f"invented {number}", 0.0, "10.0.0.1")
+    assert len(nodes[0].by_stream(Selection(SECRET, HASHES), 1.0).listed) == LISTED_MAX
+    assert census_of(nodes).by_stream == {"": UNPROVEN_MAX}
+
+
+def test_of_10000_streams_the_largest_are_named_and_all_count():
+    nodes = [Viewers(), Viewers()]
+    audience = {f"/channel-{number}/main.m3u8": 20 if number % 500 == 0 else 1 for number in range(10_000)}
+    for number, stream in enumerate(Counter(audience).elements()):
+        nodes[number % 2].record(str(number), 0.0, sent=segment(stream))
+    census = census_of(nodes)
+    assert list(census.by_stream.values())[:STREAMS_NAMED] == [20] * 20 + [1] * (STREAMS_NAMED - 20)
+    assert list(census.by_stream)[STREAMS_NAMED:] == [""]
+    assert census.watching == sum(audience.values())
+    assert len(answer_of(nodes[0], Selection(SECRET, HASHES))) < 100_000
+
+
+def test_earlier_version_is_not_asked_and_counts_with_its_load():
+    old, lost = views.node("old", 30), node("lost", 99, status=Status.UNREACHABLE)
+    (viewers := Viewers()).record("a", 0.0, sent=segment("/final"))
+    assert census_of([viewers], others=(old, lost)).by_stream == {"/final": 1, "": 30}
+    cluster = views.view(old, lost, node("draining", 5, health=0), node("starting", health=0), node("ready"))
+    assert [member.name for member in counted_nodes(cluster)] == ["ready", "draining"]
+
+
+def test_idle_cluster_is_not_asked_and_a_large_one_less_often():
+    cluster = views.view(*(node(str(number)) for number in range(320)))
+    assert (counted_nodes(cluster), interval_s(cluster)) == ([], 20)
