@@ -114,7 +114,7 @@ def with_session(number):
 
 
 @pytest.mark.parametrize("headers_of", [with_session, lambda _: {}], ids=["sessions", "one name for all"])
-async def test_count_is_steady_while_nodes_crash_return_and_leave(scene, running, headers_of):
+async def test_count_is_steady_while_nodes_crash_return_and_restart(scene, running, headers_of):
     await scene.start("a", "b", "c")
     await scene.watch(headers_of)
     await scene.assert_steady("c", 2)
@@ -125,6 +125,7 @@ async def test_count_is_steady_while_nodes_crash_return_and_leave(scene, running
     await scene.assert_steady("c", 8)
     del scene.upstreams["b"]
     await running.stop("b")
+    await scene.start("b")
     await scene.assert_steady("a", 20)
 
 

@@ -11,7 +11,7 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from edge.model import NO_HEALTH
+from edge.model import NO_HEALTH, generation_of
 from edge.state.counts import HASHES, Amount, Client, Count, Selection, ViewerCounts
 from edge.state.players import count_players
 from edge.state.usage import OTHER
@@ -112,8 +112,9 @@ def add_up(view: ClusterView, parts: Mapping[str, Part]) -> Census:
             zones = streams.get(stream, streams[OTHER])
             zones[zone] = round(zones.get(zone, 0.0) + viewers, 3)
     noticeable = _NOTICEABLE_SHARE * sum(totals.values())
-    busy = [node for node, part in parts.items() if sum(part.watching.values()) > noticeable]
-    counted = list(parts) if counted_nodes(view) else [node.name for node in view.alive]
+    answered = [node for node in view.nodes if node.name in parts]
+    busy = [_process(node) for node in answered if sum(parts[node.name].watching.values()) > noticeable]
+    counted = list(map(_process, answered if counted_nodes(view) else view.alive))
     return Census(streams, _sum(item for _, part in known for item in part.refused.items()), counted, busy)
 
 
@@ -175,6 +176,11 @@ def _sum(amounts: Iterable[tuple[str, float]]) -> Amounts:
         if amount:
             sums[label] = sums.get(label, 0.0) + amount
     return sums
+
+
+def _process(node: NodeView) -> str:
+    """A name that changes when a node restarts, and so forgets its viewers."""
+    return f"{node.name} {generation_of(node.member.incarnation)}"
 
 
 def _watching(node: NodeView) -> int:
