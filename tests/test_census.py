@@ -133,7 +133,7 @@ async def test_usage_adds_up_to_what_viewers_have_watched_and_received(scene):
     await scene.start("a", "b")
     began = time.time()
     await scene.watch(with_session)
-    await asyncio.sleep(16)
+    await asyncio.sleep(16 - time.time() % SEGMENT_S)  # no request is in flight then
     await scene.leave()
     watched_s = time.time() - began
     await asyncio.sleep(15)

@@ -174,7 +174,7 @@ def viewers_of(node):
     """The names of a node's viewers, also those that its workers in this process know."""
     workers = workers_of(node) if node.serving.front else []
     known = [node.traffic.viewers, *(one._counter.traffic.viewers for one in workers)]
-    return {name for viewers in known for name in viewers._last}
+    return {name for viewers in known for name in viewers._viewers}
 
 
 def workers_of(node):

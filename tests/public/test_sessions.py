@@ -233,10 +233,10 @@ async def test_degradation_levels_refuse_more_and_more_requests(running, get):
     }
     assert await statuses(1) == await statuses(2) == expected
     level_3 = expected | {"new": 503, "film": 503}
-    pune.traffic.viewers._last.pop("new")
-    pune.traffic.viewers._last.pop("moved")
+    pune.traffic.viewers.remove("new")
+    pune.traffic.viewers.remove("moved")
     assert await statuses(3) == level_3
-    pune.traffic.viewers._last.pop("moved")
+    pune.traffic.viewers.remove("moved")
     assert await statuses(4) == level_3 | {"uncached": 503}
 
 
