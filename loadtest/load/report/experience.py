@@ -3,16 +3,8 @@
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from loadtest.load.report.wording import (
-    PERCENTILES,
-    REQUESTS,
-    counted,
-    milliseconds,
-    number,
-    percent,
-    percentile,
-    seconds,
-)
+from edge.report.wording import counted, number, percent
+from loadtest.load.report.wording import PERCENTILES, REQUESTS, milliseconds, percentile, seconds
 
 _BY_HEADERS = "by the headers of responses, without what caches fetch by themselves"
 _COUNTS = {

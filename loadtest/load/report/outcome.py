@@ -5,8 +5,9 @@ from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from edge.player.access import without_secrets
+from edge.report.wording import counted, duration, percent
 from loadtest.load.report.files import holds
-from loadtest.load.report.wording import WORDINGS, counted, duration, percent
+from loadtest.load.report.wording import WORDINGS
 
 _OPERATORS = {"<=": "at most ", ">=": "at least ", "==": ""}
 _EVENTS = {

@@ -6,10 +6,10 @@ from typing import Any, NamedTuple
 
 from matplotlib.figure import Figure
 
+from edge.report.html import Markup, cards, document, join_lines, table, tag
 from loadtest.load.report import outcome, sections
 from loadtest.load.report.experience import LATENCY_COLUMNS, findings, latencies, totals, warnings
 from loadtest.load.report.files import holds
-from loadtest.load.report.html import Markup, document, join_lines, table, tag
 from loadtest.load.report.reported_run import ReportedRun
 from loadtest.load.report.series import DRIVE
 from loadtest.load.report.series_plots import Plot, draw
@@ -55,12 +55,9 @@ def _drive_summary(report: dict[str, Any]) -> Iterator[Markup]:
     yield tag("p", outcome.target(report), class_="target")
     yield tag("p", outcome.extent(report), class_="soft")
     yield from (tag("p", one, class_="sum missed") for one in warnings(report))
-    if cards := [
-        tag("div", tag("dt", one.name), tag("dd", one.value), tag("dd", one.detail, class_="soft"))
-        for one in findings(report)
-    ]:
+    if found := list(findings(report)):
         yield tag("h2", "What viewers saw")
-        yield tag("dl", *cards, class_="findings")
+        yield cards(found)
     checks = [
         (*one[:3], tag("span", _RESULTS[one.result][0], one.result, class_=_RESULTS[one.result][1]))
         for one in outcome.checks(report)

@@ -3,11 +3,11 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from edge.report.html import Markup, table, tag
+from edge.report.wording import number, percent
 from loadtest.load.report.figures import figure
-from loadtest.load.report.html import Markup, table, tag
 from loadtest.load.report.reported_run import ReportedRun
 from loadtest.load.report.time_axis import format_time
-from loadtest.load.report.wording import number, percent
 
 _LEVEL_CHANGES_MAX = 100
 _SETTINGS = {

@@ -4,6 +4,8 @@ import math
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
+from edge.report.wording import number, percent
+
 PERCENTILES = {"p50": "median", "p90": "90%", "p99": "99%", "p999": "99.9%", "max": "slowest"}
 REQUESTS = {
     "route": "redirect",
@@ -14,20 +16,6 @@ REQUESTS = {
 _SAMPLES_MIN = {"p90": 10, "p99": 100, "p999": 1000}  # with fewer, the percentile is only the maximum
 
 
-def number(value: float) -> str:
-    """Two significant digits, or a whole number from 10 on."""
-    return f"{value:,.0f}" if abs(value) >= 10 else f"{round(value, 3):.2g}"
-
-
-def percent(share: float) -> str:
-    """A share, which is never rounded to none or all."""
-    if 0 < share < 0.0001:
-        return "< 0.01%"
-    if 0.999 < share < 1:
-        return "> 99.9%"
-    return f"{100 * share:.3g}%" if 0.9 < share < 1 else f"{number(100 * share)}%"
-
-
 def seconds(value: float) -> str:
     """A short time, to a hundredth of a second at most."""
     return "< 0.01 s" if 0 < value < 0.01 else f"{number(round(value, 2))} s"
@@ -36,18 +24,6 @@ def seconds(value: float) -> str:
 def milliseconds(value: float) -> str:
     """Without the unit, and with at most the three digits that histograms keep."""
     return number(float(f"{value:.3g}"))
-
-
-def duration(total_s: float) -> str:
-    """The length of a run, such as 1 h 5 min or 1 min 30 s."""
-    minutes, rest = divmod(round(total_s), 60)
-    parts = zip((*divmod(minutes, 60), rest), ("h", "min", "s"), strict=True)
-    return " ".join(f"{value} {unit}" for value, unit in parts if value) or "0 s"
-
-
-def counted(count: float, noun: str) -> str:
-    """A count with its noun, such as 1 stall or 2 stalls."""
-    return f"{count:,.0f} {noun}{'' if count == 1 else 's'}"
 
 
 def percentile(figures: Mapping[str, float], name: str) -> float | None:

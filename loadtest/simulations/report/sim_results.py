@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from edge.report.html import Markup, table, tag
 from loadtest.load.report.figures import figure
-from loadtest.load.report.html import Markup, table, tag
 
 ROUTING_FIGURES = ("load-max", "balance", "refused", "cut-off", "unserved-s", "to-dead", "level-max")
 MARKS = {

@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
+from edge.report.html import Markup, join_lines, table, tag
 from loadtest.load.report.figures import figure, figures, meaning
-from loadtest.load.report.html import Markup, join_lines, table, tag
 from loadtest.load.report.reported_run import ReportedRun
 from loadtest.simulations.report import sim_results
 

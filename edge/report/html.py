@@ -41,6 +41,15 @@ def table(head: Sequence[str], rows: Iterable[Sequence[str]], numbers: Sequence[
     )
 
 
+def cards(findings: Iterable[tuple[str, str, str]]) -> Markup:
+    """The main figures of a page, each with its name, its value and a detail."""
+    parts = (
+        tag("div", tag("dt", name), tag("dd", value), tag("dd", detail, class_="soft"))
+        for name, value, detail in findings
+    )
+    return tag("dl", *parts, class_="findings")
+
+
 def document(title: str, body: Iterable[str]) -> str:
     """A whole page, which loads nothing from elsewhere and forbids the browser to do so."""
     return f"""<!doctype html>
