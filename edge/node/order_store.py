@@ -18,7 +18,8 @@ from edge.cache.disk.workers import BusyError, Workers
 from edge.config import Config
 from edge.gossip import GossipNode
 from edge.model import Address, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
-from edge.node.state_file import Changes, Contents, DamagedStateError, StateFile, Summary, UnusableStateError
+from edge.node.sqlite_file import DamagedStateError, UnusableStateError
+from edge.node.state_file import Changes, Contents, StateFile, Summary
 from edge.state.purges import Entry, SavedPurges
 from edge.state.revocations import Revocations
 from edge.wire.key_commands import PREFIX as KEY_COMMANDS

@@ -8,14 +8,14 @@ Everything here blocks, and runs in a thread.
 
 import sqlite3
 import zlib
-from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
 import msgspec
 
-from edge.model import Address, ConfigError, Durable, EventKind, Head, PurgeRecord
+from edge.model import Address, Durable, EventKind, Head, PurgeRecord
+from edge.node.sqlite_file import DamagedStateError, SqliteFile, UnusableStateError, format_of
 from edge.state.revocations import Id, Revocation
 
 NAME = "state.db"
@@ -32,23 +32,9 @@ COMMIT;
 _REVOCATIONS = """
 CREATE TABLE IF NOT EXISTS revocations (id INTEGER PRIMARY KEY, json BLOB NOT NULL, crc INTEGER NOT NULL)
 """
-# SQLITE_ERROR means that a table is missing.
-_DAMAGED = (
-    sqlite3.SQLITE_CORRUPT,
-    sqlite3.SQLITE_NOTADB,
-    sqlite3.SQLITE_ERROR,
-)
 
 Value = TypeVar("Value")
 Row = tuple[PurgeRecord, float]  # with the time at which it was ordered at the latest
-
-
-class DamagedStateError(Exception):
-    """The file is not as a node has written it."""
-
-
-class UnusableStateError(Exception):
-    """The file cannot be read or written now. The text gives the reason."""
 
 
 class Summary(msgspec.Struct, frozen=True):
@@ -83,12 +69,11 @@ class Changes(NamedTuple):
     replaces_revocations: bool
 
 
-class StateFile:
+class StateFile(SqliteFile):
     """The file in a folder. While it is open, no other process can use it."""
 
     def __init__(self, folder: Path) -> None:
-        self.path = folder / NAME
-        self._db: sqlite3.Connection | None = None
+        super().__init__(folder / NAME, _SCHEMA, FORMAT)
 
     def read(self) -> Contents | None:
         """Open the file, or create it. Return its contents, if it has any.
@@ -106,7 +91,7 @@ class StateFile:
         with suppress(DamagedStateError, UnusableStateError), self._errors():
             if self.path.is_file():
                 with closing(sqlite3.connect(uri, uri=True)) as db:
-                    return _read(db) if _format_of(db) == FORMAT else None
+                    return _read(db) if format_of(db) == FORMAT else None
         return None
 
     def write(self, changes: Changes) -> None:
@@ -133,62 +118,10 @@ class StateFile:
                 db.execute("DELETE FROM purges WHERE last < ?", (changes.oldest,))
             db.execute("COMMIT")
 
-    def set_aside(self) -> Path:
-        """Rename the file, so that a new one can be created. Return its new name.
-
-        Raises:
-            UnusableStateError: the folder cannot be written.
-        """
-        self.close()
-        with self._errors():
-            self.path.with_name(f"{NAME}-wal").unlink(missing_ok=True)
-            return self.path.replace(self.path.with_name(f"{NAME}.unused"))
-
-    def close(self) -> None:
-        """Close the file, if it is open."""
-        db, self._db = self._db, None
-        if db:
-            with suppress(sqlite3.Error):
-                db.close()
-
     def _open(self) -> sqlite3.Connection:
-        self.path.parent.mkdir(parents=True, exist_ok=True)
-        if not self.path.exists():
-            self.path.touch(mode=0o600)
-        db = self._db = sqlite3.connect(self.path, timeout=0, isolation_level=None, check_same_thread=False)
-        # In this mode SQLite needs no shared memory, which network disks lack.
-        db.execute("PRAGMA locking_mode = EXCLUSIVE")
-        if (found := _format_of(db)) > FORMAT:
-            raise UnusableStateError(f"it has format {found}, which needs a newer version")
-        db.execute("PRAGMA journal_mode = WAL")
-        db.execute("PRAGMA synchronous = FULL")
-        db.executescript("BEGIN IMMEDIATE; COMMIT;" if found else _SCHEMA)  # fails if the file is read-only
+        db = super()._open()
         db.execute(_REVOCATIONS)
         return db
-
-    @contextmanager
-    def _errors(self) -> Iterator[None]:
-        """Close the file after an error, and tell the kinds of errors apart."""
-        try:
-            try:
-                yield
-            except BaseException:
-                self.close()
-                raise
-        except sqlite3.Error as error:
-            code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_CORRUPT) & 0xFF
-            if code == sqlite3.SQLITE_BUSY:
-                problem = f"{self.path} is used by another process"
-                raise ConfigError("node.state_path", problem, "give each node a folder of its own") from None
-            raise (DamagedStateError if code in _DAMAGED else UnusableStateError)(str(error)) from None
-        except OSError as error:
-            raise UnusableStateError(error.strerror) from None
-        except UnicodeDecodeError:  # in SQLite's message about a damaged schema
-            raise DamagedStateError("its schema is malformed") from None
-
-
-def _format_of(db: sqlite3.Connection) -> int:
-    return int(db.execute("PRAGMA user_version").fetchone()[0])
 
 
 def _read(db: sqlite3.Connection) -> Contents | None:
