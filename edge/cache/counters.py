@@ -24,6 +24,7 @@ class CacheCounters:
     served_bytes: int = 0  # bodies sent to viewers
     fills: int = 0
     filled_bytes: int = 0
+    origin_bytes: int = 0  # of those: from origins, and not from other nodes
     streamed: int = 0  # fills whose bodies were sent to viewers while they arrived
     fills_delayed: int = 0  # fills that waited because other bodies in flight took too much memory
     fills_split: int = 0  # fills of large objects that were read part by part for the same reason

@@ -166,7 +166,7 @@ class Filler:
                 fill.state = State.FAILED
                 return error.failure
             self._counters.revalidated += response.status == 304
-            self._counters.filled_bytes += 0 if isinstance(response.body, LargeBody) else len(response.body)
+            self._count_bytes(response, 0 if isinstance(response.body, LargeBody) else len(response.body))
             return self._finish(fill, response, self._create(fetch, response))
 
     async def _request(self, fill: Fill, fetch: Fetch) -> UpstreamResponse:
@@ -259,7 +259,7 @@ class Filler:
             complete = replace(new, body=content) if body.is_kept else new
             return self._finish(fill, response, NewResponse(complete, storable and body.is_kept))
         finally:
-            self._counters.filled_bytes += body.received_bytes
+            self._count_bytes(response, body.received_bytes)
             body.cancel()
             self.bodies.end(body)
 
@@ -295,6 +295,11 @@ class Filler:
         assert isinstance(content, bytes)
         body.add(content)
         self._counters.resumed += 1
+
+    def _count_bytes(self, response: UpstreamResponse, size_bytes: int) -> None:
+        self._counters.filled_bytes += size_bytes
+        if response.age_s is None:
+            self._counters.origin_bytes += size_bytes
 
     def _create(self, fetch: Fetch, response: UpstreamResponse) -> NewResponse:
         return self._responses.create(fetch, response, self._versions.completeness(fetch, response))

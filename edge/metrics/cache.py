@@ -71,6 +71,7 @@ def fill_metrics(cache: NodeCache) -> Iterator[Metric]:
     total = totals_of(cache.counters, "edge_cache_")
     yield total("fills", "Fills from the origin or another node.")
     yield total("filled_bytes", "Body bytes received by fills.")
+    yield total("origin_bytes", "Body bytes that fills received from origins, and not from other nodes.")
     yield histogram(
         "edge_cache_fill_seconds",
         "Duration of fills to the last byte: from the origin, from a peer, after waiting for an upcoming segment, or "
