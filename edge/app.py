@@ -14,7 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from edge.admin.app import AdminApi, AdminSources
-from edge.admin.event_stream import EventHistory
+from edge.admin.event_stream import EVENTS_MAX, EventHistory
 from edge.admin.events import PurgeMethod
 from edge.admin.play import PlayRelay
 from edge.admin.port import AdminPort
@@ -70,6 +70,8 @@ from edge.node.streams import StreamMonitor
 from edge.public.agent import serve_agent
 from edge.public.connections import ViewerConnections, idle_timeout_s
 from edge.public.zones import CurrentZones
+from edge.report.collector import ReportCollector
+from edge.report.recorder import Recorder
 
 if TYPE_CHECKING:
     from edge.tracing.observer import Tracing
@@ -149,6 +151,10 @@ class Node:
             self._lag = LagMeter()
             self._keys = KeyringManager(self.gossip, config, self.events, self._on_event)
             self.schedule = self._create_schedule()
+            self.recorder = Recorder(config, self.gossip, serving, self.events, self.schedule)
+            self.reports = ReportCollector(
+                config.node.cluster, self.gossip, serving.queries, self.recorder, self.schedule
+            )
             self.far_events = OperatorChanges(self.gossip, self.events, parse_event, self.schedule.is_far)
             self.prewarm = self._create_prewarmer()
             self.serving.sessions.on_start = self.prewarm.fetch_ahead
@@ -290,6 +296,7 @@ class Node:
             admin=self._admin,
             events=self.events,
             store=self.store,
+            records=self.recorder.store,
             streams=self.streams,
             rerouter=self.rerouter,
             event_handlers=self._event_handlers,
@@ -330,8 +337,10 @@ class Node:
         if request_log := self.serving.request_log:
             request_log.file.start()
             stack.callback(request_log.file.close)
+        stack.push_async_callback(self.recorder.close)  # after all that counts
         await self.backend.start()
         stack.push_async_callback(self.backend.close)
+        self._history.restore(await self.recorder.open(EVENTS_MAX))
         stack.push_async_callback(self.store.close)
         restored = await self.store.open()
         self._former_peers = [] if self._expects_others else restored.peers
@@ -372,6 +381,7 @@ class Node:
             "event-loop-lag": self._lag.run,
             "clock": partial(self._clock.run, self.gossip, self._transport.pump),
             "state-file": self.store.run,
+            "records": self.recorder.run,
             "event-handlers": self._event_handlers.run,
             "load": self._publisher.run,
             "strain": self._publisher.measure,
@@ -455,6 +465,7 @@ class Node:
             check_streams=self.streams.check,
             cdns=self._cdn_registry,
             revocations=RevocationsApi(self.revoker, shared),
+            report=self.reports.report,
             play=PlayRelay(local_url(self.config, public_address(self.config, self._sockets)), name),
             quality=self._quality,
             services=lambda: services_json(name, self.cache.services, self.cache.origins.pools),
@@ -490,6 +501,7 @@ class Node:
         self.serving.routes.router.refresh()
         self.serving.on_event()
         await asyncio.sleep(self.config.node.drain_s)
+        self.recorder.on_leave(self.member.name)
         self.gossip.leave(time.monotonic())
         self._transport.pump()
         await asyncio.sleep(LINGER_S)
@@ -512,6 +524,7 @@ class Node:
 
     def _on_event(self, event: GossipEvent) -> None:
         self._history.add(event)
+        self.recorder.add_event(event)
         self.serving.on_event()
         if self._kubernetes:
             self._kubernetes.on_gossip_event(event)

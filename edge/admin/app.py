@@ -8,6 +8,7 @@ import logging
 import pathlib
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -16,12 +17,13 @@ from aiohttp import web
 
 from edge.admin.auth import BODY, Authorizer, rule_of
 from edge.admin.cors import preflight
-from edge.admin.event_stream import EventHistory, EventStream
+from edge.admin.event_stream import EVENTS_MAX, EventHistory, EventStream
 from edge.admin.events import Accept, create_event_response
 from edge.admin.keys import KeysApi
 from edge.admin.log_levels import LogLevels
 from edge.admin.openapi import document
 from edge.admin.play import PLAY_PATH, PlayRelay
+from edge.admin.report import CreateReport, report_response
 from edge.admin.requests import parse
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
@@ -40,6 +42,7 @@ from edge.node.origin_registry import OriginRegistry
 from edge.node.prewarm import Prewarmer
 from edge.public.parser import NOT_UTF8, is_utf8
 from edge.public.redirects import BadRouteRequestError, Routes
+from edge.report.schema import PATH as REPORT_PATH
 
 log = logging.getLogger(__name__)
 
@@ -84,6 +87,7 @@ class AdminSources:
     check_streams: Callable[[str, str], Awaitable[StreamChecks]]  # see `StreamMonitor.check`
     cdns: CdnRegistry
     revocations: RevocationsApi
+    report: CreateReport
     play: PlayRelay
     dns: Callable[[str], DnsExplanation]  # for an address
     services: Callable[[], dict[str, Any]] = dict
@@ -130,6 +134,7 @@ class AdminApi:
             ("/v1/monsoon", _json_handler(sources.monsoon.status)),
             ("/v1/prewarm", _json_handler(sources.prewarm.status)),
             ("/v1/quality", _json_handler(sources.quality)),
+            (REPORT_PATH, partial(report_response, sources.report)),
             ("/v1/log", _json_handler(self._log_status)),
             ("/v1/schedule", _json_handler(sources.schedule.status)),
             ("/v1/keys", _json_handler(keys.status)),
@@ -226,7 +231,8 @@ class AdminApi:
     async def _events(self, request: web.Request) -> web.Response:
         if "purge_id" in request.query:
             return _json({"events": self._sources.events.find_purges(request.query["purge_id"]), "seen": []})
-        return _json({"events": self._sources.events.to_json(), "seen": self._sources.view()["events"]})
+        seen = [*msgspec.to_builtins(self._sources.history.earlier), *self._sources.view()["events"]]
+        return _json({"events": self._sources.events.to_json(), "seen": seen[-EVENTS_MAX:]})
 
     def _log_status(self) -> dict[str, Any]:
         return {"self": self._sources.events.node_name} | self._levels.status()

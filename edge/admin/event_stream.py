@@ -3,7 +3,7 @@
 import logging
 import time
 from collections import Counter, deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import orjson
@@ -12,6 +12,7 @@ from msgspec.structs import asdict
 from edge.admin.view_json import SeenEvent
 from edge.model import GossipEvent, UrgentEvent
 from edge.node.events import DurableEvents
+from edge.report.records import Event
 
 log = logging.getLogger("edge")
 
@@ -33,6 +34,13 @@ class EventHistory:
         self._events: deque[SeenEvent] = deque(maxlen=EVENTS_MAX)
         self._frequent = Counter[str]()  # events of `_FREQUENT` in the current minute, by kind
         self._minute = 0
+        self.earlier: list[SeenEvent] = []  # of earlier processes
+
+    def restore(self, events: Iterable[Event]) -> None:
+        """Take the events of earlier processes, before the first of this one."""
+        for event in events:
+            self.count += 1
+            self.earlier.append(SeenEvent(self.count, event.at_s, event.kind, event.subject, event.text))
 
     def add(self, event: GossipEvent) -> None:
         """Log and store an event. Of frequent kinds, only the first ones in a minute are logged one by one."""
@@ -76,6 +84,8 @@ class EventStream:
         process, _, number = last_id.rpartition("-")
         is_valid = process == history.process and number.isascii() and number.isdigit()
         self._last = int(number[:18]) if is_valid else 0
+        if last_id and not is_valid:  # the client has followed the earlier process
+            self._last = len(history.earlier)
         self._sent: frozenset[object] = frozenset()
         self._sent_known = False
 
@@ -83,7 +93,8 @@ class EventStream:
         """The messages since the last call; empty if there are none."""
         messages: list[tuple[str, dict[str, Any]]] = []
         if self._history.count > self._last:
-            messages += [("seen", asdict(event)) for event in self._history if event.id > self._last]
+            latest = [*self._history.earlier, *self._history][-EVENTS_MAX:]
+            messages += [("seen", asdict(event)) for event in latest if event.id > self._last]
             self._last = self._history.count
         durable, self._sent = self._events.changes_since(self._sent)
         messages += [("durable", event) for event in durable]

@@ -9,11 +9,13 @@ from typing import Annotated, Any, NamedTuple
 from msgspec import Meta, Struct
 
 from edge.admin import requests, responses
+from edge.admin.report import TIME_MAX_S
 from edge.admin.tokens import Role
 from edge.decide.stream_checks import CHECKS_PATH, StreamChecks
 from edge.dns.explain import DnsExplanation
 from edge.gossip.bulk import PATH as SYNC
 from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
+from edge.report import schema as report
 
 JSON = "application/json"
 TEXT = "text/plain"
@@ -23,6 +25,7 @@ PAGE = "text/html"
 MEDIA = "*/*"
 
 Name = Annotated[str, Meta(max_length=63)]
+Time = Annotated[float, Meta(ge=0, le=TIME_MAX_S)]
 
 
 class Param(NamedTuple):
@@ -183,6 +186,16 @@ RULES: dict[tuple[str, str], Rule] = {
     ),
     ("GET", "/v1/quality"): Rule(
         summary="Playback quality by zone and ISP, bitrate caps and reroutes.", response=responses.Quality
+    ),
+    ("GET", report.PATH): Rule(
+        summary="Viewers, bytes and faults of a scheduled event or a span of time, from all nodes. May take seconds.",
+        response=report.Report,
+        params=(
+            Param("event", "The name of a scheduled event that has begun.", Name),
+            Param("since", "Unix time of the start. Default: the event's, or an hour before the end.", Time),
+            Param("until", "Unix time of the end. Default: the event's, or now.", Time),
+        ),
+        errors=(400, 503),
     ),
     ("GET", "/v1/log"): Rule(summary="Log levels of this node.", response=responses.Logging),
     ("POST", "/v1/log"): Rule(

@@ -35,6 +35,7 @@ NAMES = (
     "prewarm",
     "purge",
     "quality",
+    "report",
     "revocations",
     "revoke",
     "route",
@@ -185,6 +186,8 @@ def _viewer_command(name: str) -> click.Command | None:
     match name:
         case "doctor":
             from edge.cli.doctor import doctor as command
+        case "report":
+            from edge.cli.report import report as command
         case "sign-url":
             from edge.cli.signing import sign_url as command
         case "revoke":

@@ -39,6 +39,7 @@ from edge.node.schedule import Schedule
 from edge.node.streams import StreamMonitor
 from edge.public.connections import ViewerConnections
 from edge.public.zones import CurrentZones
+from edge.report.store import RecordStore
 
 if TYPE_CHECKING:  # an extra, which may not be installed
     from edge.tracing.observer import Tracing
@@ -66,6 +67,7 @@ class MetricSources:
     admin: AdminPort
     events: DurableEvents
     store: OrderStore
+    records: RecordStore
     streams: StreamMonitor
     rerouter: Rerouter
     event_handlers: EventHandlers
@@ -138,6 +140,7 @@ class NodeCollector(Collector):
         yield from viewers.access_metrics(serving.places.refused, serving.log_lines)
         yield from operations.event_metrics(sources.events, sources.event_handlers)
         yield from operations.order_metrics(node, sources.store)
+        yield from operations.report_metrics(sources.records)
         yield from operations.admin_metrics(sources.admin)
         yield from operations.monsoon_metrics(sources.monsoon)
         yield from operations.schedule_metrics(sources.schedule)

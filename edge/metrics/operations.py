@@ -15,6 +15,7 @@ from edge.node.events import DurableEvents
 from edge.node.monsoon import MonsoonRunner
 from edge.node.order_store import OrderStore
 from edge.node.schedule import Schedule
+from edge.report.store import RecordStore
 
 
 def event_metrics(events: DurableEvents, handlers: EventHandlers) -> Iterator[Metric]:
@@ -44,6 +45,16 @@ def order_metrics(node: GossipNode, store: OrderStore) -> Iterator[Metric]:
     yield counter("edge_state_errors", "Failures to read or write the state file.", store.errors)
     if store.is_configured:
         yield gauge("edge_state_stored", "1 if orders are written to the state file.", int(not store.problem))
+
+
+def report_metrics(records: RecordStore) -> Iterator[Metric]:
+    """The records for `edge report`."""
+    yield counter(
+        "edge_report_errors", "Failures to read or write the file with figures for reports.", records.errors
+    )
+    yield counter(
+        "edge_report_dropped", "What was not kept for reports because of a bound.", records.dropped, "kind"
+    )
 
 
 def admin_metrics(port: AdminPort) -> Iterator[Metric]:

@@ -57,6 +57,8 @@ from edge.public.peers import PeerAuth
 from edge.public.quality import QualityMonitor, ViewerPlace
 from edge.public.redirects import Routes
 from edge.public.sessions import Sessions
+from edge.report.draft import Draft
+from edge.report.records import Span
 from edge.state.revocations import Revocations
 from edge.state.traffic import Traffic
 from gossip.test_node import Bench
@@ -138,6 +140,10 @@ def keyring_manager(bench, events):
     return KeyringManager(bench.node, Config(node=NodeConfig(name="pune")), events, lambda _: None)
 
 
+async def _empty_report(*_):
+    return Draft(Span(0, 10), 10, [], str).finish("edge", "")
+
+
 def admin_sources(bench, events, **parts):
     """For an `AdminApi`; `parts` replace the defaults."""
     origins = _cache().origins
@@ -158,6 +164,7 @@ def admin_sources(bench, events, **parts):
         "cdns": CdnRegistry(bench.node, events, Cdns(lambda _: None)),
         "revocations": _revocations_api(bench, events),
         "dns": lambda address: explain(DnsConfig(), ZoneChoice(()), Locator(RoutingConfig()), {}, address),
+        "report": _empty_report,
         "play": PlayRelay("http://127.0.0.1:1", "pune"),
     }
     return AdminSources(**defaults | parts)

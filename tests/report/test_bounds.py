@@ -1,0 +1,130 @@
+"""10,000 streams and a week of sums stay within the bounds of docs/reference/report.md."""
+
+import asyncio
+import random
+import shutil
+import time
+import tracemalloc
+from contextlib import closing
+
+import msgspec
+import pytest
+
+from edge.report.file import BLOCKS_MAX, ReportFile
+from edge.report.open_record import NAMES_STORED
+from edge.report.recorder import SAMPLES_WAITING_MAX
+from edge.report.records import (
+    BLOCK_S,
+    BLOCK_STEPS,
+    FROM_ORIGINS,
+    REFUSED,
+    SENT,
+    TOTAL,
+    VIEWERS,
+    Notes,
+    Row,
+    encode,
+    pack,
+)
+from edge.state.usage import Usage
+from running_node import joined
+
+MIB = 2**20
+STREAMS = [f"/live/{random.Random(number).getrandbits(128):x}/main.m3u8" for number in range(10_000)]
+
+
+async def test_10000_streams_take_bounded_memory_and_all_count(running):
+    pune = await running.start("pune")
+    since = int(time.time() // BLOCK_S - 1) * BLOCK_S
+    tracemalloc.start()
+    try:
+        for step in range(10):
+            viewers = dict.fromkeys(STREAMS[step::10], 3) | ({"/late.m3u8": 600} if step == 9 else {})
+            pune.recorder.add_usage(Usage(since + 10 * step, since + 10 * step + 10, viewers, viewers))
+            await asyncio.sleep(2)
+        assert tracemalloc.get_traced_memory()[1] < 5 * MIB
+    finally:
+        tracemalloc.stop()
+    found = await pune.reports.report("", since, None)
+    assert (found.total.peak_viewers, found.total.viewer_minutes, found.total.sent_bytes) == (
+        3600,
+        5100,
+        30_600,
+    )
+    assert (found.streams[0].name, found.streams[0].peak_viewers) == ("/late.m3u8", 600)
+    assert (len(found.streams), sum(stream.sent_bytes for stream in found.streams)) == (
+        NAMES_STORED + 1,
+        30_600,
+    )
+    assert "names only its 64 most watched streams" in found.notes[-1]
+
+
+async def test_usage_that_the_disk_does_not_take_is_dropped_and_counted(running):
+    recorder = (await running.start("pune")).recorder
+    for _ in range(SAMPLES_WAITING_MAX + 10):
+        recorder.add_usage(Usage(1, 2, {}, {}))
+    assert recorder.store.dropped["sample"] >= 10
+
+
+def full_records(last_block):
+    """Random values, which hardly compress. Ten streams are always named, and the others take turns."""
+    rng = random.Random(1)
+    series = [pack([rng.uniform(1, 1e4) for _ in range(BLOCK_STEPS)]) for _ in range(1000)]
+    for block in range(last_block - BLOCKS_MAX - 10, last_block):
+        names = STREAMS[:10] + rng.sample(STREAMS[10:], NAMES_STORED - 10)
+        groups = {TOTAL: (VIEWERS, SENT, REFUSED, FROM_ORIGINS), VIEWERS: names, SENT: names}
+        values = iter(rng.sample(series, 200))
+        sums = {group: {name: next(values) for name in groups[group]} for group in groups}
+        yield Row(block, 1, encode(Notes("pune")), encode(sums))
+
+
+@pytest.mark.speed
+@pytest.mark.integration
+@pytest.mark.nightly
+async def test_week_of_10000_streams(running, tmp_path, speed_limit):
+    with closing(ReportFile(tmp_path / "pune", "edge")) as file:
+        file.write(full_records(int(time.time() // BLOCK_S)))
+        assert len(file.blocks()) == BLOCKS_MAX
+        disk_bytes = sum(path.stat().st_size for path in file.path.parent.iterdir())
+    shutil.copytree(tmp_path / "pune", tmp_path / "agra")
+    pune, agra = [
+        await running.start(name, node__state_path=str(tmp_path / name)) for name in ("pune", "agra")
+    ]
+    await joined(pune, agra)
+    sizes = []
+    for question in ("report-overview", "report-curves"):
+
+        async def measured(argument, answer=agra.serving.queries.handlers[question]):
+            data = msgspec.json.encode(await answer(argument))
+            sizes.append(len(data))
+            return msgspec.Raw(data)
+
+        agra.serving.queries.handlers[question] = measured
+
+    began = time.monotonic()
+    task = asyncio.create_task(pune.reports.report("", time.time() - 7 * 86_400, None))
+    lag_s = 0.0
+    while not task.done():
+        due = time.monotonic() + 0.005
+        await asyncio.sleep(0.005)
+        lag_s = max(lag_s, time.monotonic() - due)
+    took_s = time.monotonic() - began
+    found = task.result()
+    tracemalloc.start()
+    try:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr("edge.report.collector.ANSWER_TIMEOUT_S", 120)  # tracing is slow
+            assert (await pune.reports.report("", found.start, found.end)).total == found.total
+        memory_bytes = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+
+    assert [bool(zone.peak_viewers) for zone in found.zones] == [True, True]
+    assert {stream.name for stream in found.streams[:10]} == set(STREAMS[:10])
+    assert sum(stream.peak_viewers is not None for stream in found.streams) == 5
+    assert disk_bytes < 64 * MIB
+    assert memory_bytes < 32 * MIB
+    assert max(sizes) < 4 * MIB
+    assert len(msgspec.json.encode(found)) < 100_000
+    speed_limit(took_s, 10)
+    speed_limit(lag_s, 0.1)
