@@ -72,7 +72,7 @@ def test_releases_of_one_cluster_have_their_own_names_and_addresses():
 def test_the_recommended_way_has_no_load_balancer_and_disk_for_its_cache():
     made = render(documented_values("production.yaml"))
     assert {one["spec"]["type"] for one in made.all("Service")} == {"ClusterIP"}
-    assert made.edge["resources"]["requests"]["ephemeral-storage"] == f"{50 * 1024 + 64 + 256}Mi"
+    assert made.edge["resources"]["requests"]["ephemeral-storage"] == f"{50 * 1024 + 128 + 256}Mi"
 
 
 def test_the_readme_is_short():

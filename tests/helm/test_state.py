@@ -22,8 +22,8 @@ def test_the_state_file_is_on_the_cache_volume(values):
 
 def test_a_full_state_file_gets_no_pod_evicted():
     made = render("nginx.enabled=false,cache.volume.size=1Mi,resources.limits.ephemeral-storage=256Mi")
-    assert {"name": "cache", "emptyDir": {"sizeLimit": "65Mi"}} in made.pod["volumes"]
-    assert made.edge["resources"]["limits"]["ephemeral-storage"] == "320Mi"
+    assert {"name": "cache", "emptyDir": {"sizeLimit": "129Mi"}} in made.pod["volumes"]
+    assert made.edge["resources"]["limits"]["ephemeral-storage"] == "384Mi"
 
 
 @pytest.mark.parametrize("values", ["", "discovery.kubernetes.orders=null"])  # as with --reuse-values

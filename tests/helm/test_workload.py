@@ -139,7 +139,7 @@ def test_scheduling_options_are_copied_to_the_pod():
 
 
 def test_the_cache_is_on_a_bounded_volume_or_a_claim():
-    assert {"name": "cache", "emptyDir": {"sizeLimit": "1088Mi"}} in render().pod["volumes"]  # with the state
+    assert {"name": "cache", "emptyDir": {"sizeLimit": "1152Mi"}} in render().pod["volumes"]  # with the state
     made = render(example("hostport"))
     assert "cache" not in {one["name"] for one in made.pod["volumes"]}
     spec = made.one("StatefulSet")["spec"]

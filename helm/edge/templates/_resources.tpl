@@ -85,9 +85,9 @@ above its limit, so such an amount stops at the request or limit that the user h
 {{- include "edge.resolveAuto" (dict "name" "nginx.resources" "given" .Values.nginx.resources "auto" (include "edge.nginxAmounts" . | fromYaml)) -}}
 {{- end -}}
 
-{{/* Size limit of the emptyDir `cache`: `cache.volume.size`, and 64 MiB for the state file. */}}
+{{/* Size limit of the emptyDir `cache`: `cache.volume.size`, and 64 MiB each for state.db and report.db. */}}
 {{- define "edge.cacheVolumeMiB" -}}
-{{ div (add (include "edge.bytes" .Values.cache.volume.size) 1048575) 1048576 | add 64 }}
+{{ div (add (include "edge.bytes" .Values.cache.volume.size) 1048575) 1048576 | add 128 }}
 {{- end -}}
 
 {{/* `yes` if the volume `cache` is on the disk of the machine. */}}
@@ -97,8 +97,8 @@ above its limit, so such an amount stops at the request or limit that the user h
 
 {{/* The disk that a pod uses: its cache volume, and 256 MiB for logs and other volumes. */}}
 {{- define "edge.diskMiB" -}}
-{{- /* Without a cache, the volume has only the state file. */ -}}
-{{- $volume := ternary (include "edge.cacheVolumeMiB" .) 64 (or .Values.cache.disk .Values.nginx.enabled) -}}
+{{- /* Without a cache, the volume has only state.db and report.db. */ -}}
+{{- $volume := ternary (include "edge.cacheVolumeMiB" .) 128 (or .Values.cache.disk .Values.nginx.enabled) -}}
 {{ ternary $volume 0 (ne (include "edge.cacheOnDisk" .) "") | add 256 }}
 {{- end -}}
 
