@@ -773,7 +773,7 @@ spec:
             sizeLimit: 1Mi
         - name: cache
           emptyDir:
-            sizeLimit: 1088Mi
+            sizeLimit: 1152Mi
         # The service-account token, mounted manually so that only one container gets it.
         - name: api-token
           projected:
