@@ -16,7 +16,16 @@ from needs import needs
 from wait import PATIENCE_S
 
 # These pages use the two nodes of the quick start, as they are.
-WITH_TWO_NODES = ("troubleshooting", "purge", "events", "overload", "other-cdns", "loadtest", "keys")
+WITH_TWO_NODES = (
+    "troubleshooting",
+    "purge",
+    "events",
+    "report",
+    "overload",
+    "other-cdns",
+    "loadtest",
+    "keys",
+)
 # These use the first node alone. It is restarted with the settings that a page has given before a command.
 WITH_THEIR_SETTINGS = (
     *("backup-encoders", "origins", "services", "caching", "routing", "signing", "tls", "dns"),
