@@ -265,7 +265,7 @@ class PublicServer:
         return sent
 
     def _log(self, request: Request, response: Response, sent_bytes: int) -> None:
-        if self.features.request_log:
+        if self.features.request_log and request.client is not Client.PEER:
             duration_s = time.monotonic() - request.received_at
             self.features.request_log.add(Finished.of(request, response, sent_bytes), time.time(), duration_s)
 
