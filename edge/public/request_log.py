@@ -11,7 +11,7 @@ import msgspec
 from edge.config import Config
 from edge.config.services import SCOPE
 from edge.http.marks import without_tokens
-from edge.http.request import READY_PATH
+from edge.http.request import QUESTION_PREFIX, READY_PATH
 from edge.http.wrapped_tokens import WRAPPED
 from edge.net.log_file import LogFile
 from edge.public.finished import Finished
@@ -70,6 +70,9 @@ class RequestLog:
         """Write the line of a request, if its viewer is in the sample. `ended_s` is in seconds since 1970."""
         if request.path.endswith(READY_PATH):  # load balancers ask several times a second
             return
+        path = _path(request.path, request.service)
+        if request.status >= 400 and path.startswith(QUESTION_PREFIX):
+            return  # a node with a wrong clock or key is taken for a viewer
         if self._sample < 1 and zlib.crc32(request.viewer.encode(errors="replace")) >= self._sample * 2**32:
             return
         second, ms = divmod(round(1000 * ended_s), 1000)
@@ -83,7 +86,7 @@ class RequestLog:
             subscriber_id=request.subscriber_id,
             service=request.service,
             method=request.method,
-            path=_path(request.path, request.service),
+            path=path,
             status=request.status,
             bytes=request.size_bytes,
             duration_ms=round(1000 * duration_s),

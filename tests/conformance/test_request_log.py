@@ -101,6 +101,25 @@ async def test_each_request_of_a_viewer_has_one_line_without_its_token(zone, sig
     assert own["abroad"]["country"] == "US"
 
 
+async def test_no_request_of_another_node_has_a_line(zone, origin, tmp_path):
+    async def give_up(path, **fields):
+        origin.hold(path)
+        waiting = asyncio.create_task(get(zone[0], path, **fields))
+        await until(lambda: origin.counts[path])
+        waiting.cancel()
+        await asyncio.wait([waiting])
+
+    node = {"Edge_Peer": zone[1].node.serving.peer_auth.header_for("node-0"), "User_Agent": "node"}
+    node["address"] = "127.0.0.1"  # without keys, only this one can be a node's
+    await give_up("/free/slow.m4s", **node)
+    for path in (SEGMENT, "/v1/node/viewers", "/v1/node/unknown", "/" + "x" * 5000):
+        await get(zone[0], path, **node)
+    await get(zone[0], "/v1/node/viewers", Edge_Peer="of a node with another key", User_Agent="node")
+    await get(zone[0], "/free/1.m4s", Edge_Peer="invented", User_Agent="viewer")
+    lines = await logged(tmp_path, lambda lines: "viewer" in {one["user_agent"] for one in lines})
+    assert [one for one in lines if one["user_agent"] == "node"] == []
+
+
 @pytest.mark.parametrize("settings", [{"log__access_sample": "25%", "log__access_addresses": "short"}])
 async def test_sample_has_whole_sessions_and_addresses_can_be_short(zone, tmp_path):
     for _ in range(2):
