@@ -6,10 +6,12 @@ is opened again.
 
 import fcntl
 import logging
+import math
 import os
 import select
 import stat
 import threading
+import time
 from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
@@ -23,6 +25,8 @@ STDOUT = "-"
 WRITTEN, SLOW, ERROR = RESULTS = ("written", "slow", "error")
 WAITING_MAX = 32_768  # lines, of about 350 bytes
 OLDER_FILES = 4  # NAME.1, the newest, to NAME.4
+FILE_MIN_S = 3600.0  # if a file is full sooner, the older ones do not hold a match of four hours
+_WARN_EVERY_S = 600.0
 _WRITE_EVERY_S = 0.1
 _CLOSE_S = 0.5
 
@@ -61,6 +65,7 @@ class LogFile:
         self._thread = threading.Thread(target=self._run, name="edge-log", daemon=True)
         self._fd = -1
         self._problem = ""
+        self._warn_at = -math.inf
 
     def start(self) -> None:
         """Begin to write."""
@@ -124,6 +129,7 @@ class LogFile:
         data = b"".join(lines)
         found = self._lock()
         if stat.S_ISREG(found.st_mode) and found.st_size and 0 < self._max_bytes < found.st_size + len(data):
+            self._warn_if_full_early()
             self._rotate()
             found = self._lock()
         if not stat.S_ISREG(found.st_mode):
@@ -148,6 +154,24 @@ class LogFile:
                 if os.path.samestat(found, Path(self._path).stat()):
                     return found
             self._close_file()
+
+    def _warn_if_full_early(self) -> None:
+        """The file began when the one before it was last written, by whichever process."""
+        try:
+            lasted_s = max(1.0, time.time() - Path(f"{self._path}.1").stat().st_mtime)
+        except FileNotFoundError:
+            return
+        if lasted_s < FILE_MIN_S and time.monotonic() >= self._warn_at:
+            self._warn_at = time.monotonic() + _WARN_EVERY_S
+            log.warning(
+                "the access log %s was full after %.0f s, so its lines are deleted after about %.0f min; "
+                "to keep %.0f hours, set log.access_max_bytes to %dMiB or more, or to 0 and use logrotate",
+                self._path,
+                lasted_s,
+                OLDER_FILES * lasted_s / 60,
+                OLDER_FILES * FILE_MIN_S / 3600,
+                math.ceil(self._max_bytes * FILE_MIN_S / lasted_s / 2**20),
+            )
 
     def _rotate(self) -> None:
         names = [self._path, *(f"{self._path}.{number + 1}" for number in range(OLDER_FILES))]

@@ -70,6 +70,18 @@ def test_oldest_file_is_removed(opened, tmp_path):
     }
 
 
+@pytest.mark.parametrize(("lasted_s", "warnings"), [(900, 1), (3700, 0)])
+def test_file_that_is_full_within_an_hour_causes_one_warning(opened, tmp_path, caplog, lasted_s, warnings):
+    log, counts = opened(tmp_path / "log", 2**20)
+    for number in range(1, 5):
+        if (older := tmp_path / "log.1").exists():
+            os.utime(older, (0, time.time() - lasted_s))
+        log.add(bytes(2**20))
+        wait_for(lambda number=number: counts["written"] == number)
+    assert len(caplog.messages) == warnings
+    assert caplog.text.count("about 60 min; to keep 4 hours, set log.access_max_bytes to 4MiB") == warnings
+
+
 def test_file_that_another_program_has_renamed_is_opened_again(opened, tmp_path):
     log, counts = opened(tmp_path / "log")
     log.add(b"first\n")
