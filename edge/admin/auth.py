@@ -172,6 +172,11 @@ def rule_of(request: web.Request) -> Rule | None:
     return UNKNOWN if request.path.startswith("/v1/") else None
 
 
+def has_logged_in(request: web.BaseRequest) -> bool:
+    """Whether an allowed request has a token or a client certificate. A port without either allows all requests."""
+    return request.get(_CALLER, _ANONYMOUS) is not _ANONYMOUS
+
+
 def _client_certificate(request: web.BaseRequest) -> Mapping[str, Any]:
     """The verified client certificate; empty without one."""
     return (request.transport.get_extra_info("peercert") if request.transport else None) or {}

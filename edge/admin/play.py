@@ -1,6 +1,7 @@
-"""`/v1/play/<path>`: this node's public port, for a live page that reaches only the admin port.
+"""This node's public port, for the player of the live page. The admin token is never sent on.
 
-The request is that of an anonymous viewer: signed paths need their token, and the admin token is not sent on.
+GET /v1/play/<path>      as an anonymous viewer, for a page that reaches only the admin port
+GET /v1/preview/<path>   as a node, which needs no token and is no viewer; only for an operator who has logged in
 """
 
 import asyncio
@@ -11,11 +12,17 @@ import aiohttp
 from aiohttp import web
 from yarl import URL
 
+from edge.admin.auth import has_logged_in
 from edge.http.keys import Kind, kind_of
 from edge.http.marks import route_of
+from edge.http.services import ServiceIndex
 from edge.http_client import create_client
+from edge.public.authorization import Authorizer
+from edge.wire.peer_auth import HEADER as PEER_HEADER
 
 PLAY_PATH = "/v1/play"
+PREVIEW_PATH = "/v1/preview"
+_PAGE_STREAM = "/live/main.m3u8"  # as in player.js
 REQUESTS_MAX = 16  # at a time; a player has up to four
 TIMEOUT_S = 20.0  # for a whole response
 _USER_AGENT = "edge-live-page"
@@ -32,15 +39,35 @@ class PlayRelay:
     Args:
         url: of that port on this machine. Its certificate, which is for another host, is not checked.
         node_name: of this node.
+        own_field: see `PeerAuth`.
     """
 
-    def __init__(self, url: str, node_name: str) -> None:
+    def __init__(self, url: str, node_name: str, own_field: str) -> None:
+        self._own_field = own_field
         self._url = url
         self._route = route_of(node_name)
         self._requests = 0
 
     async def respond(self, request: web.Request, headers: Mapping[str, str]) -> web.StreamResponse:
-        """Send the response of the public port, with these headers added."""
+        """Send what a viewer gets at the public port, with these headers added."""
+        path = _public_path(request)
+        # A viewer who stays with this node gets playlists that name no other one.
+        route = self._route if kind_of(path) is Kind.PLAYLIST else ""
+        return await self._relay(request, route + path, {}, headers)
+
+    async def preview(self, request: web.Request, headers: Mapping[str, str]) -> web.StreamResponse:
+        """Send an object as it is stored, even if it is protected. No token is created for that."""
+        if not has_logged_in(request):
+            return web.Response(status=403, text="this admin port has no login; set admin.token_file\n")
+        path = _public_path(request)
+        if path.startswith("/v1/"):  # nodes answer each other's questions there
+            return web.Response(status=404, text="only objects have a preview\n")
+        headers = {**headers, "Cache-Control": "no-store"}
+        return await self._relay(request, path, {PEER_HEADER: self._own_field}, headers)
+
+    async def _relay(
+        self, request: web.Request, path: str, credentials: dict[str, str], headers: Mapping[str, str]
+    ) -> web.StreamResponse:
         if self._requests >= REQUESTS_MAX:
             text = f"this node already forwards {REQUESTS_MAX} requests\n"
             return web.Response(status=503, text=text, headers={"Retry-After": "1"})
@@ -48,7 +75,7 @@ class PlayRelay:
         self._requests += 1
         try:
             async with asyncio.timeout(TIMEOUT_S):
-                return await self._forward(request, response)
+                return await self._forward(request, path, credentials, response)
         except (aiohttp.ClientError, ConnectionError, TimeoutError) as error:
             if not response.prepared:
                 status = 504 if isinstance(error, TimeoutError) else 502
@@ -59,13 +86,17 @@ class PlayRelay:
         finally:
             self._requests -= 1
 
-    async def _forward(self, request: web.Request, response: web.StreamResponse) -> web.StreamResponse:
-        headers = {"User-Agent": _USER_AGENT, "Accept-Encoding": "identity"}
+    async def _forward(
+        self, request: web.Request, path: str, credentials: dict[str, str], response: web.StreamResponse
+    ) -> web.StreamResponse:
+        query = request.rel_url.raw_query_string
+        target = URL(self._url + path + (f"?{query}" if query else ""), encoded=True)
+        headers = {"User-Agent": _USER_AGENT, "Accept-Encoding": "identity"} | credentials
         if (wanted := request.headers.get("Range", "")) and wanted.isascii():
             headers["Range"] = wanted
         async with (
             create_client(auto_decompress=False) as http,
-            http.get(self._target(request.rel_url), headers=headers, allow_redirects=False, ssl=False) as got,
+            http.get(target, headers=headers, allow_redirects=False, ssl=False) as got,
         ):
             if 300 <= got.status < 400:
                 return web.Response(status=502, text="this node redirects its viewers elsewhere\n")
@@ -81,9 +112,13 @@ class PlayRelay:
             await response.write_eof()
         return response
 
-    def _target(self, asked: URL) -> URL:
-        """Playlists are requested as by a viewer who stays with this node, so that they name no other one."""
-        path = "/" + asked.raw_path.split("/", PLAY_PATH.count("/") + 1)[-1]
-        route = self._route if kind_of(path) is Kind.PLAYLIST else ""
-        query = f"?{asked.raw_query_string}" if asked.raw_query_string else ""
-        return URL(f"{self._url}{route}{path}{query}", encoded=True)
+
+def preview_path(authorizer: Authorizer, services: ServiceIndex, viewer_url: str) -> str:
+    """Where the page has to play its stream if the public port might refuse its player; otherwise empty."""
+    path = services.inside(URL(viewer_url).raw_authority, _PAGE_STREAM)
+    return PREVIEW_PATH + path if authorizer.is_guarded(path) else ""
+
+
+def _public_path(request: web.Request) -> str:
+    """The raw path after `PLAY_PATH` or `PREVIEW_PATH`."""
+    return "/" + request.rel_url.raw_path.split("/", PLAY_PATH.count("/") + 1)[-1]

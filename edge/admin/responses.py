@@ -73,6 +73,7 @@ View = TypedDict(
         "totals": dict[str, float],
         "viewers": NotRequired[Object],
         "reroutes": NotRequired[list[Object]],
+        "preview": NotRequired[str],  # see `preview_path`
         "partition": Partition | None,
         "members": list[Member],
         "hot": list[PopularPath],

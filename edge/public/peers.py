@@ -2,6 +2,7 @@
 
 import hmac
 import math
+import secrets
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
@@ -37,6 +38,7 @@ class PeerAuth:
         keys: the cluster's keys, and which of them each node has.
         view: the current state of the cluster.
         wall: the cluster's time, seconds since 1970.
+        own_field: the `peer_auth.HEADER` of this node's requests to itself, if another process has chosen it.
     """
 
     def __init__(
@@ -46,7 +48,10 @@ class PeerAuth:
         keys: Rings,
         view: Callable[[], ClusterView],
         wall: Callable[[], float] = time.time,
+        *,
+        own_field: str = "",
     ) -> None:
+        self.own_field = own_field or secrets.token_hex(16)  # secret also in a cluster without keys
         self._wall = wall
         self._name = name
         self._cluster = cluster
@@ -70,10 +75,12 @@ class PeerAuth:
         return field.isascii() and any(hmac.compare_digest(expected, field) for expected in valid)
 
     def is_peer(self, field: str, address: str) -> bool:
-        """Whether another node has sent a request with this value of the field from this address.
+        """Whether a node has sent a request with this value of the field from this address.
 
         Without keys, anybody can compute the value. But then all nodes are on one machine.
         """
+        if field.isascii() and hmac.compare_digest(field, self.own_field):
+            return True
         ring = self._keys.ring
         source = peer_auth.verify_header(field, ring, self._cluster, self._name, self._wall())
         if ring.secret or not source:

@@ -165,7 +165,7 @@ def admin_sources(bench, events, **parts):
         "revocations": _revocations_api(bench, events),
         "dns": lambda address: explain(DnsConfig(), ZoneChoice(()), Locator(RoutingConfig()), {}, address),
         "report": _empty_report,
-        "play": PlayRelay("http://127.0.0.1:1", "pune"),
+        "play": PlayRelay("http://127.0.0.1:1", "pune", "secret"),
     }
     return AdminSources(**defaults | parts)
 

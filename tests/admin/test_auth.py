@@ -48,7 +48,7 @@ async def status_of(site, method, path, headers):
 )
 async def test_each_route_requires_its_role(site, method, path, required):
     assert await status_of(site, method, path, JSON) == 401
-    answered = (502,) if path.startswith("/v1/play/") else (200, 400)  # this site has no public port
+    answered = (502,) if path.endswith("/{path}") else (200, 400)  # this site has no public port
     for role in Role:
         allowed = answered if role >= required else (403,)
         assert await status_of(site, method, path, bearer(role)) in allowed

@@ -1,4 +1,4 @@
-"""`/v1/play`: the node's own public port through the admin port, with a viewer's rights and no others."""
+"""The public port through the admin port: `/v1/play` with a viewer's rights, `/v1/preview` with an operator's."""
 
 import asyncio
 
@@ -51,16 +51,16 @@ async def start_node(request, running, origin, http, tmp_path):
 async def relay(origin):
     """The URL of `/v1/play` at an admin port with a token. `origin` stands for the public port."""
     bench = Bench()
-    sources = admin_sources(bench, durable_events(bench), play=PlayRelay(origin.url, "pune"))
+    sources = admin_sources(bench, durable_events(bench), play=PlayRelay(origin.url, "pune", "secret"))
     async with TestServer(AdminApi(sources, authorizer(TOKEN), ()).app(), host="127.0.0.1") as server:
         yield str(server.make_url("/v1/play"))
 
 
-async def follow_to_segment(http, url):
-    """The first segment, by the URIs in the playlists. They must all lead to `/v1/play`."""
+async def follow_to_segment(http, url, headers=None):
+    """The first segment, by the URIs in the playlists. They must all lead to the same route."""
     relay = url.partition(MAIN)[0]
     while True:
-        async with http.get(URL(url, encoded=True), allow_redirects=False) as response:
+        async with http.get(URL(url, encoded=True), headers=headers, allow_redirects=False) as response:
             body = await response.read()
             assert response.status == 200, body
         if not body.startswith(b"#EXTM3U"):
@@ -70,9 +70,15 @@ async def follow_to_segment(http, url):
         assert url.startswith(f"{relay}/")
 
 
+async def view_of(http, node):
+    async with http.get(f"{node.member.admin}/v1/view", headers=BEARER) as response:
+        return await response.json()
+
+
 async def test_player_gets_everything_from_this_node_even_with_steering(start_node, http):
     node = await start_node(steering__enabled="true")
     assert await follow_to_segment(http, f"{node.member.admin}/v1/play{MAIN}") == b"media"
+    assert (await view_of(http, node))["preview"] == ""
 
 
 async def test_signed_paths_need_their_token(start_node, http, tmp_path):
@@ -88,6 +94,36 @@ async def test_signed_paths_need_their_token(start_node, http, tmp_path):
     for path in (MAIN, PLAYLIST, SEGMENT):
         async with http.get(relay + path, headers=prefetch) as response:
             assert response.status == 403
+        async with http.get(f"{node.member.admin}/v1/preview{path}", headers=BEARER) as response:
+            assert (response.status, "has no login" in await response.text()) == (403, True)
+
+
+@pytest.mark.parametrize("rule", ["signing = true", 'allow = ["192.0.2.0/24"]'])
+async def test_only_an_operator_gets_a_preview_and_is_no_viewer(start_node, http, origin, tmp_path, rule):
+    (tmp_path / "services.toml").write_text(f'[[services]]\nname = "tv"\npaths = ["/live/"]\n{rule}\n')
+    (tmp_path / "token").write_text(TOKEN)
+    (tmp_path / "tokens").write_text("purge ci a-token-that-may-purge\n")
+    node = await start_node(
+        cache__services_file=str(tmp_path / "services.toml"),
+        signing__keys_file=str(Signer(tmp_path).file),
+        admin__token_file=str(tmp_path / "token"),
+        admin__tokens_file=str(tmp_path / "tokens"),
+    )
+    admin = node.member.admin
+
+    async def status(path, headers):
+        async with http.get(URL(admin + path, encoded=True), headers=headers) as response:
+            return response.status
+
+    assert await follow_to_segment(http, admin + (await view_of(http, node))["preview"], BEARER) == b"media"
+    assert await status(f"/v1/preview{SEGMENT}", {}) == 401
+    assert await status(f"/v1/preview{SEGMENT}", {"Authorization": "Bearer a-token-that-may-purge"}) == 403
+    assert await status("/v1/preview/v1/node/viewers", BEARER) == 404
+    await asyncio.sleep(2.5)  # for the next survey
+    viewers = (await view_of(http, node))["viewers"]
+    assert (viewers["level"], viewers["watching"], viewers["refused"]["viewers"]) == ("ok", 0, 0)
+    assert await status(f"/v1/play{SEGMENT}", BEARER) == 403
+    assert not any(node.serving.peer_auth.own_field in str(one.headers) for one in origin.seen)
 
 
 async def test_public_port_with_a_certificate_for_another_name(running, http, authority):

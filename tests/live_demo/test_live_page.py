@@ -8,6 +8,7 @@ from cluster import reserve_address
 from live_demo.browser import block_stream, play, wait_for
 from needs import CHROMIUM, needs
 from players.control import control_beside
+from public.signing.signer import Signer
 from wait import until
 
 pytestmark = needs(CHROMIUM)
@@ -123,6 +124,32 @@ async def test_player_uses_the_admin_port_until_a_public_port_answers(cluster, p
     await page.route(f"{node.public}/**", lambda route: route.continue_())
     await held[-1].continue_()
     await page.wait_for_selector("#player[data-source=public]")
+
+
+@pytest.mark.speed
+@pytest.mark.nightly(but="operate")
+@pytest.mark.parametrize("role", ["operate", "read", None])
+async def test_signed_stream_plays_only_for_an_operator_and_nobody_is_refused(cluster, page, tmp_path, role):
+    (tmp_path / "tokens").write_text(f"{role} page a-token-for-the-page\n")
+    settings = {"admin_tokens_file": tmp_path / "tokens"} if role else {}
+    await cluster.start_origin()
+    node = await cluster.start_node(
+        "mumbai", signing_keys_file=Signer(tmp_path).file, signing_required_prefixes="/live/", **settings
+    )
+    urls = []
+    page.on("request", lambda request: urls.append(request.url))
+    await page.goto(node.admin)
+    if role:
+        await page.fill("#token", "a-token-for-the-page")
+        await page.keyboard.press("Enter")
+    if role == "operate":
+        await play(page, 4)
+    else:
+        await page.wait_for_selector("#player-state:has-text('The stream is protected')")
+        await asyncio.sleep(4)  # in which a player would try again
+        assert sum("/v1/preview/" in url for url in urls) == 1
+    assert not any(url.startswith(node.public) for url in urls)
+    assert set(await page.locator("#summary .verdict").all_text_contents()) == {"ok"}
 
 
 @pytest.mark.nightly

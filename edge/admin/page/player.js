@@ -1,7 +1,8 @@
 /**
  * The video player: hls.js if it is installed, because it changes to lower bitrates without a pause, else the browser's
  * own HLS support. Switches to another node on errors. If the browser reaches no node's public port, as with
- * `kubectl port-forward`, it plays through the admin port.
+ * `kubectl port-forward`, it plays through the admin port. It always plays a protected stream there, because
+ * a public port would count it as a refused viewer.
  */
 import { element, setText } from "./dom.js";
 
@@ -31,6 +32,7 @@ export class Player {
     this.nodes = section.querySelector("#player-nodes");
     this.bases = []; // public URLs; first that of the node that sends the views
     this.admin = null; // name and admin URL of that node
+    this.preview = ""; // path of a protected stream at the admin port
     this.nodeByHost = new Map();
     this.recentNodes = [];
     this.hls = null;
@@ -49,7 +51,9 @@ export class Player {
     this.admin.name = view.self; // a forwarded port may lead to another node now
     this.bases = [...new Set([self, ...alive].map((member) => member?.public).filter(Boolean))];
     this.nodeByHost = new Map(view.members.filter((member) => member.public).map((member) => [new URL(member.public).host, member.name]));
+    this.preview = view.preview ?? this.preview;
     if (isFirst) this.start([...this.bases.slice(0, 1), ...sample(this.bases.slice(1), PROBED_MAX)]);
+    else if (this.attempt && this.attempt.preview !== this.preview) this.restart();
   }
 
   /** Start again, at another node if there is one. */
@@ -68,7 +72,7 @@ export class Player {
       setText(this.state, "This browser cannot play HLS by itself, and this installation of edge has no hls.js. Use Chromium 142 or newer, or Safari.");
       return;
     }
-    const probes = bases.map(probe);
+    const probes = this.preview ? [] : bases.map(probe);
     const first = Promise.any(probes).catch(() => "");
     const waited = new Promise((resolve) => setTimeout(resolve, PROBE_WAIT_MS, ""));
     const base = await firstInOrder(probes, waited);
@@ -84,13 +88,15 @@ export class Player {
 
   /** Play from the public URL `base`; through the admin port for "". Returns the attempt. */
   play(engine, base) {
-    const relay = base ? null : this.admin;
-    const url = relay ? `${relay.base}/v1/play${PLAYLIST}` : `${base}/v1/route${PLAYLIST}`;
-    const attempt = { base, relay, age_s: 0, played_s: 0, stalled_s: 0, position: 0, failed: false };
+    const { preview } = this;
+    const relay = base && !preview ? null : this.admin;
+    const url = relay ? relay.base + (preview || `/v1/play${PLAYLIST}`) : `${base}/v1/route${PLAYLIST}`;
+    const attempt = { base, relay, preview, refusedToken: null, age_s: 0, played_s: 0, stalled_s: 0, position: 0, failed: false };
     this.attempt = attempt;
     this.section.dataset.source = relay ? "admin" : "public";
     if (engine === "native" && relay && this.token.value) { // the browser's player cannot send the token
-      setText(this.state, "This browser reaches no node's public port. To play through the admin port, edge needs hls.js: install npm, and build edge again.");
+      const reason = preview ? "The stream is protected" : "This browser reaches no node's public port";
+      setText(this.state, `${reason}. To play through the admin port, edge needs hls.js: install npm, and build edge again.`);
       attempt.failed = true;
       return attempt;
     }
@@ -104,8 +110,9 @@ export class Player {
 
   startLibrary(url, relay) {
     this.hls?.destroy();
+    const route = this.preview ? "/v1/preview/" : "/v1/play/";
     const xhrSetup = (request, target) => {
-      if (!relay || !new URL(target).href.startsWith(`${relay.base}/v1/play/`)) return; // a playlist may name any host
+      if (!relay || !new URL(target).href.startsWith(relay.base + route)) return; // a playlist may name any host
       request.open("GET", target, true);
       for (const [name, value] of Object.entries(this.token.headers)) request.setRequestHeader(name, value);
     };
@@ -124,6 +131,12 @@ export class Player {
 
   onError(status) {
     if (!this.attempt) return;
+    if (this.attempt.preview && (status === 403 || !this.hls)) { // the browser's player does not tell the status
+      setText(this.state, "The stream is protected. It plays here after a login with an admin token of the role operate.");
+      this.attempt.refusedToken = this.token.value;
+      this.attempt.failed = true;
+      return;
+    }
     setText(this.state, `the stream is not available${status ? `: status ${status}` : ""}; trying again …`);
     this.attempt.failed = true;
     if (this.attempt.age_s >= RETRY_S) this.restart();
@@ -132,7 +145,7 @@ export class Player {
   /** Called every second: start again if playback has failed or stalled. */
   check() {
     const { video, attempt } = this;
-    if (!attempt) return;
+    if (!attempt || attempt.refusedToken === this.token.value) return;
     const hasMoved = video.currentTime !== attempt.position;
     attempt.position = video.currentTime;
     attempt.age_s += 1;
@@ -164,13 +177,13 @@ export class Player {
   }
 
   describe() {
-    const { video, attempt: { relay }, monsoon: { status } } = this;
+    const { video, attempt: { relay, preview }, monsoon: { status } } = this;
     if (!video.videoHeight) return;
     const engine = this.section.dataset.engine === "native" ? "the browser's HLS player" : "hls.js";
     const limit = status?.measures.cap_kbps ? `; ${status.self} allows ${status.measures.cap_kbps} kbit/s` : "";
     setText(this.state, `${video.videoHeight}p with ${engine}, ${this.buffered_s.toFixed(1)} s buffered${limit}`);
     const names = this.recentNodes.slice(0, NODES_MAX).join(", ");
-    if (relay) setText(this.nodes, `through the admin port of ${relay.name}: no public port is reachable`);
+    if (relay) setText(this.nodes, `through the admin port of ${relay.name}: ${preview ? "the stream is protected" : "no public port is reachable"}`);
     else setText(this.nodes, names ? `latest segments from ${names}` : "the cluster chooses a node");
   }
 }
