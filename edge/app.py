@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from edge.admin.app import AdminApi, AdminSources
 from edge.admin.event_stream import EVENTS_MAX, EventHistory
 from edge.admin.events import PurgeMethod
-from edge.admin.play import PlayRelay
+from edge.admin.play import PlayRelay, preview_path
 from edge.admin.port import AdminPort
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
@@ -466,7 +466,11 @@ class Node:
             cdns=self._cdn_registry,
             revocations=RevocationsApi(self.revoker, shared),
             report=self.reports.report,
-            play=PlayRelay(local_url(self.config, public_address(self.config, self._sockets)), name),
+            play=PlayRelay(
+                local_url(self.config, public_address(self.config, self._sockets)),
+                name,
+                self.serving.peer_auth.own_field,
+            ),
             quality=self._quality,
             services=lambda: services_json(name, self.cache.services, self.cache.origins.pools),
             history=self._history,
@@ -548,6 +552,9 @@ class Node:
         view["viewers"] = viewers_json(health.cluster(), view["totals"]["streams"], health.streams)
         view["viewers"]["by_stream"] = streams_json(self.serving.census.cluster)
         view["reroutes"] = self.rerouter.status()
+        view["preview"] = preview_path(
+            self.serving.authorizer, self.cache.services, self.gossip.member.viewer_url
+        )
         return view | {"origins": origins, "streams": streams, "served": served, "services": services}
 
     def _quality(self) -> dict[str, Any]:

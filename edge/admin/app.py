@@ -22,8 +22,8 @@ from edge.admin.events import Accept, create_event_response
 from edge.admin.keys import KeysApi
 from edge.admin.log_levels import LogLevels
 from edge.admin.openapi import document
-from edge.admin.play import PLAY_PATH, PlayRelay
 from edge.admin.report import CreateReport, report_response
+from edge.admin.play import PLAY_PATH, PREVIEW_PATH, PlayRelay
 from edge.admin.requests import parse
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
@@ -150,6 +150,7 @@ class AdminApi:
             ("/v1/stream", self._stream_views),
             ("/v1/events/stream", self._stream_events),
             (PLAY_PATH + "/{path:.+}", self._play),
+            (PREVIEW_PATH + "/{path:.+}", self._preview),
             (SYNC, sources.sync),
         ):
             app.router.add_get(path, get, allow_head=False)
@@ -255,6 +256,9 @@ class AdminApi:
 
     async def _play(self, request: web.Request) -> web.StreamResponse:
         return await self._sources.play.respond(request, self._headers(request))
+
+    async def _preview(self, request: web.Request) -> web.StreamResponse:
+        return await self._sources.play.preview(request, self._headers(request))
 
     def _create_event(self, accept: Accept) -> Handler:
         """A handler that passes the fields of the body to `accept`, which creates a durable event."""

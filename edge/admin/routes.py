@@ -156,6 +156,12 @@ RULES: dict[tuple[str, str], Rule] = {
         content_type=MEDIA,
         errors=(400, 404, 502, 503, 504),
     ),
+    ("GET", "/v1/preview/{path}"): Rule(
+        summary="A playlist or segment, also a protected one. Refused if the port has no login.",
+        role=Role.OPERATE,
+        content_type=MEDIA,
+        errors=(400, 404, 502, 503, 504),
+    ),
     ("GET", "/v1/dns"): Rule(
         summary="The zones in DNS, and which of them an address is led to.",
         response=DnsExplanation,

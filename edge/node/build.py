@@ -259,7 +259,14 @@ class Serving:
         # Before the cache exists: it would take the first services for a change, and purge the disk.
         self._index.update(self.services.table)
         if config.cache.backend == "nginx":
-            setup = Setup(config, self._node.gossip.member, self._node_urls.others, settings, type(observer))
+            setup = Setup(
+                config,
+                self._node.gossip.member,
+                self._node_urls.others,
+                settings,
+                type(observer),
+                self.peer_auth.own_field,
+            )
             return WorkerCaches(origins, config, WorkerPool(setup))
         cluster = self.fill_sources.as_cluster(config.node.zone, self.peer_auth, self._node.peer_tls)
         return EdgeCache(

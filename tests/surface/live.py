@@ -135,7 +135,7 @@ def _play(port):
 def _answers(one, paths):
     found = {}
     for path in (path for path, methods in paths.items() if "x-edge-role" in methods.get("get", {})):
-        if path.startswith("/v1/play/"):  # it sends media, which have no fields
+        if path.startswith(("/v1/play/", "/v1/preview/")):  # they send media, which have no fields
             continue
         answer = ask(one.admin, f"{path}?path=/live/main.m3u8&zone=1")  # only /v1/route reads the query
         found |= of_answer(

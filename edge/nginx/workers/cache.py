@@ -68,7 +68,14 @@ class WorkerCache:
         self._config = config
         self._settings = replace(setup.settings, disk_path="") if setup.number else setup.settings
         self._tls = ClientTls(name=config.public.tls_peer_name or None)
-        self.peer_auth = PeerAuth(config.node.name, config.node.cluster, self, self.view, self._wall_s)
+        self.peer_auth = PeerAuth(
+            config.node.name,
+            config.node.cluster,
+            self,
+            self.view,
+            self._wall_s,
+            own_field=setup.own_peer_field,
+        )
         sources = FillSources(self.view, self._stream_rate, config.cache.hot_rate, config.cache.shield_zone)
         cluster = sources.as_cluster(config.node.zone, self.peer_auth, self._tls)
         client = UpstreamClient(config.node.name, self._settings, time.monotonic, observer.client_traces())

@@ -55,6 +55,7 @@ class Setup:
     entry_urls: Sequence[str]  # that lead to any node
     settings: CacheSettings  # of the whole node
     observer: type[Observer]
+    own_peer_field: str  # see `PeerAuth`
     number: int = 0
     # Stands for tokens in playlists. An origin cannot guess it, and so cannot make them appear elsewhere.
     placeholder: str = field(default_factory=lambda: secrets.token_hex(16))
