@@ -326,6 +326,11 @@ class PlaceQuality(Struct, frozen=True, array_like=True, gc=False):
     reach_kbps: Count  # throughput that 75% of the requests exceeded, kilobits per second; 0: unknown
     stalls: Annotated[int, Meta(ge=0, le=1000)]  # requests of players with an empty buffer, per mille
     cap_kbps: Count = 0  # bitrate cap that this node proposes for the place; 0: none
+    elsewhere: Annotated[int, Meta(ge=0, le=1000)] = 0  # per mille of `sessions` that count at other nodes
+
+    def __repr__(self) -> str:
+        """Without an `elsewhere` of 0, so that programs of earlier releases print the same."""
+        return super().__repr__().replace(", elsewhere=0)", ")")
 
 
 PLACES_TOLD = 8

@@ -39,7 +39,7 @@ class CapPolicy:
 class PlaceStats(NamedTuple):
     """Playback quality at a place, from all nodes. A request counts as stalled if the player's buffer was empty."""
 
-    sessions: int
+    sessions: int  # each counts once, also if a proxy spreads its requests over several nodes
     kbps: float  # mean bitrate of what players watch; 0: unknown
     reach_kbps: float  # throughput that three quarters of the requests reach, median of the nodes; 0: unknown
     stalls: float  # share of stalled requests, 0 to 1
@@ -180,7 +180,7 @@ def _combine(reports: list[PlaceQuality]) -> PlaceStats:
     bitrate_sessions = sum(report.sessions for report in with_bitrate)
     bitrate_sum = sum(report.kbps * report.sessions for report in with_bitrate)
     return PlaceStats(
-        sessions=sessions,
+        sessions=round(sum(report.sessions * (1 - report.elsewhere / 1000) for report in reports)),
         kbps=bitrate_sum / bitrate_sessions if bitrate_sessions else 0.0,
         reach_kbps=_weighted_median(
             [(report.reach_kbps, report.sessions) for report in reports if report.reach_kbps]

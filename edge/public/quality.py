@@ -8,6 +8,8 @@ import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
 from edge.config import QualityConfig
 from edge.decide.quality import BitrateCaps, CapPolicy, Place, PlaceStats
 from edge.decide.reroutes import Reroutes, quality_for_caps, uncapped_places
@@ -75,7 +77,9 @@ class QualityMonitor:
         own_place: ViewerPlace,
         on_event: Callable[[GossipEvent], None],  # called for each change of a cap
         reroutes: Reroutes,
+        share: Callable[[], float] = lambda: 1.0,  # see `Viewers.share`
     ) -> None:
+        self._share = share
         self._reroutes = reroutes
         self.health = NO_HEALTH  # of this node's viewers; set by the health monitor
         self._node = node
@@ -130,7 +134,9 @@ class QualityMonitor:
         caps = self.caps
         zone = self._own_place.zone
         caps.uncapped = uncapped_places(self._reroutes, zone)
-        own = quality_for_caps(self.meter.summary(now), self.health, self._reroutes, zone)
+        elsewhere = round(1000 * (1 - self._share()))
+        reported = tuple(replace(place, elsewhere=elsewhere) for place in self.meter.summary(now))
+        own = quality_for_caps(reported, self.health, self._reroutes, zone)
         self._node.set_quality(caps.propose(own, self._node.view(), now), now)
         for place, kbps, reason in caps.apply_agreed(self._node.view(), now):
             self.changes += 1

@@ -167,6 +167,23 @@ async def test_viewers_that_a_proxy_spreads_count_once(start, get):
 
 
 @pytest.mark.nightly(but="embedded")
+async def test_quality_counts_a_session_that_a_proxy_spreads_once(start, get):
+    pune = await start("pune", 3)
+    node = pune.nodes[0].node
+
+    async def is_counted():
+        for viewer in range(10):
+            await asyncio.gather(*(get(one.url + SEGMENT, f"viewer-{viewer}") for one in pune.nodes))
+        await asyncio.sleep(1)
+        places = node.serving.audience.quality.status()["places"]
+        return [(one["nodes"], one["sessions"]) for one in places] == [(3, 10)]
+
+    await until(is_counted)
+    # The weights of the nodes' figures, from which caps follow
+    assert [one.quality.value[0].sessions for one in node.gossip.view().nodes] == [10] * 3
+
+
+@pytest.mark.nightly(but="embedded")
 async def test_count_that_falls_because_viewers_are_spread_is_no_fault(start, get):
     pune = await start("pune", 3)
     await asyncio.sleep(1)  # the others have seen the reports without viewers
