@@ -302,6 +302,7 @@ class Serving:
             own_place=place,
             on_event=node.on_event,
             reroutes=self.reroutes,
+            share=lambda: self.traffic.viewers.share,
         )
         return Audience(node.config, quality)
 
