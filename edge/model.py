@@ -367,6 +367,16 @@ class PathQuality(Struct, frozen=True, array_like=True, gc=False):
     is_rerouted: bool  # then other nodes need the figures more often
 
 
+class CappedViewers(Struct, frozen=True, array_like=True, gc=False):
+    """One node's viewers under one bitrate cap (`edge.decide.capped`)."""
+
+    zone: Label
+    isp: Label  # "": any provider
+    reason: Label
+    kbps: Count
+    viewers: Count
+
+
 STUCK_STREAMS_TOLD = 4
 PATHS_TOLD = 12
 
@@ -378,10 +388,11 @@ class ViewerHealth(Struct, frozen=True, array_like=True):
     refused: Annotated[dict[Label, Count], Meta(max_length=32)] = {}  # viewers, by reason
     stuck_streams: Annotated[tuple[Path, ...], Meta(max_length=STUCK_STREAMS_TOLD)] = ()
     paths: Annotated[tuple[PathQuality, ...], Meta(max_length=PATHS_TOLD)] = ()
+    capped: Annotated[tuple[CappedViewers, ...], Meta(max_length=PLACES_TOLD)] = ()
 
     def __repr__(self) -> str:
-        """Without empty `paths`, so that programs of earlier releases print the same."""
-        return super().__repr__().replace(", paths=())", ")")
+        """Without empty `paths` and `capped`, so that programs of earlier releases print the same."""
+        return super().__repr__().replace(", capped=())", ")").replace(", paths=())", ")")
 
 
 NO_HEALTH = ViewerHealth()  # of a node without viewers, or of an earlier version

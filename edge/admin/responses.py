@@ -63,6 +63,22 @@ Member = TypedDict(
 Members = TypedDict("Members", {"self": str, "cluster": str, "members": list[Member]})
 Partition = TypedDict("Partition", {"majority": bool})
 PopularPath = TypedDict("PopularPath", {"path": str, "rate": float, "nodes": Count})
+StreamViewers = TypedDict("StreamViewers", {"stream": str, "viewers": Count, "zones": dict[str, Count]})
+Viewers = TypedDict(
+    "Viewers",
+    {
+        "level": str,
+        "watching": Count,
+        "by_stream": list[StreamViewers],  # the largest first; the name "" stands for all others
+        "trouble": Object,
+        "refused": Object,
+        "capped": Object,
+        "streams": Object,
+        "places": list[Object],
+        "unknown": Object | None,  # the other side of a partition
+    },
+    total=False,
+)
 View = TypedDict(
     "View",
     {
@@ -71,7 +87,7 @@ View = TypedDict(
         "version": Count,
         "uptime_s": float,
         "totals": dict[str, float],
-        "viewers": NotRequired[Object],
+        "viewers": NotRequired[Viewers],
         "reroutes": NotRequired[list[Object]],
         "preview": NotRequired[str],  # see `preview_path`
         "partition": Partition | None,

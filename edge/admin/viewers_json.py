@@ -1,10 +1,21 @@
 """The field `viewers` of `GET /v1/view`: the answers with which the live page and `edge top` begin."""
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
-from edge.decide.health import CRITICAL, LEVELS, OK, ClusterHealth, level_of
+from edge.decide import capped
+from edge.decide.health import (
+    CRITICAL,
+    LEVELS,
+    OK,
+    TROUBLED_MIN,
+    WARNING,
+    WARNING_SHARE,
+    ClusterHealth,
+    OtherSide,
+    level_of,
+)
 from edge.model import PLACES_TOLD
 
 _RUNBOOK = "EdgeViewersInTrouble"
@@ -26,44 +37,94 @@ _REASONS = {
     "token_expired": ("their token has expired", "edge doctor URL"),
     "token_revoked": ("their token is revoked", "edge events --durable"),
 }
+_CAPS = {
+    capped.QUALITY: ("players stalled there", "edge quality"),
+    capped.BANDWIDTH: ("their node lacks bandwidth", "edge monsoon status"),
+    capped.OVERRIDE: ("an operator has set a level", "edge monsoon status"),
+    capped.SHARED: ("another node of the zone has a cap", "edge monsoon status"),
+    capped.LINK: ("the link to the origin is too slow", "edge monsoon status"),
+}
 
 
-def viewers_json(health: ClusterHealth, watching: int, streams: Mapping[str, bool]) -> dict[str, Any]:
-    """`streams` are the live ones at this node, and whether they advance."""
-    stuck = health.stuck_streams
+def viewers_json(
+    health: ClusterHealth,
+    watching: int,
+    streams: Mapping[str, bool],
+    stuck_or_moved: Sequence[Mapping[str, Any]],
+) -> dict[str, Any]:
+    """`streams` are the live ones at this node, and whether they advance. The last is `StreamMonitor.status`."""
     total = health.total
     parts: dict[str, dict[str, Any]] = {
         "trouble": _share_json(total.reasons, total.share),
         "refused": _share_json(health.refused, health.refused_share),
-        "streams": {
-            "level": CRITICAL if stuck or not all(streams.values()) else OK,
-            "advancing": [name for name, advances in streams.items() if advances and name not in stuck],
-            "stuck": [
-                {"stream": name, "zones": sorted(stuck.get(name, ()))}
-                for name in sorted({*stuck, *(name for name, advances in streams.items() if not advances)})
-            ],
-            "command": "edge origins",
-            "runbook": "EdgeStreamStuck",
-        },
+        "capped": _capped_json(health),
+        "streams": _streams_json(health, streams, stuck_or_moved),
     }
     places = [
         {"zone": zone, "isp": isp, "viewers": place.viewers, "troubled": place.troubled}
         | {
             "share": round(place.share, 4),
-            "level": level_of(place.share),
+            "level": level_of(place.share, total.troubled),
             "reason": place.reasons.most_common(1)[0][0],
         }
         for (zone, isp), place in health.troubled_places()[:PLACES_TOLD]
     ]
     level = max((str(part["level"]) for part in (*parts.values(), *places)), key=LEVELS.index)
-    return {"level": level, "watching": watching, **parts, "places": places}
+    unknown = _unknown_json(health.other_side) if health.other_side.nodes else None
+    if unknown and level == OK:  # earlier versions of `edge top` know no fourth level
+        level = WARNING
+    return {"level": level, "watching": watching, **parts, "places": places, "unknown": unknown}
+
+
+def _streams_json(
+    health: ClusterHealth, streams: Mapping[str, bool], stuck_or_moved: Sequence[Mapping[str, Any]]
+) -> dict[str, Any]:
+    stuck = {name: set[str]() for name, advances in streams.items() if not advances} | health.stuck_streams
+    moved = [
+        {"stream": state["stream"], "to": state["moved_to"]}
+        for state in stuck_or_moved
+        if state["moved_to"] and state["stream"] not in stuck
+    ]
+    is_critical = stuck and health.total.reasons["stuck"] >= TROUBLED_MIN
+    return {
+        "level": CRITICAL if is_critical else WARNING if stuck or moved else OK,
+        "advancing": [name for name in streams if name not in stuck],
+        "stuck": [{"stream": name, "zones": sorted(stuck[name])} for name in sorted(stuck)],
+        "moved": moved,
+        "command": "edge origins",
+        "runbook": "EdgeStreamMoved" if moved and not stuck else "EdgeStreamStuck",
+    }
+
+
+def _capped_json(health: ClusterHealth) -> dict[str, Any]:
+    """These viewers play, so a cap is never critical."""
+    viewers = health.capped.total()
+    share = viewers / max(1, viewers, health.watching)
+    caps = []
+    for (kbps, reason, (zone, isp)), count in health.capped.most_common(PLACES_TOLD):
+        text, command = _CAPS.get(reason, (reason, "edge monsoon status"))
+        where = {"zone": zone, "isp": isp, "viewers": count}
+        caps.append(where | {"kbps": kbps, "reason": reason, "text": text, "command": command})
+    level = WARNING if share >= WARNING_SHARE else OK
+    return {"viewers": viewers, "share": round(share, 4), "level": level, "caps": caps}
+
+
+def _unknown_json(side: OtherSide) -> dict[str, Any]:
+    return {
+        "nodes": side.nodes.total(),
+        "zones": sorted(side.nodes),
+        "viewers": side.viewers,
+        "missing": side.missing,
+        "command": "edge members",
+        "runbook": "EdgePartition",
+    }
 
 
 def _share_json(reasons: Counter[str], share: float) -> dict[str, Any]:
     return {
         "viewers": reasons.total(),
         "share": round(share, 4),
-        "level": level_of(share),
+        "level": level_of(share, reasons.total()),
         "reasons": [_reason_json(reason, viewers) for reason, viewers in reasons.most_common()],
     }
 

@@ -4,9 +4,10 @@ The alert and the dashboards have the same thresholds.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
 
+from edge.decide.capped import Limit
 from edge.decide.quality import FRESH_S, Place
 from edge.model import NO_HEALTH, PLACES_TOLD, PlaceHealth
 from edge.state.session_health import State
@@ -15,7 +16,7 @@ from edge.state.view import ClusterView
 WARNING_SHARE = 0.01
 CRITICAL_SHARE = 0.05
 OK, WARNING, CRITICAL = LEVELS = ("ok", "warning", "critical")
-PLACE_TROUBLED_MIN = 5  # viewers; fewer may have trouble of their own
+TROUBLED_MIN = 5  # viewers; fewer may have trouble of their own, such as a forgotten tab
 UNREACHABLE = "unreachable"  # a reason of trouble, besides those of `PlaceHealth.troubled`
 
 
@@ -38,6 +39,15 @@ class Tally:
 
 
 @dataclass(slots=True)
+class OtherSide:
+    """The nodes beyond a partition. They may serve their viewers, or have lost power together."""
+
+    nodes: Counter[str] = field(default_factory=Counter)  # by zone
+    viewers: int = 0  # in their last reports
+    missing: int = 0  # those who have not appeared on this side; see `edge.decide.vanished`
+
+
+@dataclass(slots=True)
 class ClusterHealth:
     """The sums of all nodes; in a large cluster, those of one region."""
 
@@ -46,6 +56,8 @@ class ClusterHealth:
     watching: int = 0
     refused: Counter[str] = field(default_factory=Counter)  # by reason
     stuck_streams: dict[str, set[str]] = field(default_factory=dict)  # with the zones
+    capped: Counter[Limit] = field(default_factory=Counter)
+    other_side: OtherSide = field(default_factory=OtherSide)
 
     @property
     def refused_share(self) -> float:
@@ -54,7 +66,7 @@ class ClusterHealth:
 
     def troubled_places(self) -> list[tuple[Place, Tally]]:
         """Where the trouble is; the place with most viewers in trouble comes first."""
-        fewest = 1 if self.total.share >= CRITICAL_SHARE else PLACE_TROUBLED_MIN
+        fewest = 1 if self.total.share >= CRITICAL_SHARE else TROUBLED_MIN
         found = [
             item
             for item in self.places.items()
@@ -70,9 +82,11 @@ class ClusterHealth:
             counted.reasons += Counter(reasons)
 
 
-def level_of(share: float) -> str:
-    """One of `LEVELS`, for a share of viewers that are in trouble or refused."""
-    return CRITICAL if share >= CRITICAL_SHARE else WARNING if share >= WARNING_SHARE else OK
+def level_of(share: float, viewers: int) -> str:
+    """One of `LEVELS`, for the share and the number of viewers that are in trouble or refused."""
+    if share >= CRITICAL_SHARE and viewers >= TROUBLED_MIN:
+        return CRITICAL
+    return WARNING if share >= WARNING_SHARE else OK
 
 
 def by_place(
@@ -102,12 +116,22 @@ def by_place(
     return _health((own[0], ""), rest, vanished), *(_health(place, places[place], 0) for place in named)
 
 
-def cluster_health(view: ClusterView, unreachable: Mapping[str, int], now: float) -> ClusterHealth:
-    """Add up the reports of all live nodes, and the vanished viewers of the others, which are given by node."""
+def cluster_health(
+    view: ClusterView, unreachable: Mapping[str, int], now: float, cut_off: Container[str] = ()
+) -> ClusterHealth:
+    """Add up the reports of all live nodes, and the vanished viewers of the others, which are given by node.
+
+    The nodes in `cut_off` are beyond a partition, so it is unknown whether their viewers are in trouble.
+    """
     me = view.node(view.self_name)
     sums = ClusterHealth()
     for node in view.nodes:
-        if lost := unreachable.get(node.name):
+        lost = unreachable.get(node.name, 0)
+        if node.name in cut_off and not node.alive:
+            sums.other_side.nodes[node.member.zone] += 1
+            sums.other_side.viewers += max(lost, node.load.value.streams if node.load else 0)
+            sums.other_side.missing += lost
+        elif lost and not node.alive:
             sums.add((node.member.zone, ""), lost, {UNREACHABLE: lost})
         if not node.alive or (view.regions and me and node.member.region != me.member.region):
             continue
@@ -116,6 +140,8 @@ def cluster_health(view: ClusterView, unreachable: Mapping[str, int], now: float
         for place in health.places:
             sums.add((place.zone, place.isp), place.viewers, place.troubled)
         sums.refused += Counter(health.refused)
+        for cap in health.capped:
+            sums.capped[Limit(cap.kbps, cap.reason, (cap.zone, cap.isp))] += cap.viewers
         for stream in health.stuck_streams:
             sums.stuck_streams.setdefault(stream, set()).add(node.member.zone)
     sums.total.viewers = sums.watching + sums.total.reasons["vanished"] + sums.total.reasons[UNREACHABLE]

@@ -260,7 +260,9 @@ def _fitting(row: QualityRow) -> QualityRow:
     """A row without what does not fit into a datagram, because of very long names. Bitrate caps need the quality."""
     while len(encode(row)) > _ROW_MAX_BYTES:
         health = row.health
-        if len(health.paths) > len(health.places) // 2:
+        if len(health.capped) > 1:
+            row = replace(row, health=replace(health, capped=health.capped[:-1]))
+        elif len(health.paths) > len(health.places) // 2:
             row = replace(row, health=replace(health, paths=health.paths[:-1]))
         elif health.stuck_streams:
             row = replace(row, health=replace(health, stuck_streams=health.stuck_streams[:-1]))
@@ -273,7 +275,8 @@ def _fitting(row: QualityRow) -> QualityRow:
 
 def _trouble(health: ViewerHealth) -> object:
     troubled = [place for place in health.places if any(place.troubled.values())]
-    return troubled, _urgent_paths(health), health.refused, health.stuck_streams
+    caps = {(cap.zone, cap.isp, cap.reason) for cap in health.capped}
+    return troubled, _urgent_paths(health), health.refused, health.stuck_streams, caps
 
 
 def _urgent_paths(health: ViewerHealth) -> list[PathQuality]:

@@ -19,6 +19,9 @@ from edge.state.view import ClusterView
 def health_metrics(health: HealthMonitor, view: ClusterView, services: ServiceIndex) -> Iterator[Metric]:
     """What the first row of the dashboard Match overview shows."""
     places = health.own.places
+    capped = Counter[tuple[str, str, str]]()
+    for cap in health.own.capped:
+        capped[cap.zone, cap.isp, cap.reason] += cap.viewers
     streams = Counter[tuple[str, str]]()
     for name, advances in health.streams.items():
         with suppress(BadTargetError):
@@ -38,6 +41,12 @@ def health_metrics(health: HealthMonitor, view: ClusterView, services: ServiceIn
             for place in places
             for reason, count in place.troubled.items()
         },
+        *("zone", "isp", "reason"),
+    )
+    yield gauge(
+        "edge_viewers_capped",
+        "Viewers of this node under a bitrate cap, by its reason: quality, bandwidth, override, shared or link.",
+        capped,
         *("zone", "isp", "reason"),
     )
     yield gauge(

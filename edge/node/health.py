@@ -3,19 +3,23 @@
 import asyncio
 import math
 import time
-from collections.abc import Callable
+from collections import defaultdict
+from collections.abc import Callable, Mapping
 
 from edge.cache.base import NodeCache
+from edge.decide.capped import BANDWIDTH, LINK, OVERRIDE, SHARED, Limit, capped_viewers
 from edge.decide.health import ClusterHealth, by_place, cluster_health
 from edge.decide.path_quality import path_reports, sum_paths
 from edge.decide.quality import Place
 from edge.decide.reroutes import Reroutes
 from edge.decide.vanished import TROUBLED_SHARE, VanishedViewers
 from edge.gossip import GossipNode
-from edge.model import NO_HEALTH, PATH_MAX_BYTES, STUCK_STREAMS_TOLD, PathQuality, ViewerHealth
+from edge.http.keys import path_of
+from edge.model import NO_HEALTH, PATH_MAX_BYTES, STUCK_STREAMS_TOLD, CappedViewers, PathQuality, ViewerHealth
 from edge.public.audience import Audience
 from edge.public.front import FrontCache
 from edge.public.health import SURVEY_EVERY_S, HealthMeter, Survey, add_surveys
+from edge.public.ladders import VariantIndex
 from edge.public.steering_reports import RerouteReports
 from edge.state.bounded import BoundedDict
 from edge.state.session_health import State
@@ -24,6 +28,7 @@ _ENDED_SHARE = 0.25  # of the viewers; if their stream has ended, nobody counts 
 _ENDED_FOR_S = 30.0
 _AFTER_CAP_S = 90.0  # until players are back at their bitrates
 _CAPPED_PLACES_MAX = 1024
+_AFTER_PARTITION_S = 10.0  # its last nodes answer a moment after it has ended
 
 
 class HealthMonitor:
@@ -38,6 +43,8 @@ class HealthMonitor:
         audience: has the bitrate caps.
         reroutes: the current ones.
         reports: of the players that these have sent to other CDNs.
+        ladders: have the bitrates of withdrawn renditions.
+        by_stream: returns the viewers of this node.
     """
 
     def __init__(
@@ -51,7 +58,12 @@ class HealthMonitor:
         audience: Audience,
         reroutes: Reroutes,
         reports: RerouteReports,
+        ladders: VariantIndex,
+        by_stream: Callable[[], Mapping[str, float]],
     ) -> None:
+        self._ladders = ladders
+        self._by_stream = by_stream
+        self._cut_off_until: dict[str, float] = {}  # by node
         self._audience = audience
         self._reroutes = reroutes
         self._reports = reports
@@ -91,6 +103,7 @@ class HealthMonitor:
             is_troubled=survey.share(lambda state: state.is_trouble) >= TROUBLED_SHARE,
             may_lose=is_leaving or now < self._ended_at + _ENDED_FOR_S,
         )
+        self._note_partition(now)
         vanished = self.unreachable.pop(self._gossip.member.name, 0)
         told = [name for name in sorted(stuck) if len(name.encode()) <= PATH_MAX_BYTES]
         self.own = ViewerHealth(
@@ -98,6 +111,7 @@ class HealthMonitor:
             dict(survey.refused),
             tuple(told[:STUCK_STREAMS_TOLD]),
             self._paths(survey, now),
+            self._capped(survey),
         )
         self._audience.quality.health = self.own
         has_content = survey.viewers or survey.refused or vanished or told or self.own.paths
@@ -105,7 +119,37 @@ class HealthMonitor:
 
     def cluster(self) -> ClusterHealth:
         """The sums of all nodes."""
-        return cluster_health(self._gossip.view(), self.unreachable, time.monotonic())
+        return cluster_health(self._gossip.view(), self.unreachable, time.monotonic(), self._cut_off_until)
+
+    def _note_partition(self, now: float) -> None:
+        self._cut_off_until = {name: until for name, until in self._cut_off_until.items() if now < until}
+        if partition := self._gossip.view().partition:
+            self._cut_off_until |= dict.fromkeys(partition.lost, now + _AFTER_PARTITION_S)
+
+    def _capped(self, survey: Survey) -> tuple[CappedViewers, ...]:
+        audience = self._audience
+        own_zone, own_isp = self._place
+        viewers = defaultdict[Place, float](float)
+        for (zone, isp, _), count in survey.viewers.items():
+            viewers[zone or own_zone, isp or own_isp] += count
+        caps = {
+            OVERRIDE if audience.policy.hides_renditions else BANDWIDTH: audience.policy.cap_kbps,
+            SHARED: audience.others_cap_kbps,
+        }
+        of_node = [Limit(kbps, reason, (own_zone, "")) for reason, kbps in caps.items() if kbps]
+        return capped_viewers(viewers, audience.quality.caps.agreed, of_node, self._caps_of_streams())
+
+    def _caps_of_streams(self) -> list[tuple[Limit, float]]:
+        """For each stream with withdrawn renditions: its cap, and its share of the viewers."""
+        withdrawn = self._audience.withdrawn
+        name_of = self._cache.streams.name_of
+        caps = {name_of(path_of(target)): self._ladders.limit_kbps(target, withdrawn) for target in withdrawn}
+        viewers = self._by_stream()
+        return [
+            (Limit(kbps, LINK, (self._place[0], "")), viewers[stream] / sum(viewers.values()))
+            for stream, kbps in caps.items()
+            if kbps and viewers.get(stream)
+        ]
 
     def _paths(self, survey: Survey, now: float) -> tuple[PathQuality, ...]:
         """The quality of the paths to this node. What the node itself causes does not count against them."""

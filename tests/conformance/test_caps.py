@@ -129,6 +129,14 @@ async def test_withdrawn_renditions_and_higher_ones_are_refused_in_their_stream_
         await until_hint(subject, path, '"pune";mb=899')
     other = await subject.get("/other/high.m3u8")
     assert (other.status, other.headers.get(CMSD)) == (200, RELEASED)
+
+    async def shows_one_capped_viewer():
+        await subject.get("/live/low.m3u8", User_Agent="of the capped stream")
+        await subject.get("/other/high.m3u8")
+        return [(one.reason, one.kbps, one.viewers) for one in health.own.capped] == [("link", 899, 1)]
+
+    health = subject.node.serving.health
+    await until(shows_one_capped_viewer, every_s=0.5)
     withdrawn.clear()
     await until(lambda: _is_served(subject, "/live/high.m3u8"), every_s=0.1)
     await until_hint(subject, "/live/high.m3u8", RELEASED)

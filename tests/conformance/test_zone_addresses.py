@@ -211,6 +211,7 @@ async def test_viewers_that_a_proxy_spreads_get_one_cap(start, get):
 
     await until(lambda: caps_are("800"))
     assert pune.nodes[1].node.monsoon.level == 0
+    await until(lambda: [one.reason for one in pune.nodes[1].node.serving.health.own.capped] == ["shared"])
     pune.nodes[0].node.monsoon.order_override({"scope": "node", "name": "pune-0", "level": None})
     await until(lambda: caps_are("1000000"))
 

@@ -61,6 +61,9 @@ async def test_viewers_go_on_from_the_backup(start_zones, packagers, watch, http
         "moved_to": backup.url,
         "aligned": True,
     }
+    answer = json.loads((await fetch(http, f"{node.member.admin}/v1/view")).body)["viewers"]["streams"]
+    assert (answer["level"], answer["runbook"]) == ("warning", "EdgeStreamMoved")
+    assert answer["moved"] == [{"stream": status["stream"], "to": backup.url}]
 
 
 @pytest.mark.nightly
