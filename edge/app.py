@@ -549,7 +549,7 @@ class Node:
         streams = self.streams.status()
         health = self.serving.health
         view["totals"]["streams"] = self.serving.census.watching
-        view["viewers"] = viewers_json(health.cluster(), view["totals"]["streams"], health.streams)
+        view["viewers"] = viewers_json(health.cluster(), view["totals"]["streams"], health.streams, streams)
         view["viewers"]["by_stream"] = streams_json(self.serving.census.cluster)
         view["reroutes"] = self.rerouter.status()
         view["preview"] = preview_path(

@@ -335,6 +335,8 @@ class Serving:
             audience=self.audience,
             reroutes=self.reroutes,
             reports=self.steering.reports,
+            ladders=self.caps.ladders,
+            by_stream=lambda: self.census.own.watching,
         )
 
     def _create_cdn_redirects(self) -> CdnRedirects:
