@@ -9,8 +9,18 @@ WELL = {
     "trouble": _NONE,
     "refused": _NONE,
     "streams": _STREAMS,
+    "capped": {"viewers": 0, "share": 0.0, "level": "ok", "caps": []},
     "places": [],
+    "unknown": None,
+    "by_stream": [],
 }
+_CAP = {"zone": "pune", "isp": "jio", "viewers": 600, "kbps": 300, "reason": "quality"}
+_CAP |= {"text": "players stalled there", "command": "edge quality"}
+CAPPED = {"capped": {"viewers": 600, "share": 0.5, "level": "warning", "caps": [_CAP]}}
+_MOVE = {"stream": "/live/a.m3u8", "to": "http://b"}
+MOVED = {"streams": _STREAMS | {"level": "warning", "moved": [_MOVE], "runbook": "EdgeStreamMoved"}}
+_OTHER_SIDE = {"nodes": 2, "zones": ["goa"], "viewers": 23, "missing": 20}
+CUT_OFF = {"unknown": _OTHER_SIDE | {"command": "edge members", "runbook": "EdgePartition"}}
 
 
 def unwell(zone):
@@ -31,6 +41,15 @@ def unwell(zone):
             unnamed | {"level": "ok", "reason": "stuck"},
         ],
     }
+
+
+def by_stream(count, name="channel"):
+    """Streams with 3,000 viewers, 1,500, 1,000 and so on."""
+    zones = [{"pune": 1000 // rank, "mumbai": 2000 // rank} for rank in range(1, count + 1)]
+    return [
+        {"stream": f"/{name}-{rank}/main.m3u8", "viewers": sum(one.values()), "zones": one}
+        for rank, one in enumerate(zones, 1)
+    ]
 
 
 def _reason(*values):

@@ -11,6 +11,7 @@ from edge.cli.numbers import format_count
 from edge.cli.output import STYLES, plain_table
 from edge.cli.shortages import shortage_line
 from edge.cli.top_data import EVENTS_MAX, ClusterSummary, NodeRow, ServiceRow, Snapshot, sort_rows
+from edge.cli.top_streams import stream_lines
 from edge.cli.top_summary import NAME_WIDTH, summary_lines
 from edge.net.text import printable
 
@@ -73,6 +74,7 @@ def render(snapshot: Snapshot, sort: str, size: TerminalSize, outage: Outage | N
     head = _header(snapshot, outage, sort, size.width, text_lines=2)
     if size.height is not None and len(head) + _BODY_LEAST > size.height:
         head = _header(snapshot, outage, sort, size.width, text_lines=1)
+    head[2:2] = _stream_lines(snapshot, size, len(head))  # below the sum of the viewers
     rows = sort_rows(snapshot.rows, sort)
     row_count, event_count = _line_counts(size.height, len(head), len(rows), len(snapshot.events))
     shown = rows[:row_count]
@@ -84,6 +86,12 @@ def render(snapshot: Snapshot, sort: str, size: TerminalSize, outage: Outage | N
     return Group(*lines)
 
 
+def _stream_lines(snapshot: Snapshot, size: TerminalSize, head: int) -> list[Text]:
+    """Streams get up to a sixth of the screen, as far as the answers leave room."""
+    free = None if size.height is None else min(size.height // 6, size.height - head - _BODY_LEAST)
+    return [*map(_line, stream_lines((snapshot.viewers or {}).get("by_stream", []), size.width, free))]
+
+
 def _line_counts(height: int | None, head: int, rows: int, events: int) -> tuple[int, int]:
     """How many nodes and how many events fit."""
     if height is None:
@@ -91,6 +99,7 @@ def _line_counts(height: int | None, head: int, rows: int, events: int) -> tuple
     free = height - head - 2  # an empty line and the column names
     event_lines = min(events, max(_EVENTS_LEAST, free // 4)) + 1 if events else 0  # with an empty line
     row_lines = max(free - event_lines, _ROWS_LEAST)
+    event_lines = min(event_lines, free - row_lines)
     if rows > row_lines:
         return row_lines - 1, event_lines - 1  # one line counts the hidden nodes
     return rows, free - rows - 1

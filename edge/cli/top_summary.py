@@ -9,13 +9,14 @@ from edge.cli.numbers import format_count
 from edge.net.text import printable
 
 NAME_WIDTH = 14  # columns
-_LEVELS = {"ok": "green", "warning": "bold yellow", "critical": "bold white on red"}  # the worst last
+# The worst is last.
+_LEVELS = {"ok": "green", "unknown": "bold yellow", "warning": "bold yellow", "critical": "bold white on red"}
 
 
 class _Answer(NamedTuple):
     level: str
     text: str
-    cause: dict[str, Any] | None = None  # has `command` and `runbook`
+    cause: dict[str, Any] | None = None  # has `command`, and perhaps `runbook`
 
 
 def summary_lines(viewers: dict[str, Any] | None, width: int, text_lines: int) -> list[Text]:
@@ -32,6 +33,11 @@ def summary_lines(viewers: dict[str, Any] | None, width: int, text_lines: int) -
         "Live streams": _streams(viewers["streams"]),
         "Where": _places(viewers["places"], viewers["trouble"]["reasons"]),
     }
+    if (capped := viewers.get("capped")) and capped["viewers"]:
+        answers["Capped"] = _capped(capped)
+    if unknown := viewers.get("unknown"):
+        answers = {name: _on_this_side(answer) for name, answer in answers.items()}
+        answers["Other side"] = _other_side(unknown)
     lines = []
     steps = set()
     indent = " " * NAME_WIDTH
@@ -45,14 +51,37 @@ def summary_lines(viewers: dict[str, Any] | None, width: int, text_lines: int) -
         )
         lines.append(Text.assemble(name.ljust(NAME_WIDTH), (level, _LEVELS[level]), first[len(level) :]))
         lines += [Text(indent + line) for line in rest]
-        if (
-            level != "ok"
-            and cause
-            and (step := f"{cause['command']}, runbook {cause['runbook']}") not in steps
-        ):
+        if level != "ok" and cause and (step := _next_step(cause)) not in steps:
             steps.add(step)
             lines.append(Text(f"{indent}→ {printable(step)}", "cyan"))
     return lines
+
+
+def _next_step(cause: dict[str, str]) -> str:
+    return cause["command"] + (f", runbook {cause['runbook']}" if "runbook" in cause else "")
+
+
+def _on_this_side(answer: _Answer) -> _Answer:
+    """In a partition, a problem is certain, but not that there is none."""
+    text = f"on this side, {answer.text}"
+    return _Answer("unknown", text) if answer.level == "ok" else answer._replace(text=text)
+
+
+def _other_side(unknown: dict[str, Any]) -> _Answer:
+    missing = f", {format_count(unknown['missing'])} not seen since" if unknown["missing"] else ""
+    zones = ", ".join(zone or "no zone" for zone in unknown["zones"])
+    text = f"had {_viewers(unknown['viewers'])}{missing}; cut off or down: {zones}"
+    return _Answer("unknown", text, unknown)
+
+
+def _capped(capped: dict[str, Any]) -> _Answer:
+    caps = capped["caps"]
+    parts = [f"{_percent(capped['share'])}, {_viewers(capped['viewers'])}"]
+    parts += [
+        f"{cap['kbps']} kbit/s in {_place_name(cap)} ({format_count(cap['viewers'])}): {cap['text']}"
+        for cap in caps
+    ]
+    return _Answer(capped["level"], "; ".join(parts), caps[0])
 
 
 def _affected(part: dict[str, Any]) -> _Answer:
@@ -61,7 +90,7 @@ def _affected(part: dict[str, Any]) -> _Answer:
     reasons = part["reasons"]
     if not count:
         return _Answer(part["level"], "none")
-    text = f"{_percent(part['share'])}, {format_count(count)} {'viewer' if count == 1 else 'viewers'}"
+    text = f"{_percent(part['share'])}, {_viewers(count)}"
     if len(reasons) == 1:
         text += f"; {reasons[0]['text']}"
     else:
@@ -72,16 +101,18 @@ def _affected(part: dict[str, Any]) -> _Answer:
 def _streams(streams: dict[str, Any]) -> _Answer:
     advancing = streams["advancing"]
     stuck = streams["stuck"]
-    if not stuck:
+    moved = streams.get("moved", ())
+    if not (stuck or moved):
         text = f"{len(advancing)} advancing; {', '.join(advancing)}" if advancing else "none is watched"
         return _Answer(streams["level"], text, streams)
     names = [
         stream["stream"] + (f" in {', '.join(zones)}" if (zones := [*filter(None, stream["zones"])]) else "")
         for stream in stuck
     ]
-    return _Answer(
-        streams["level"], "; ".join([f"{len(stuck)} stuck, {len(advancing)} advancing", *names]), streams
-    )
+    names += [f"{stream['stream']} now comes from {stream['to']}" for stream in moved]
+    counts = [f"{len(found)} {state}" for state, found in (("stuck", stuck), ("moved", moved)) if found]
+    text = ", ".join([*counts, f"{len(advancing)} advancing"])
+    return _Answer(streams["level"], "; ".join([text, *names]), streams)
 
 
 def _places(places: list[dict[str, Any]], reasons: list[dict[str, Any]]) -> _Answer:
@@ -89,14 +120,21 @@ def _places(places: list[dict[str, Any]], reasons: list[dict[str, Any]]) -> _Ans
     by_name = {reason["reason"]: reason for reason in reasons}
     by_text: dict[str, list[str]] = {}
     for place in places:
-        name = "/".join(filter(None, (place["zone"], place["isp"]))) or "no zone"
         text = by_name.get(place["reason"], {}).get("text", place["reason"])
-        by_text.setdefault(text, []).append(f"{name} {_percent(place['share'])}")
+        by_text.setdefault(text, []).append(f"{_place_name(place)} {_percent(place['share'])}")
     parts = [f"{text} in {', '.join(names)}" for text, names in by_text.items()]
     if not places:
         return _Answer("ok", "scattered; no zone stands out" if reasons else "nowhere")
     level = max((place["level"] for place in places), key=list(_LEVELS).index)
     return _Answer(level, "; ".join(parts), by_name.get(places[0]["reason"]))
+
+
+def _place_name(place: dict[str, Any]) -> str:
+    return "/".join(filter(None, (place["zone"], place["isp"]))) or "no zone"
+
+
+def _viewers(count: int) -> str:
+    return f"{format_count(count)} {'viewer' if count == 1 else 'viewers'}"
 
 
 def _percent(share: float) -> str:

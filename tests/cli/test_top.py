@@ -20,7 +20,7 @@ from edge.cli.top_data import SORTS, HitRatio, ServiceRates, build_snapshot, sor
 from edge.cli.top_screen import Outage, TerminalSize, render
 from programs import run_edge
 from speed import least_cpu_s
-from viewer_summaries import WELL, unwell
+from viewer_summaries import CAPPED, CUT_OFF, MOVED, WELL, by_stream, unwell
 from wait import PATIENCE_S, until
 
 CLEAR = {"mode": "clear", "level": 0, "reason": ""}
@@ -101,6 +101,34 @@ def test_problems_have_their_reason_and_next_step():
     ]
 
 
+def test_caps_and_moved_streams_are_warnings():
+    assert draw(PARTITIONED | {"viewers": WELL | CAPPED | MOVED}, 100, None)[4:9] == [
+        "Live streams  warning: 1 moved, 1 advancing; /live/a.m3u8 now comes from http://b",
+        "              → edge origins, runbook EdgeStreamMoved",
+        "Where         ok: nowhere",
+        "Capped        warning: 50%, 600 viewers; 300 kbit/s in pune/jio (600): players stalled there",
+        "              → edge quality",
+    ]
+
+
+def test_in_a_partition_only_problems_are_certain():
+    lines = draw(PARTITIONED | {"viewers": WELL | CUT_OFF}, 80, 24)
+    assert lines[2] == "In trouble    unknown: on this side, none"
+    assert lines[6] == "Other side    unknown: had 23 viewers, 20 not seen since; cut off or down: goa"
+    lines = draw(PARTITIONED | {"viewers": unwell("pune") | CUT_OFF}, 80, 24)
+    assert lines[2].startswith("In trouble    critical: on this side, 25%")
+
+
+def test_largest_streams_are_named_as_text_and_the_rest_is_added_up():
+    data = PARTITIONED | {"viewers": WELL | {"by_stream": by_stream(5, "[red]\x1b" + "x" * 99)}}
+    lines = draw(data, 100, 24)
+    assert lines[2].split()[1].startswith("/[red]")
+    assert lines[2].endswith("x-1/main.m3u8  mumbai 2,000, pune 1,000")
+    assert lines[5].split() == ["1,350", "other", "streams"]
+    assert "\x1b" not in "".join(lines)
+    assert "x-5/main.m3u8" in draw(data, 100, None)[6]
+
+
 def test_trouble_without_a_place_is_scattered():
     lines = draw(PARTITIONED | {"viewers": unwell("pune") | {"places": []}}, 80, 24)
     assert "Where         ok: scattered; no zone stands out" in lines
@@ -129,8 +157,14 @@ def test_partition_is_described_and_lost_nodes_are_marked():
 @pytest.mark.parametrize(("width", "height"), [(80, 24), (140, 50), (60, 12)])
 @pytest.mark.parametrize(
     "data",
-    [PARTITIONED, LARGE, LARGE | {"partition": PARTITIONED["partition"], "viewers": unwell("長い " * 99)}],
-    ids=["partitioned", "large", "unwell"],
+    [
+        PARTITIONED,
+        LARGE,
+        LARGE | {"partition": PARTITIONED["partition"], "viewers": unwell("長い " * 99)},
+        LARGE | {"partition": PARTITIONED["partition"], "viewers": unwell("a") | CAPPED | CUT_OFF},
+        LARGE | {"viewers": WELL | {"by_stream": by_stream(50, "長い" * 99)}},
+    ],
+    ids=["partitioned", "large", "unwell", "everything", "streams"],
 )
 def test_screen_fits_the_terminal(data, width, height):
     degraded = {"mode": "monsoon", "level": 2, "reason": "a long reason " * 20}

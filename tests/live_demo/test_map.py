@@ -8,7 +8,7 @@ import pytest
 from live_demo.browser import block_stream, wait_for
 from live_demo.page_checks import overflowing_elements, texts_with_contrast_below
 from needs import CHROMIUM, needs
-from viewer_summaries import WELL, unwell
+from viewer_summaries import CAPPED, CUT_OFF, MOVED, WELL, by_stream, unwell
 
 pytestmark = [pytest.mark.nightly, needs(CHROMIUM)]
 
@@ -85,7 +85,7 @@ async def test_map_and_first_screen(cluster, page):
     await drawn.open(node.admin)
     await check_zones_in_india(drawn)
     await check_other_zones(drawn)
-    await drawn.change_view(viewers=WELL)
+    await drawn.change_view(viewers=WELL | {"by_stream": by_stream(1)})
     await check_first_screen(page)
     await check_summary(drawn, page)
 
@@ -142,14 +142,14 @@ async def check_first_screen(page):
 
 async def check_summary(drawn, page):
     """On a phone."""
-    names = ["Viewers", "In trouble", "Refused", "Live streams", "Where"]
+    names = ["Viewers", "In trouble", "Refused", "Live streams", "Where", "Capped"]
     assert await page.locator("#summary h3").all_inner_texts() == names
-    assert await page.locator("#summary .verdict").all_text_contents() == ["ok"] * 4
+    assert await page.locator("#summary .verdict").all_text_contents() == ["ok"] * 5
     assert await page.locator("#summary .next:visible").count() == 0
 
     zone = f"<img src=a>{'x' * 200}"
     await drawn.change_view(viewers=unwell(zone))
-    trouble, refused, streams, places = await page.locator("#summary [data-answer]").all_text_contents()
+    trouble, refused, streams, places, _ = await page.locator("#summary [data-answer]").all_text_contents()
     assert "critical25%segments arrive too late (290)" in trouble
     assert "warning3.2%their token is invalid (40)" in refused
     assert f"critical1 stuck/live/{zone}.m3u8 stands still in {zone}" in streams
@@ -164,6 +164,17 @@ async def check_summary(drawn, page):
         await page.emulate_media(color_scheme=scheme)
         assert await texts_with_contrast_below(page, 4.5) == []
 
+    await drawn.change_view(viewers=WELL | CAPPED | MOVED | CUT_OFF | {"by_stream": by_stream(50, zone)})
+    trouble, _, streams, _, capped = await page.locator("#summary [data-answer]").all_text_contents()
+    assert "unknown?on this side: 0%" in trouble
+    assert "warning1 movedon this side: /live/a.m3u8 now comes from http://b" in streams
+    assert "600 viewers: players stalled there300 kbit/s in pune/jio (600)" in capped
+    assert (await page.inner_text("#other-side")).startswith("Unknown: 23 viewers in goa.")
+    rows = await page.locator("#audience li").all_text_contents()
+    assert (len(rows), rows[0]) == (50, f"3,000/{zone}-1/main.m3u8mumbai 2,000, pune 1,000")
+    assert await overflowing_elements(page) == []
+
     await drawn.change_view(viewers=None, served=None)  # as earlier versions send it
-    assert await page.locator("#summary .verdict").all_text_contents() == ["unknown"] * 4
+    assert await page.locator("#summary .verdict").all_text_contents() == ["unknown"] * 5
+    assert await page.is_hidden("#audience")
     assert await page.locator("#summary .next:visible").count() == 0

@@ -65,3 +65,8 @@ export function listNames(names, max) {
   const rest = names.length - max;
   return names.slice(0, max).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
 }
+
+/** A number with separators for thousands. */
+export function count(number) {
+  return number.toLocaleString("en");
+}

@@ -2,17 +2,18 @@
  * The live page: the state of the cluster, updated about twice a second.
  *
  * For tests and scripts: body[data-connection=connecting|live|lost], #total-alive, #total-streams, #source,
- * #summary [data-answer=trouble|refused|streams|places][data-level=ok|warning|critical|unknown], #origins li[data-state], #map g[data-origin],
+ * #summary [data-answer=trouble|refused|streams|places|capped][data-level=ok|warning|critical|unknown], #origins li[data-state], #map g[data-origin],
  * #nodes tr[data-node][data-status][data-side][data-level], #map g[data-node][data-status][data-side=near|far],
  * #map svg[data-picture=india|zones], in large clusters #map g[data-place][data-count][data-status][aria-expanded] and #map svg[data-zoom],
  * body[data-partition] and #banner[data-state]: majority|minority|changing or empty, #banner[data-partition][data-mode],
  * #banner li[data-kind], #streams li[data-state=stuck|moved], #reroutes li[data-phase], #timeline .mode[data-mode][data-level], #timeline .mark[data-kind],
  * in the demo only: #match button[data-moment][aria-current], #match .story, #faults button[data-fault][aria-pressed],
- * #popular li, #services tr[data-service], #events li[data-kind][data-node], #purge and #override [role=status][data-outcome=waiting|done|failed],
+ * #other-side li, #audience li, #popular li, #services tr[data-service], #events li[data-kind][data-node], #purge and #override [role=status][data-outcome=waiting|done|failed],
  * #player video, #player[data-engine=native|hlsjs|none][data-source=public|admin],
  * #player[data-nodes] (names, most recent first; hls.js only).
  */
 import { Actions } from "./actions.js";
+import { drawAudience } from "./audience.js";
 import { byId, setText } from "./dom.js";
 import { FaultButtons } from "./faults.js";
 import { drawPopular, EventList } from "./lists.js";
@@ -66,6 +67,7 @@ watchView(location.origin, token, {
     setText(byId("source"), `as seen by ${view.self}`);
     drawTotals(view);
     drawSummary(view);
+    drawAudience(byId("audience"), view.viewers?.by_stream);
     monsoon.update(base);
     originStatus.update(base);
     latestView = view;

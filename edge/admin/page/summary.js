@@ -1,5 +1,5 @@
-/** The five answers about viewers on top of the page, from `viewers` of a view. The node decides the levels. */
-import { byId, element, listNames, set, setText } from "./dom.js";
+/** The answers about viewers on top of the page, from `viewers` of a view. The node decides the levels. */
+import { byId, count, drawLines, element, listNames, set, setText } from "./dom.js";
 
 const LEVELS = ["ok", "warning", "critical"];
 const LINES_MAX = 3; // of an answer
@@ -16,10 +16,14 @@ export function drawSummary({ totals, members, viewers }) {
     refused: affected(viewers.refused, " in the last 30 s"),
     streams: streams(viewers.streams),
     places: places(viewers.places, viewers.trouble.reasons),
+    capped: viewers.capped && capped(viewers.capped),
   };
-  const problems = [];
+  const unknown = viewers?.unknown;
+  drawLines(byId("other-side"), "data-state", unknown ? [otherSide(unknown)] : []);
+  const problems = unknown ? ["Viewers beyond the partition: unknown"] : [];
   for (const root of document.querySelectorAll("#summary [data-answer]")) {
-    const answer = answers?.[root.dataset.answer] ?? UNKNOWN;
+    const known = answers?.[root.dataset.answer];
+    const answer = known && unknown ? onThisSide(known) : (known ?? UNKNOWN);
     drawAnswer(root, answer);
     if (isProblem(answer)) problems.push(`${root.querySelector("h3").textContent}: ${answer.level}`);
   }
@@ -28,6 +32,19 @@ export function drawSummary({ totals, members, viewers }) {
 
 function isProblem({ level }) {
   return LEVELS.indexOf(level) > 0;
+}
+
+/** In a partition, a problem is certain, but not that there is none. */
+function onThisSide(answer) {
+  if (!isProblem(answer)) return { level: "unknown", value: "?", lines: [`on this side: ${answer.value}`] };
+  return { ...answer, lines: [`on this side: ${answer.lines[0]}`, ...answer.lines.slice(1)] };
+}
+
+function otherSide({ nodes, zones, viewers, missing, command, runbook }) {
+  const where = listNames(zones.map((zone) => zone || "no zone"), ZONES_MAX);
+  const state = `${nodes === 1 ? "Their node is" : `Their ${nodes} nodes are`} cut off or down.`;
+  const unseen = missing ? ` Not seen on this side since: ${count(missing)}.` : "";
+  return ["unknown", `Unknown: ${countViewers(viewers)} in ${where}.`, ` ${state}${unseen} Run "${command}"; runbook ${runbook}.`];
 }
 
 /** Unchanged texts are not touched, so that a command can be selected and copied. */
@@ -42,23 +59,35 @@ function drawAnswer(root, answer) {
   lines.forEach((line, index) => setText(list.children[index], line));
   next.hidden = !(cause && isProblem(answer));
   if (next.hidden) return;
-  if (!next.firstChild) next.append("Run ", element("code"), element("br"), "Runbook ", element("code"));
+  if (!next.firstChild) next.append("Run ", element("code"), element("span", "", "", element("br"), "Runbook ", element("code")));
   setText(next.firstElementChild, cause.command);
-  setText(next.lastElementChild, cause.runbook);
+  next.lastChild.hidden = !cause.runbook;
+  setText(next.lastChild.lastChild, cause.runbook ?? "");
 }
 
 /** Viewers in trouble, or refused ones. */
 function affected({ level, viewers, share, reasons }, period) {
-  const total = `${viewers ? count(viewers) : "no"} ${viewers === 1 ? "viewer" : "viewers"}${period}`;
+  const total = countViewers(viewers) + period;
   const lines = level === "ok" ? [] : limit(reasons.map((reason) => `${reason.text} (${count(reason.viewers)})`));
   return { level, value: viewers ? percent(share) : "0%", lines: lines.length ? lines : [total], cause: reasons[0] };
 }
 
-function streams({ level, advancing, stuck, command, runbook }) {
-  if (!stuck.length) return { level, value: advancing.length ? `${advancing.length} advancing` : "none", lines: [listNames(advancing, 1) || "no live stream is watched"] };
+function capped({ level, viewers, share, caps }) {
+  if (!viewers) return { level, value: "0%", lines: ["no bitrate is capped"] };
+  const where = limit(caps.map((cap) => `${cap.kbps} kbit/s in ${placeName(cap)} (${count(cap.viewers)})`));
+  const reasons = [...new Set(caps.map(({ text }) => text))].join("; ");
+  return { level, value: percent(share), lines: [`${countViewers(viewers)}: ${reasons}`, ...where], cause: caps[0] };
+}
+
+function streams({ level, advancing, stuck, moved = [], command, runbook }) {
+  if (!stuck.length && !moved.length) return { level, value: advancing.length ? `${advancing.length} advancing` : "none", lines: [listNames(advancing, 1) || "no live stream is watched"] };
   const where = (zones) => (zones.length ? ` in ${listNames(zones, ZONES_MAX)}` : "");
-  const lines = limit(stuck.map(({ stream, zones }) => `${stream} stands still${where(zones.filter(Boolean))}`));
-  return { level, value: `${stuck.length} stuck`, lines: advancing.length ? [...lines, `${advancing.length} advancing`] : lines, cause: { command, runbook } };
+  const lines = limit([
+    ...stuck.map(({ stream, zones }) => `${stream} stands still${where(zones.filter(Boolean))}`),
+    ...moved.map(({ stream, to }) => `${stream} now comes from ${to}`),
+  ]);
+  const value = Object.entries({ stuck, moved }).filter(([, found]) => found.length).map(([state, found]) => `${found.length} ${state}`).join(", ");
+  return { level, value, lines: advancing.length ? [...lines, `${advancing.length} advancing`] : lines, cause: { command, runbook } };
 }
 
 function places(all, reasons) {
@@ -66,7 +95,7 @@ function places(all, reasons) {
   if (!all.length) return { level: "ok", value: "nowhere", lines: ["no zone has trouble"] };
   const level = LEVELS.findLast((name) => all.some((place) => place.level === name));
   const reasonOf = (name) => reasons.find(({ reason }) => reason === name);
-  const describe = ({ zone, isp, share }) => `${[zone, isp].filter(Boolean).join("/") || "no zone"} ${percent(share)}`;
+  const describe = (place) => `${placeName(place)} ${percent(place.share)}`;
   const lines = [...new Set(all.map(({ reason }) => reason))].map((name) => {
     const names = all.filter(({ reason }) => reason === name).map(describe);
     return `${reasonOf(name)?.text ?? name}: ${names.slice(0, ZONES_MAX).join(", ")}${names.length > ZONES_MAX ? ", …" : ""}`;
@@ -80,8 +109,12 @@ function limit(lines) {
   return lines.length > LINES_MAX ? [...lines.slice(0, LINES_MAX - 1), `and ${lines.length - LINES_MAX + 1} more`] : lines;
 }
 
-function count(number) {
-  return number.toLocaleString("en");
+function countViewers(number) {
+  return `${number ? count(number) : "no"} ${number === 1 ? "viewer" : "viewers"}`;
+}
+
+function placeName({ zone, isp }) {
+  return [zone, isp].filter(Boolean).join("/") || "no zone";
 }
 
 function percent(share) {
