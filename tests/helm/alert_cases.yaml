@@ -23,6 +23,12 @@
     EdgeViewersInTrouble 2 3 6:
       critical zone=pune: 6% of the viewers in zone pune are in trouble or refused.
       critical zone=goa: 75% of the viewers in zone goa are in trouble or refused.
+- name: a forgotten tab on an old stream, and nobody else
+  series:
+    edge_viewers{pod="edge-0",zone="pune"}: 1x40
+    edge_viewers_troubled{pod="edge-0",zone="pune",reason="stuck"}: 1x40
+  alerts:
+    EdgeViewersInTrouble 5: {}
 - name: a lost machine; both other nodes report its viewers, who count once
   series:
     edge_node_info{pod="edge-0",name="edge-0",zone="pune"}: 1x40
@@ -152,7 +158,7 @@
   alerts:
     EdgeStreamStuck 2 4 8:
       warning service_name=tv origin=http://a: A live stream from http://a has been stuck for 2m 15s, and no origin has anything newer.
-    EdgeStreamMoved 3 5 8:
+    EdgeStreamMoved 1 2 8:
       warning service_name=- origin=http://b: 2 live streams have been moved to http://b because they stopped at their origin.
 - name: certificates
   interval: 1m

@@ -96,6 +96,19 @@ class Match:
             if self._zones[viewer] == zone:
                 task.cancel()
 
+    def separate(self, zone, monkeypatch):
+        """No datagram passes between a zone and the others."""
+        for name, task in self.cluster.nodes.items():
+            side = [
+                one.gossip for other, one in self.cluster.nodes.items() if (other == zone) == (name == zone)
+            ]
+
+            def receive(data, source, now, side=side, real=task.node.gossip.receive_datagram):
+                if source in side:
+                    real(data, source, now)
+
+            monkeypatch.setattr(task.node.gossip, "receive_datagram", receive)
+
     async def end(self):
         """Stop viewers and nodes."""
         for task in self.viewers.values():

@@ -42,8 +42,8 @@ class Replay:
         """The panels that are red by their own thresholds, with the words in the labels of their red values."""
         found = {}
         for title, panel in FIRST_ROW.items():
-            steps = panel["fieldConfig"]["defaults"]["thresholds"]["steps"]
             for value, labels in await self.panel(title, scrape):
+                steps = _thresholds(panel, labels)["steps"]
                 if [step for step in steps if value >= (step["value"] or 0)][-1]["color"] == "red":
                     found.setdefault(title, set()).update(labels.values())
         return found
@@ -60,6 +60,15 @@ class Replay:
 
     async def _ask(self, expression, scrape):
         return await self._prometheus.ask(expression, scrape.at_s + 1)
+
+
+def _thresholds(panel, labels):
+    """Those of a series, which depend on its legend."""
+    legend = re.sub(r"{{(\w+)}}", lambda found: labels.get(found[1], ""), panel["targets"][0]["legendFormat"])
+    for override in panel["fieldConfig"]["overrides"]:
+        if re.fullmatch(override["matcher"]["options"], legend):
+            return override["properties"][0]["value"]
+    return panel["fieldConfig"]["defaults"]["thresholds"]
 
 
 @asynccontextmanager

@@ -103,6 +103,50 @@ async def test_a_frozen_origin_without_a_backup(match, check, cmcd):
         match.freeze_encoder(), {"In trouble": set(), "Live streams": {"stuck"}, "Where": {"stuck"}}
     )
     assert summary["streams"]["stuck"] == [{"stream": STREAM, "zones": list(ZONES)}]
+    assert summary["streams"]["level"] == "critical"
+
+
+async def test_a_forgotten_tab_on_an_old_stream_makes_nothing_critical(match, http, tmp_path):
+    await match.start()
+    await match.arrive(1)
+    scrapes = await match.record(INCIDENT_S, match.freeze_encoder())
+    await match.end()
+    assert any(one.summary["streams"]["stuck"] and one.summary["trouble"]["share"] == 1 for one in scrapes)
+    assert {one.summary["level"] for one in scrapes} == {"ok", "warning"}
+    async with replayed(http, scrapes, tmp_path) as replay:
+        assert [red for one in scrapes if (red := await replay.red(one))] == []
+        assert await replay.pages() == set()
+
+
+async def test_viewers_beyond_a_partition_are_unknown(match, monkeypatch):
+    await match.start()
+    await match.arrive(9)
+    await asyncio.sleep(12)
+    with monkeypatch.context() as patch:
+        match.separate("delhi", patch)
+        during = await match.record(25)
+    after = await match.record(15)
+    assert {(one.stalled, one.summary["trouble"]["viewers"]) for one in during + after} == {(0, 0)}
+    unknown = during[-1].summary["unknown"]
+    assert (unknown["zones"], unknown["viewers"], unknown["missing"]) == (["mumbai", "pune"], 6, 6)
+    assert during[-1].summary["level"] == "warning"
+    assert (after[-1].summary["level"], after[-1].summary["unknown"]) == ("ok", None)
+
+
+async def test_viewers_under_a_cap_show_at_other_nodes(match):
+    await match.start()
+    await match.arrive(6)
+    match.cluster.nodes["pune"].node.monsoon.order_override({"scope": "zone", "name": "pune", "level": 1})
+    _, scrape = await match.record(10)
+    capped = scrape.summary["capped"]
+    assert (scrape.summary["level"], capped["viewers"], capped["share"]) == ("warning", 2, 0.3333)
+    assert [(one["zone"], one["kbps"], one["reason"]) for one in capped["caps"]] == [
+        ("pune", 800, "override")
+    ]
+    assert 'edge_viewers_capped{isp="",reason="override",zone="pune"} 2' in scrape.metrics["pune"]
+    match.cluster.nodes["pune"].node.monsoon.order_override({"scope": "zone", "name": "pune", "level": None})
+    _, scrape = await match.record(10)
+    assert (scrape.summary["level"], scrape.summary["capped"]["caps"]) == ("ok", [])
 
 
 @pytest.mark.nightly

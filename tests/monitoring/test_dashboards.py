@@ -64,6 +64,7 @@ IDLE = {
     'edge_live_streams{instance="a",service_name="-",state="stuck"}': 0,
 }
 NOWHERE = {'zone="any zone",reason="no trouble"': 0}
+FEW = 'few="(few viewers)"'
 FIRST_ROW_CASES = {
     "idle": (
         {},
@@ -73,23 +74,44 @@ FIRST_ROW_CASES = {
             "Refused": {'reason="nobody"': 0},
             "Live streams": {'state="advancing",streams="0"': 0},
             "Where": NOWHERE,
+            "Capped": {'zone="any zone",reason="no cap"': 0},
+        },
+    ),
+    "a node returns, a cap and a moved stream": (
+        {
+            'edge_streams{instance="a"}': 54,
+            'edge_cluster_viewers{instance="a"}': 44,
+            'edge_cluster_viewers{instance="b"}': 3,
+            'edge_viewers_capped{instance="a",zone="goa",isp="jio",reason="quality"}': 20,
+            'edge_viewers_capped{instance="b",zone="goa",isp="jio",reason="quality"}': 2,
+            'edge_stream_moved{instance="a",service_name="tv",origin="http://b"}': 1,
+            'edge_stream_moved{instance="b",service_name="tv",origin="http://b"}': 1,
+        },
+        {
+            "Viewers": {"": 44},
+            "Live streams": {'service_name="tv",streams="1"': 0.5},
+            "Capped": {'zone="goa",isp="jio",reason="quality"': 22},
         },
     ),
     "a partition, and one viewer of a small provider is late": (
         {
             'edge_viewers{instance="a",zone="pune"}': 98,
+            'edge_partition_lost{instance="a"}': 1,
+            'edge_cluster_viewers{instance="a"}': 98,
+            'edge_stream_viewers{instance="a",stream="/a.m3u8"}': 98,
+            'edge_stream_viewers{instance="b",stream="other"}': 2,
             'edge_viewers{instance="b",zone="goa",isp="tiny"}': 2,
             'edge_viewers_troubled{instance="b",zone="goa",isp="tiny",reason="late"}': 1,
             'edge_viewers_unreachable{instance="b",member="a",zone="pune"}': 98,
         },
-        {"Viewers": {"": 100}, "In trouble": {"": 0.01}, "Where": NOWHERE},
+        {"Viewers": {"": 100}, "In trouble": {FEW: 0.01}, "Where": NOWHERE},
     ),
     "a lost machine, two reasons at one provider, refusals and a stuck stream": (
         {
             'edge_streams{instance="a"}': 60,
             'edge_viewers{instance="a",zone="pune",isp="jio"}': 60,
-            'edge_viewers_troubled{instance="a",zone="pune",isp="jio",reason="stuck"}': 4,
-            'edge_viewers_troubled{instance="a",zone="pune",isp="jio",reason="late"}': 2,
+            'edge_viewers_troubled{instance="a",zone="pune",isp="jio",reason="stuck"}': 5,
+            'edge_viewers_troubled{instance="a",zone="pune",isp="jio",reason="late"}': 1,
             'edge_viewers_unreachable{instance="a",member="c",zone="leh"}': 40,
             'edge_viewers_unreachable{instance="b",member="c",zone="leh"}': 40,
             'edge_viewers_refused{instance="a",reason="country"}': 20,
@@ -97,7 +119,7 @@ FIRST_ROW_CASES = {
             'edge_live_streams{instance="b",service_name="tv",state="stuck"}': 1,
         },
         {
-            "Viewers": {"": 100},
+            "Viewers": {"": 60},
             "In trouble": {"": 0.46},
             "Refused": {'reason="country"': 0.25},
             "Live streams": {'service_name="tv",state="stuck",streams="2"': 1},
@@ -227,7 +249,7 @@ def test_panels_have_a_description_a_unit_and_legends(board):
 
 def test_each_panel_of_the_first_row_links_to_dashboards_that_exist():
     paths = {f"/d/{board.json()['uid']}" for board in BOARDS}
-    assert list(FIRST_ROW) == ["Viewers", "In trouble", "Refused", "Live streams", "Where"]
+    assert list(FIRST_ROW) == ["Viewers", "In trouble", "Refused", "Live streams", "Where", "Capped"]
     for panel in FIRST_ROW.values():
         assert panel["links"] == panel["fieldConfig"]["defaults"]["links"] != []
         assert {link["url"].partition("?")[0] for link in panel["links"]} <= paths

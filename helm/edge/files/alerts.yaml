@@ -120,7 +120,7 @@ groups:
           runbook_url: docs/runbooks/EdgeStreamStuck.md
       - alert: EdgeStreamMoved
         expr: max by (namespace, job, service_name, origin) (edge_stream_moved{job="edge"}) > 0
-        for: 2m
+        for: 0s
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} live streams have been moved to {{ $labels.origin }} because they stopped at their origin."
