@@ -152,6 +152,7 @@ class Node:
             self._keys = KeyringManager(self.gossip, config, self.events, self._on_event)
             self.schedule = self._create_schedule()
             self.recorder = Recorder(config, self.gossip, serving, self.events, self.schedule)
+            serving.census.on_usage = self.recorder.add_usage
             self.reports = ReportCollector(
                 config.node.cluster, self.gossip, serving.queries, self.recorder, self.schedule
             )

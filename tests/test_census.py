@@ -60,7 +60,9 @@ class Scene:
     async def get(self, path, headers):
         while True:
             with suppress(aiohttp.ClientError):
-                async with self.http.get(self.upstreams[self.choose(path)] + path, headers=headers) as response:
+                async with self.http.get(
+                    self.upstreams[self.choose(path)] + path, headers=headers
+                ) as response:
                     return await response.read()
 
     async def watch(self, headers_of):
@@ -139,7 +141,9 @@ async def test_usage_adds_up_to_what_viewers_have_watched_and_received(scene):
     await asyncio.sleep(15)
     assert (await scene.viewers("b"))["by_stream"] == []
     for stream, viewers in AUDIENCE.items():
-        counted_s = sum((usage.end_s - usage.start_s) * usage.viewers.get(stream, 0) for usage in scene.usages)
+        counted_s = sum(
+            (usage.end_s - usage.start_s) * usage.viewers.get(stream, 0) for usage in scene.usages
+        )
         assert counted_s / viewers == pytest.approx(watched_s, abs=SEGMENT_S)
     assert sum(sum(usage.sent_bytes.values()) for usage in scene.usages) == scene.received.total()
 
@@ -167,7 +171,9 @@ async def test_metrics_name_only_the_largest_streams(scene, named, expected):
 
 
 async def test_player_that_retries_at_all_nodes_is_one_refused_viewer(scene, tmp_path):
-    await scene.start(*"abc", signing__keys_file=str(Signer(tmp_path).file), signing__required_prefixes="/final/")
+    await scene.start(
+        *"abc", signing__keys_file=str(Signer(tmp_path).file), signing__required_prefixes="/final/"
+    )
     for _ in range(15):
         for player in range(5):
             await scene.get("/final/main.m3u8", {"User-Agent": str(player), **with_session(uuid.uuid4())})

@@ -22,8 +22,8 @@ from edge.admin.events import Accept, create_event_response
 from edge.admin.keys import KeysApi
 from edge.admin.log_levels import LogLevels
 from edge.admin.openapi import document
-from edge.admin.report import CreateReport, report_response
 from edge.admin.play import PLAY_PATH, PREVIEW_PATH, PlayRelay
+from edge.admin.report import CreateReport, report_response
 from edge.admin.requests import parse
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi

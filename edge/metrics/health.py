@@ -61,8 +61,8 @@ def health_metrics(health: HealthMonitor, view: ClusterView, services: ServiceIn
     )
     yield gauge(
         "edge_viewers_refused",
-        "Viewers that this node has refused in the last 30 s, and not served since.",
-        {FULL: 0} | health.own.refused,
+        "Viewers refused in the last 30 s, and not served since. One that several nodes refuse is divided among them.",
+        {FULL: 0, **health.refused},
         "reason",
     )
     yield counter(

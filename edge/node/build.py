@@ -336,7 +336,7 @@ class Serving:
             reroutes=self.reroutes,
             reports=self.steering.reports,
             ladders=self.caps.ladders,
-            by_stream=lambda: self.census.own.watching,
+            census=self.census,
         )
 
     def _create_cdn_redirects(self) -> CdnRedirects:

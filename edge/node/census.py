@@ -13,6 +13,8 @@ from collections.abc import Callable
 from typing import NamedTuple
 from urllib.parse import quote, unquote
 
+from msgspec.structs import replace
+
 from edge.decide.census import (
     EVERY_S,
     MOVE_S,
@@ -87,12 +89,16 @@ class CensusTaker:
         queries.handlers[_COUNTS] = lambda numbers: self._count(Selection(*map(int, numbers.split(","))))
 
     @property
+    def replaces_gossip(self) -> bool:
+        """Whether `cluster` has the better totals. Gossip is newer, and as good with one node or very many."""
+        return len(self.cluster.counted) > 1 and interval_s(self._gossip.view()) == EVERY_S
+
+    @property
     def watching(self) -> int:
-        """The viewers of the cluster. The sum of the loads is newer, and as good with one node or very many."""
-        view = self._gossip.view()
-        loads = sum(node.load.value.streams for node in view.alive if node.load)
-        is_compared = len(self.cluster.counted) > 1 and interval_s(view) == EVERY_S
-        return self.cluster.watching if is_compared else loads
+        """The viewers of the cluster."""
+        if self.replaces_gossip:
+            return self.cluster.watching
+        return sum(node.load.value.streams for node in self._gossip.view().alive if node.load)
 
     async def run(self) -> None:
         """Take a census in each interval until cancelled."""
@@ -136,6 +142,8 @@ class CensusTaker:
         if not census.lacks_node_of(self.cluster) or now >= self._complete_at + MOVE_S:
             self.cluster = census
             self._complete_at = now
+        else:
+            self.cluster = replace(self.cluster, refused=census.refused)
 
     def _set_own(self, own: Part) -> None:
         """Also take back the time for which viewers have counted after they left."""

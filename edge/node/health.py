@@ -3,7 +3,7 @@
 import asyncio
 import math
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
 
 from edge.cache.base import NodeCache
@@ -16,6 +16,7 @@ from edge.decide.vanished import TROUBLED_SHARE, VanishedViewers
 from edge.gossip import GossipNode
 from edge.http.keys import path_of
 from edge.model import NO_HEALTH, PATH_MAX_BYTES, STUCK_STREAMS_TOLD, CappedViewers, PathQuality, ViewerHealth
+from edge.node.census import CensusTaker
 from edge.public.audience import Audience
 from edge.public.front import FrontCache
 from edge.public.health import SURVEY_EVERY_S, HealthMeter, Survey, add_surveys
@@ -44,7 +45,7 @@ class HealthMonitor:
         reroutes: the current ones.
         reports: of the players that these have sent to other CDNs.
         ladders: have the bitrates of withdrawn renditions.
-        by_stream: returns the viewers of this node.
+        census: counts distinct viewers.
     """
 
     def __init__(
@@ -59,10 +60,10 @@ class HealthMonitor:
         reroutes: Reroutes,
         reports: RerouteReports,
         ladders: VariantIndex,
-        by_stream: Callable[[], Mapping[str, float]],
+        census: CensusTaker,
     ) -> None:
         self._ladders = ladders
-        self._by_stream = by_stream
+        self._census = census
         self._cut_off_until: dict[str, float] = {}  # by node
         self._audience = audience
         self._reroutes = reroutes
@@ -119,7 +120,16 @@ class HealthMonitor:
 
     def cluster(self) -> ClusterHealth:
         """The sums of all nodes."""
-        return cluster_health(self._gossip.view(), self.unreachable, time.monotonic(), self._cut_off_until)
+        sums = cluster_health(self._gossip.view(), self.unreachable, time.monotonic(), self._cut_off_until)
+        if self._census.replaces_gossip:
+            refused = self._census.cluster.refused
+            sums.refused = +Counter({reason: round(viewers) for reason, viewers in refused.items()})
+        return sums
+
+    @property
+    def refused(self) -> Mapping[str, float]:
+        """This node's part of the refused viewers, by reason. The parts of all nodes add up."""
+        return self._census.own.refused if len(self._gossip.view().alive) > 1 else self.own.refused
 
     def _note_partition(self, now: float) -> None:
         self._cut_off_until = {name: until for name, until in self._cut_off_until.items() if now < until}
@@ -144,7 +154,7 @@ class HealthMonitor:
         withdrawn = self._audience.withdrawn
         name_of = self._cache.streams.name_of
         caps = {name_of(path_of(target)): self._ladders.limit_kbps(target, withdrawn) for target in withdrawn}
-        viewers = self._by_stream()
+        viewers = self._census.own.watching
         return [
             (Limit(kbps, LINK, (self._place[0], "")), viewers[stream] / sum(viewers.values()))
             for stream, kbps in caps.items()

@@ -66,10 +66,9 @@ class Ticket:
         """A client with connections and cookies of its own; the given cookies are for the hosts of `urls`."""
         access = self.access
         headers = [(name, self._fill(value)) for name, value in access.headers]
-        if access.cmcd == "off" and not any(name.lower() == "user-agent" for name, _ in headers):
-            headers.append(
-                ("User-Agent", f"edge-loadtest ({self.place})")
-            )  # else all would count as one viewer
+        if not any(name.lower() == "user-agent" for name, _ in headers):
+            # With one for all, refused viewers would look like one player that tries again.
+            headers.append(("User-Agent", f"edge-loadtest ({self.place})"))
         connector: aiohttp.BaseConnector
         if access.proxy_socket:
             connector = aiohttp.UnixConnector(access.proxy_socket)

@@ -38,6 +38,7 @@ class Finished(Struct, gc=False):
     size_bytes: int  # of the body, as far as it was sent
     cmcd: str = ""  # the raw argument of the query
     headers: Mapping[str, str] = {}  # at least those of CMCD
+    byte_range: str = ""  # the Range field
 
     @classmethod
     def of(cls, request: Request, response: Response, size_bytes: int) -> "Finished":
@@ -46,9 +47,10 @@ class Finished(Struct, gc=False):
         holder = response.holder or _NO_HOLDER
         return cls(
             request.method, request.path, key.target, key.kind, key.service.name, request.is_routed,
-            request.address, request.headers.get("User-Agent", ""), request.session,
+            request.address, request.user_agent, request.session,
             holder.token_id, holder.subscriber_id,
             response.status, response.headers.get("Cache-Status", ""), size_bytes, request.cmcd, request.headers,
+            request.headers.get("Range", ""),
         )  # fmt: skip
 
     @property
@@ -58,8 +60,9 @@ class Finished(Struct, gc=False):
 
     @property
     def is_whole(self) -> bool:
-        """Whether the response was a whole object. ffmpeg and VLC request that as a range, which looks like a part."""
-        return self.status == 200 and self.method != "HEAD"
+        """Whether a whole object was sent. ffmpeg and VLC request it as a range. nginx may not log the method."""
+        is_complete = self.status == 200 or (self.status == 206 and self.byte_range == "bytes=0-")
+        return is_complete and (self.size_bytes > 0 or self.method == "GET")
 
     @property
     def viewer(self) -> str:

@@ -48,7 +48,7 @@ class Sampler:
         health = self._serving.health
         troubled = sum((Counter(place.troubled) for place in health.own.places), Counter[str]())
         amounts = {
-            TOTAL: {REFUSED: length_s * self._refused_viewers(), FROM_ORIGINS: self._new_origin_bytes()},
+            TOTAL: {REFUSED: length_s * sum(health.refused.values()), FROM_ORIGINS: self._new_origin_bytes()},
             TROUBLE: {reason: length_s * viewers for reason, viewers in troubled.items()},
             STRANDED: {node: length_s * viewers for node, viewers in health.unreachable.items()},
             **self._new_at_cdns(),
@@ -64,10 +64,6 @@ class Sampler:
         wall_s = self._gossip.wall_s(time.monotonic())
         known = self._last_alive.get(node)
         return Sample(wall_s, wall_s, {}, [Sighting(node, known[0], LEFT, wall_s, wall_s)] if known else [])
-
-    def _refused_viewers(self) -> float:
-        """This node's part of the viewers who are refused now. Reports add up the parts of all nodes."""
-        return sum(self._serving.health.own.refused.values())
 
     def _new_origin_bytes(self) -> float:
         before = self._origin_bytes

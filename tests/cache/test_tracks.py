@@ -10,7 +10,11 @@ MPD = f'<MPD type="dynamic"><Period start="PT0S">{SET.format("video")}{SET.forma
 
 
 def media(name, end=""):
-    return "#EXTM3U\n#EXT-X-TARGETDURATION:2\n" + "".join(f"#EXTINF:2,\n{name.format(n)}\n" for n in (7, 8)) + end
+    return (
+        "#EXTM3U\n#EXT-X-TARGETDURATION:2\n"
+        + "".join(f"#EXTINF:2,\n{name.format(n)}\n" for n in (7, 8))
+        + end
+    )
 
 
 def tracks_of(playlists):

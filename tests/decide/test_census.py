@@ -21,7 +21,9 @@ def node(name, streams=0, **fields):
 
 
 def segment(stream, number=0):
-    return StreamObject(Track(stream, is_listed=True, is_variant=True, ident=len(stream), segment_s=2), number)
+    return StreamObject(
+        Track(stream, is_listed=True, is_variant=True, ident=len(stream), segment_s=2), number
+    )
 
 
 def answer_of(viewers, selection, now=1.0):
@@ -31,7 +33,9 @@ def answer_of(viewers, selection, now=1.0):
 def census_of(nodes, now=1.0, others=()):
     members = [node(str(number), viewers.count(now)) for number, viewers in enumerate(nodes)]
     answers = (answer_of(viewers, select(members, SECRET), now) for viewers in nodes)
-    counts = {str(number): msgspec.json.decode(text, type=ViewerCounts) for number, text in enumerate(answers)}
+    counts = {
+        str(number): msgspec.json.decode(text, type=ViewerCounts) for number, text in enumerate(answers)
+    }
     return add_up(views.view(*members, *others), divide(counts))
 
 

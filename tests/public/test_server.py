@@ -32,7 +32,9 @@ async def test_requests_are_counted_by_viewer_and_segment(site):
     assert (await site.request(PLAYLIST + "?CMCD=sid%3D%22c%22"))[0] == 200
     assert site.traffic.requests_total == 4
     assert site.traffic.bytes_total == 3 * len(b"media") + len(MEDIA_PLAYLIST)
-    assert [one.path for one in site.traffic.top(site.traffic.viewers._viewers["a"].requested_at)] == [SEGMENT]
+    assert [one.path for one in site.traffic.top(site.traffic.viewers._viewers["a"].requested_at)] == [
+        SEGMENT
+    ]
     assert set(site.traffic.viewers._viewers) == {"a", "b", "c"}
 
 

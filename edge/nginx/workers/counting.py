@@ -190,7 +190,7 @@ class LogCounter:
         return Finished(
             line.method, path, target, kind, service, line.entry != "",
             address, line.user_agent, session, line.token_id, line.subscriber_id,
-            line.status, line.sent_cache_status, line.size_bytes, line.cmcd, headers,
+            line.status, line.sent_cache_status, line.size_bytes, line.cmcd, headers, line.byte_range,
         )  # fmt: skip
 
     def _sample(self, done: Finished, now: float) -> None:

@@ -22,7 +22,9 @@ async def watch(url, ticket, ended):
     await asyncio.sleep(rng.uniform(0, ARRIVAL_S))
     began = time.time()
     profile = ViewerProfile((url,), ticket, screen=(ticket.place % 2, 2))
-    playing = asyncio.create_task(Viewer(profile, counts, None, rng, time.monotonic()).watch(time.monotonic() + 3600))
+    playing = asyncio.create_task(
+        Viewer(profile, counts, None, rng, time.monotonic()).watch(time.monotonic() + 3600)
+    )
     await ended.wait()
     await asyncio.sleep(rng.uniform(0, ARRIVAL_S))
     playing.cancel()
