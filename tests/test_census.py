@@ -133,6 +133,7 @@ async def test_count_is_steady_while_nodes_crash_return_and_restart(scene, runni
 
 async def test_usage_adds_up_to_what_viewers_have_watched_and_received(scene):
     await scene.start("a", "b")
+    scene.choose = lambda path: "b" if path.endswith(".ts") else "a"
     began = time.time()
     await scene.watch(with_session)
     await asyncio.sleep(16 - time.time() % SEGMENT_S)  # no request is in flight then

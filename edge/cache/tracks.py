@@ -5,6 +5,7 @@ It links the pattern, template or folder of media to their playlist, and that to
 
 import math
 from collections.abc import Callable, Iterable, Mapping
+from itertools import islice
 from typing import Annotated, NamedTuple
 
 from msgspec import Meta
@@ -28,6 +29,8 @@ from edge.state.players import UNKNOWN_OBJECT, StreamObject, Track
 
 LINKS_MAX = 4 * PATTERNS_MAX
 UNKNOWN_MAX = 12  # paths; they fit into a query
+_LATEST_MAX = 512
+_RELOADS = "?"  # after the path of a playlist: the key of a link with the duration of its segments
 _RENDITIONS_MAX = 256
 _CACHED_S = 2.0  # the name of a stream may change
 _SEGMENT_S = 2.0  # if a playlist does not say
@@ -98,6 +101,10 @@ class Tracks:
         keys += [self.links[key].playlist for key in keys]
         return {key: self.links[key] for key in keys if key in self.links}
 
+    def latest_links(self) -> dict[str, Link]:
+        """Those that were used last, for a node that starts."""
+        return dict(islice(reversed(self.links.items()), _LATEST_MAX))
+
     def add_unknown(self, paths: Iterable[str]) -> None:
         """Note objects whose links do not lead to a multivariant playlist or MPD."""
         for path in paths:
@@ -133,11 +140,12 @@ class Tracks:
         stream = self._stream_of(playlist)
         is_listed = listing != _UNLISTED or stream != playlist
         if not (is_segment and link.segment_s) or key == path:
-            return StreamObject(Track(stream, is_listed))
+            return StreamObject(Track(stream, is_listed), 0, self.links.get(path + _RELOADS, link).segment_s)
         is_numbered = not path.startswith(f"{key}/")
         is_variant = is_numbered and (link.is_variant or listing.is_variant)
         track = Track(stream, is_listed, is_variant, checksum_of(key), link.segment_s)
-        return StreamObject(track, split_number(target)[1] if is_numbered else checksum_of(target))
+        number = split_number(target)[1] if is_numbered else checksum_of(target)
+        return StreamObject(track, number, link.segment_s)
 
     def _key_of(self, target: str) -> str | None:
         path = path_of(target)
@@ -157,10 +165,11 @@ class Tracks:
             return links
         link = Link(path, segment_s=0.0 if playlist.ended else playlist.target_duration_s or _SEGMENT_S)
         last = [linked_target(path, segment.uri) for segment in playlist.segments[-2:]]
-        patterns = {split_number(target)[0] for target in last}
-        if len(patterns) == 1:
-            links[patterns.pop()] = link
-        if links.keys() == {path} or playlist.parts or playlist.segments[-1].parts:
+        links[path + _RELOADS] = link
+        pattern, *others = {split_number(target)[0] for target in last}
+        if not others:
+            links[pattern] = link
+        if others or playlist.parts or playlist.segments[-1].parts:
             folder = folder_of(last[-1])
             known = self.links.get(folder, link)
             is_same_stream = self._stream_of(known.playlist) == self._stream_of(path)
@@ -181,6 +190,6 @@ def _multivariant_links(path: str, playlist: MultivariantPlaylist) -> dict[str, 
 def _mpd_links(path: str, mpd: Mpd) -> dict[str, Link]:
     segment_s = math.ceil(mpd.declared_s or mpd.longest_s or _SEGMENT_S) if mpd.live else 0.0
     variants = {path_of(linked_target(path, uri)) for uri in mpd.variants}
-    return {path: Link(path)} | {
+    return {path: Link(path, segment_s=segment_s)} | {
         name: Link(path, name in variants, segment_s) for name in media_names(path, mpd)
     }

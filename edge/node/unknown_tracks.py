@@ -11,6 +11,7 @@ from edge.cache.base import NodeCache
 from edge.cache.tracks import UNKNOWN_MAX, Link
 from edge.node.member_queries import MemberQueries, is_serving
 from edge.state.token_bucket import TokenBucket
+from edge.state.view import NodeView
 
 _QUESTION = "tracks"
 _CHECK_EVERY_S = 0.25
@@ -31,15 +32,22 @@ class UnknownTracks:
         queries.handlers[_QUESTION] = self._answer
 
     async def run(self) -> None:
-        """Ask until cancelled."""
+        """Ask for what others have used last, and then for unknown objects, until cancelled."""
         rounds = TokenBucket(_ROUNDS_PER_S, _ROUNDS_AT_ONCE, time.monotonic())
+        while not self._others():  # noqa: ASYNC110
+            await asyncio.sleep(_CHECK_EVERY_S)
+        if any(node.load and node.load.value.streams for node in self._others()):
+            await self._ask([])
         while True:
             await asyncio.sleep(_CHECK_EVERY_S)
             if (paths := self._cache.streams.tracks.take_unknown()) and rounds.take(time.monotonic()):
                 await self._ask(paths)
 
+    def _others(self) -> list[NodeView]:
+        return [node for node in self._queries.others() if is_serving(node) and node.member.knows_starts]
+
     async def _ask(self, paths: list[str]) -> None:
-        others = [node for node in self._queries.others() if is_serving(node) and node.member.knows_starts]
+        others = self._others()
         asked = random.sample(others, min(len(others), _ASKED_MAX))
         answers = await self._queries.ask(
             asked, _QUESTION, _SEPARATOR.join(paths), dict[str, Link], _ANSWER_S
@@ -48,4 +56,5 @@ class UnknownTracks:
             self._cache.add_links(links)
 
     async def _answer(self, paths: str) -> dict[str, Link]:
-        return self._cache.streams.tracks.links_to(paths.split(_SEPARATOR)[:UNKNOWN_MAX])
+        tracks = self._cache.streams.tracks
+        return tracks.links_to(paths.split(_SEPARATOR)[:UNKNOWN_MAX]) if paths else tracks.latest_links()

@@ -36,6 +36,7 @@ class StreamObject(NamedTuple):
 
     track: Track = Track()
     number: int = 0  # of a live segment; equal in all variants, if they are aligned
+    every_s: float = 0.0  # how often a live player requests such an object; 0: unknown
 
 
 UNKNOWN_OBJECT = StreamObject()
@@ -60,7 +61,7 @@ class SegmentCopies:
 
     def add(self, segment: StreamObject, now: float) -> None:
         """Count a copy."""
-        track, number = segment
+        track, number, _ = segment
         if (segments := self._tracks.get(track)) is None:
             self._expire(now)
             if len(self._tracks) >= _TRACKS_MAX:

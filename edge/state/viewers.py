@@ -52,7 +52,8 @@ class _Viewer(Struct, gc=False):
     address: str
     requested_at: float = 0.0
     stream: str = OTHER
-    segment_s: float = math.inf  # of its last live segment
+    every_s: float = math.inf  # see `StreamObject`
+    has_played: bool = False
     copies: SegmentCopies | None = None
     by_stream: dict[str, int] | None = None  # its players, if there are several
     players: int = 0
@@ -106,8 +107,9 @@ class Viewers:
         self._viewers.move_to_end(name)
         track = sent.track
         viewer.stream = track.stream or viewer.stream
+        viewer.every_s = sent.every_s or viewer.every_s
         if track.segment_s:
-            viewer.segment_s = track.segment_s
+            viewer.has_played = True
             if is_copy:
                 viewer.copies = viewer.copies or SegmentCopies()
                 viewer.copies.add(sent, now)
@@ -135,7 +137,7 @@ class Viewers:
 
     def has_played(self, name: str) -> bool:
         """Whether a viewer is known, and has got a live segment."""
-        return name in self._viewers and self._viewers[name].segment_s < math.inf
+        return name in self._viewers and self._viewers[name].has_played
 
     def stream_of(self, name: str) -> str:
         """The stream of a viewer's last request for a known object."""
@@ -174,7 +176,7 @@ class Viewers:
         for viewer in self._viewers.values():
             weight = weights.get(viewer.address, 1.0)
             idle_s = max(0.0, now - viewer.requested_at)
-            has_left = idle_s >= LEFT_AFTER_S and viewer.segment_s <= _SHORT_SEGMENT_S
+            has_left = idle_s >= LEFT_AFTER_S and viewer.every_s <= _SHORT_SEGMENT_S
             if (hashed := hash_of(viewer.checksum, selection.secret)) < count.below:
                 players = viewer.by_stream or {viewer.stream: 1}
                 copies = viewer.copies.by_track(viewer.requested_at) if viewer.copies else []

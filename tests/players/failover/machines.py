@@ -90,7 +90,7 @@ class DataCentre:
         flags = [f"--node=https://{node.address}" for node in self.nodes]
         flags += [f"--cert-file={pem}", f"--ca-file={self.ca_file}", f"--tls-name={machine.zone}.cdn.test"]
         file = await self._write_config(machine, "haproxy", *flags, f"--stats-bind=0.0.0.0:{ADMIN_PORT}")
-        self.start(machine, "haproxy", program, "-db", "-n", "200", "-f", file)
+        self.start(machine, "haproxy", program, "-db", "-n", "2000", "-f", file)
 
     async def start_keepalived(self, machines):
         """Start keepalived on the machines that share the floating addresses."""
