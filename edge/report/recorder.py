@@ -26,7 +26,7 @@ from edge.report.store import RecordStore, Sample
 from edge.state.usage import Usage
 
 SAMPLE_EVERY_S = 1.0
-WRITE_EVERY_S = 2.0
+WRITE_EVERY_S = 1.0
 IDLE_WRITE_EVERY_S = 10.0  # while there is only to note that the node still runs
 DISK_TIMEOUT_S = 2.0  # at the start and the end of the process
 SAMPLES_WAITING_MAX = 256
