@@ -11,7 +11,7 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from edge.model import NO_HEALTH, generation_of
+from edge.model import NO_HEALTH, Status, generation_of
 from edge.state.counts import HASHES, Amount, Client, Count, Selection, ViewerCounts
 from edge.state.players import count_players
 from edge.state.usage import OTHER
@@ -63,7 +63,8 @@ class Census(Struct):
 
 def interval_s(view: ClusterView) -> float:
     """The time from one census to the next."""
-    return EVERY_S * max(1, round(len(view.alive) / NODES_PER_S / EVERY_S))
+    nodes = sum(node.load is not None for node in view.alive)  # with regions, only those of this one
+    return EVERY_S * max(1, round(nodes / NODES_PER_S / EVERY_S))
 
 
 def counted_nodes(view: ClusterView) -> list[NodeView]:
@@ -116,6 +117,20 @@ def add_up(view: ClusterView, parts: Mapping[str, Part]) -> Census:
     busy = [_process(node) for node in answered if sum(parts[node.name].watching.values()) > noticeable]
     counted = list(map(_process, answered if counted_nodes(view) else view.alive))
     return Census(streams, _sum(item for _, part in known for item in part.refused.items()), counted, busy)
+
+
+def bridge_restart(own: Part, census: Census, shown: Census, view: ClusterView) -> Part:
+    """Enlarge a part of `census`, so that all add up to an earlier one that is still shown.
+
+    A node that has ended takes its copies of segments with it. One that is only silent may still count its viewers.
+    """
+    may_run = {_process(node) for node in view.nodes if node.member.status is not Status.LEFT}
+    if not may_run.isdisjoint(set(shown.busy) - set(census.counted)):
+        return own
+    earlier = shown.by_stream
+    factors = {stream: max(1.0, earlier.get(stream, 0) / count) for stream, count in census.by_stream.items()}
+    watching = {stream: viewers * factors.get(stream, 1.0) for stream, viewers in own.watching.items()}
+    return Part(watching, own.left, own.refused)
 
 
 def _distinct(counts: Mapping[str, Count], share: float) -> tuple[dict[str, Amounts], dict[str, Amounts]]:

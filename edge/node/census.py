@@ -21,6 +21,7 @@ from edge.decide.census import (
     Census,
     Part,
     add_up,
+    bridge_restart,
     counted_nodes,
     divide,
     interval_s,
@@ -120,15 +121,16 @@ class CensusTaker:
 
     async def _update(self, every_s: float) -> None:
         result = await self._ask(every_s + 1)
+        view = self._gossip.view()
+        self._set_cluster(result.census if result else add_up(view, {self._name: self.own}))
         if result and result.own:
             self._missed = 0
-            self._set_own(result.own)
+            self._set_own(bridge_restart(result.own, result.census, self.cluster, view))
         else:
             self._missed += 1
         if self._missed > _MISSED_MAX:
             counts = {self._name: await self._count(Selection())}
             self._set_own(divide(counts, self._traffic.viewers.share)[self._name])
-        self._set_cluster(result.census if result else add_up(self._gossip.view(), {self._name: self.own}))
 
     async def _ask(self, timeout_s: float) -> _Result | None:
         nodes = counted_nodes(self._gossip.view())

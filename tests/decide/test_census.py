@@ -7,7 +7,16 @@ import msgspec
 import pytest
 
 from decide import views
-from edge.decide.census import STREAMS_NAMED, add_up, counted_nodes, divide, interval_s, select
+from edge.decide.census import (
+    STREAMS_NAMED,
+    Part,
+    add_up,
+    bridge_restart,
+    counted_nodes,
+    divide,
+    interval_s,
+    select,
+)
 from edge.model import PROTOCOL, PROTOCOL_TAG, Status
 from edge.state.counts import HASHES, LISTED_MAX, Count, Selection, ViewerCounts
 from edge.state.players import StreamObject, Track
@@ -90,3 +99,13 @@ def test_earlier_version_is_not_asked_and_counts_with_its_load():
 def test_idle_cluster_is_not_asked_and_a_large_one_less_often():
     cluster = views.view(*(node(str(number)) for number in range(320)))
     assert (counted_nodes(cluster), interval_s(cluster)) == ([], 20)
+
+
+@pytest.mark.parametrize(
+    ("status", "viewers"), [(Status.LEFT, 40), (Status.UNREACHABLE, 30), (Status.ALIVE, 30)]
+)
+def test_node_stands_in_only_for_one_that_has_certainly_ended(status, viewers):
+    own = Part({"/final": 30})
+    shown = add_up(views.view(node("a", 30), node("b", 10)), {"a": own, "b": Part({"/final": 10})})
+    cluster = views.view(node("a", 30), node("b", 10, status=status))
+    assert bridge_restart(own, add_up(cluster, {"a": own}), shown, cluster).watching == {"/final": viewers}

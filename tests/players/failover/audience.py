@@ -33,6 +33,8 @@ async def watch(url, ticket, ended):
 
 
 async def main(access, urls):
+    # Players count bytes after decompression, and nodes before it.
+    access["headers"] = (*access.get("headers", ()), ("Accept-Encoding", "identity"))
     ended = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, ended.set)
     players = (watch(url, Ticket(Access(**access), place), ended) for place, url in enumerate(urls))
