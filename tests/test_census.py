@@ -157,7 +157,7 @@ async def test_node_that_sees_no_playlist_learns_the_streams_from_others(scene):
     assert "" not in {stream for usage in scene.usages[-8:] for stream in usage.sent_bytes}
 
 
-@pytest.mark.parametrize(("named", "expected"), [(2, (7, 3, 1)), (0, (0, 0, 11))])
+@pytest.mark.parametrize(("named", "expected"), [(50, (7, 3, 1)), (1, (7, 0, 4)), (0, (0, 0, 11))])
 async def test_metrics_name_only_the_largest_streams(scene, named, expected):
     await scene.start("a", "b", admin__metrics_streams_max=str(named))
     await scene.watch(with_session)

@@ -106,9 +106,8 @@ class CensusTaker:
         turn = random.random()  # many nodes must not ask at once
         while True:
             every_s = interval_s(self._gossip.view())
-            await asyncio.sleep(
-                every_s - self._wall_s() % every_s + _CLOCK_ERROR_S + turn * (every_s - EVERY_S)
-            )
+            offset_s = _CLOCK_ERROR_S + turn * (every_s - EVERY_S)
+            await asyncio.sleep(every_s - self._wall_s() % every_s + offset_s)
             await self._update(every_s)
 
     async def run_usage(self) -> None:

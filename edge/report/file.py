@@ -27,9 +27,11 @@ ON CONFLICT (block, id) DO UPDATE SET notes = excluded.notes, sums = excluded.su
 _READ = """
 SELECT block, id, CAST(notes AS BLOB), CAST(sums AS BLOB) FROM records WHERE block = ? AND cluster = ? ORDER BY rowid
 """
-# By number and not by age, so that a wrong clock removes nothing.
+# By number and not by age, so that a wrong clock removes nothing. SQLite 3.40 would ignore an OFFSET here.
 _REMOVE_OLD = """
-DELETE FROM records WHERE block <= (SELECT DISTINCT block FROM records ORDER BY block DESC LIMIT 1 OFFSET ?)
+DELETE FROM records WHERE block < (
+    SELECT min(block) FROM (SELECT DISTINCT block FROM records ORDER BY block DESC LIMIT ?)
+)
 """
 _USED_BYTES = """
 SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size

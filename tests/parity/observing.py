@@ -95,9 +95,9 @@ class Observer:
         }
         record = Viewers.record
 
-        def count(viewers, name, *more):
+        def count(viewers, name, *more, **options):
             self._counted[name.partition(" ")[2]] += 1
-            return record(viewers, name, *more)
+            return record(viewers, name, *more, **options)
 
         monkeypatch.setattr(Viewers, "record", count)
 
