@@ -1,7 +1,7 @@
-"""Relays the demo's fills: to each node's URL for other nodes, and to the sites of the origin.
+"""Relays the demo's fills and questions: to each node's URL for other nodes, and to the sites of the origin.
 
-The first request of a connection names its sender in Via. Across a cut nothing arrives and nothing is refused, as on a
-cut cable, so the sender waits for its own timeout. Viewers use the public ports, which have no relay.
+The first request of a connection names its sender in Via or Edge-Peer. Across a cut nothing arrives and nothing is
+refused, as on a cut cable, so the sender waits for its own timeout. Viewers use the public ports, which have no relay.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ from edge.demo.ports import HOST
 CONNECTIONS_MAX = 400  # each takes two file descriptors, of which a process may have only 1024
 _IDLE_S = 120.0  # nodes close their connections sooner
 _PIECE_BYTES = 256 * 1024
-_VIA = re.compile(rb"\r\nVia: 1\.1 (\w+)\r\n")
+_SENDER = re.compile(rb"\r\n(?:Via: 1\.1|Edge-Peer:) (\w+)[\r;]")
 
 
 @dataclass(slots=True)
@@ -82,7 +82,7 @@ class FillRelay:
     ) -> None:
         with suppress(OSError, EOFError, asyncio.LimitOverrunError):
             head = await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), _IDLE_S)
-            if not ((via := _VIA.search(head)) and (sender := self._cities.get(via[1]))):
+            if not ((named := _SENDER.search(head)) and (sender := self._cities.get(named[1]))):
                 self.counts.unknown_sender += 1
                 return
 

@@ -12,7 +12,9 @@ from edge.state.traffic import CLIENTS_MIN
 def census_metrics(census: CensusTaker, streams_max: int) -> Iterator[Metric]:
     """The largest `streams_max` streams of the cluster are named. A path that few viewers use may be their secret."""
     by_stream = census.cluster.by_stream
-    named = [stream for stream, viewers in by_stream.items() if stream and viewers >= CLIENTS_MIN][:streams_max]
+    named = [stream for stream, viewers in by_stream.items() if stream and viewers >= CLIENTS_MIN][
+        :streams_max
+    ]
 
     def labelled(viewers: Mapping[str, float]) -> dict[str, float]:
         other = sum(count for stream, count in viewers.items() if stream not in named)

@@ -23,6 +23,18 @@ async def test_all_cities_are_listed(demo):
     assert "HOT SEGMENT" in (await run_edge("view", "--admin", demo.url)).output
 
 
+async def test_count_and_report_have_all_cities(demo):
+    async def output(command):
+        return orjson.loads((await run_edge(command, "--admin", demo.url, "--output", "json")).output)
+
+    async def has_stream_in_several_zones():
+        rows = (await output("view"))["viewers"]["by_stream"]
+        return any(row["stream"] == "/live/main.m3u8" and len(row["zones"]) > 2 for row in rows)
+
+    await until(has_stream_in_several_zones, every_s=0.5)
+    assert len((await output("report"))["nodes"]) == 8
+
+
 @pytest.mark.nightly
 @needs(CHROMIUM)
 async def test_match_buttons_bring_and_take_viewers(demo, page):

@@ -179,9 +179,10 @@ async def test_viewers_of_a_lost_node_count_once_and_those_of_a_running_one_not_
     running, report, monkeypatch
 ):
     monkeypatch.setattr(HealthMonitor, "update", lambda *_, **__: None)
+    monkeypatch.setattr(HealthMonitor, "refused", {"full": 5})
     nodes = await running.start_nodes("pune", "agra", "goa")
     for node in nodes:
-        node.serving.health.own = ViewerHealth((PlaceHealth("pune", "", 30, late=2),), {"full": 5})
+        node.serving.health.own = ViewerHealth((PlaceHealth("pune", "", 30, late=2),))
         node.serving.health.unreachable = {"lost": 10, "goa": 30}
     since = await next_step()
     await watch(nodes, 13, {MAIN: 90})
