@@ -52,6 +52,7 @@ class RequestCounter:
         viewer = done.viewer
         segment = done.segment
         if done.is_served:
+            sent = self.tracks.find(done.target, now) if done.status < _FAILED_FROM else UNKNOWN_OBJECT
             self.traffic.record(
                 viewer,
                 segment,
@@ -60,8 +61,8 @@ class RequestCounter:
                 done.address,
                 client=done.client,
                 is_guest=done.is_guest,
-                sent=self.tracks.find(done.target, now) if done.status < _FAILED_FROM else UNKNOWN_OBJECT,
-                is_copy=not done.session and done.is_whole,
+                sent=sent,
+                is_copy=not done.session and sent.track.segment_s > 0 and done.is_whole,
             )
             if done.token_id:
                 self.traffic.tokens.record(done.token_id, done.address, now)

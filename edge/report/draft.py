@@ -10,7 +10,7 @@ from edge.report.open_record import NAMES_STORED
 from edge.report.presence import Presence
 from edge.report.records import Event, NameOf, Span
 from edge.report.schema import Entry, Reason, Report
-from edge.report.timeline import merge_events, most_important
+from edge.report.timeline import group_caps, merge_events, most_important
 from edge.report.wording import listed
 
 LINES_MAX = 500  # of the timeline, and of what is missing
@@ -90,6 +90,7 @@ class Draft:
         entries = merge_events(self._events, self._presence.has_started)
         for entry in entries:
             entry.seen_by = [] if 1 < len(entry.seen_by) == len(self.answered) else sorted(entry.seen_by)
+        entries = group_caps(entries)
         entries += self._presence.entries(min(self._now_s, self._span.with_margin.end_s))
         return [
             entry

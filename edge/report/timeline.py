@@ -11,6 +11,7 @@ from edge.report.orders import ORDER, PURGE
 from edge.report.pacing import paced
 from edge.report.records import Event
 from edge.report.schema import Entry
+from edge.report.wording import listed
 
 # Members and partitions are not among them: `edge.report.presence` knows more about these than any one node did.
 SHOWN_KINDS = frozenset(
@@ -96,6 +97,26 @@ def merge_events(
         by_subject[subject] = entry
         entries.append(entry)
     return entries
+
+
+def group_caps(entries: Iterable[Entry]) -> list[Entry]:
+    """One line for the places that get or lose the same bitrate cap at about the same time."""
+    lines: list[Entry] = []
+    groups: dict[tuple[str, ...], tuple[Entry, list[str]]] = {}  # the latest, by change and nodes
+    for entry in entries:
+        if entry.kind == "quality":
+            place, _, rest = entry.text.partition(": ")
+            change = rest.partition(": ")[0]
+            name = place.removeprefix("zone ").replace(", isp ", "/")
+            key = (change, *entry.seen_by)
+            first, names = groups.get(key, (entry, []))
+            if names and name not in names and entry.at_s <= first.at_s + _SAME_WITHIN_S:
+                names.append(name)
+                first.text = f"{change} in {listed(names)}"
+                continue
+            groups[key] = (entry, [name])
+        lines.append(entry)
+    return lines
 
 
 def _subject(node: str, event: Event) -> str:

@@ -110,7 +110,7 @@ class Batch:
     size_bytes: int = 0
     segments: dict[str, int] = field(default_factory=dict)  # requests by path
     clients: dict[str, set[str]] = field(default_factory=dict)  # by path with a query
-    sent_bytes: Counter[str] = field(default_factory=Counter)  # to viewers, by stream
+    sent_bytes: dict[str, int] = field(default_factory=dict)  # to viewers, by stream
 
 
 class Traffic:

@@ -12,6 +12,7 @@ follows from samples that the nodes compare (`edge.decide.zone_address.own_share
 import heapq
 import math
 from collections import Counter, OrderedDict
+from operator import attrgetter
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -171,9 +172,22 @@ class Viewers:
         """The active viewers, without regard to `share`."""
         self.count(now)
         count = Count(selection.watching_below)
-        weights = {address: self._credible_share(address, now) for address in self._crowds}
+        shares = ((address, self._credible_share(address, now)) for address in self._crowds)
+        weights = {address: share for address, share in shares if share < 1}
+        viewers = dict.values(self._viewers)  # several times faster than in order
+        ordinary = Counter(map(attrgetter("stream"), viewers))
+        left_before = now - LEFT_AFTER_S
+        unusual = [
+            viewer
+            for viewer in viewers
+            if viewer.by_stream
+            or viewer.requested_at <= left_before
+            or (weights and viewer.address in weights)
+            or (count.below and hash_of(viewer.checksum, selection.secret) < count.below)
+        ]
         alike = []
-        for viewer in self._viewers.values():
+        for viewer in unusual:
+            ordinary[viewer.stream] -= 1
             weight = weights.get(viewer.address, 1.0)
             idle_s = max(0.0, now - viewer.requested_at)
             has_left = idle_s >= LEFT_AFTER_S and viewer.every_s <= _SHORT_SEGMENT_S
@@ -187,6 +201,8 @@ class Viewers:
                 alike.append((viewer.stream, weight, has_left))
         for (stream, weight, has_left), clients in Counter(alike).items():
             count.add_unlisted({stream: 1}, weight * clients, has_left=has_left)
+        for stream, clients in (+ordinary).items():
+            count.add_unlisted({stream: 1}, clients)
         return Count.merge([count])
 
     def weight(self, name: str, now: float) -> float:
@@ -225,12 +241,12 @@ class Viewers:
         if size > UNPROVEN_MAX:
             self._crowds.setdefault(address, DecayingSum())
             self._uncounted += max(0, min(added, size - UNPROVEN_MAX))  # until the next update
-            return
-        self._crowds.pop(address, None)
-        if not size:
-            del self._sizes[address]
-        if not self._crowds:
-            self._uncounted = 0
+        elif added < 0:
+            self._crowds.pop(address, None)
+            if not size:
+                del self._sizes[address]
+            if not self._crowds:
+                self._uncounted = 0
 
 
 def _proving_kbit(size_bytes: int, track: Track) -> float:

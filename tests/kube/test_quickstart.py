@@ -102,6 +102,14 @@ def check_viewers(release):
             return len(counts) == 3 and min(counts) > 0 and abs(sum(counts) / VIEWERS - 1) < 0.25
 
         until(are_counted, 120, "Prometheus has the viewers of all pods")
+
+        def have_their_stream():
+            query = "min(edge_cluster_stream_viewers)by(stream)"
+            series = get_json(f"{url}/api/v1/query?query={query}")["data"]["result"]
+            counts = {row["metric"]["stream"]: float(row["value"][1]) for row in series}
+            return abs(counts.get("/live/main.m3u8", 0) / VIEWERS - 1) < 0.25
+
+        until(have_their_stream, 60, "each pod knows the viewers of the stream")
     before = totals()
     until(lambda: totals()["segments"] > before["segments"] + 2 * VIEWERS, 60, "the viewers get segments")
     assert totals()["failures"] == before["failures"]

@@ -3,7 +3,8 @@
 import pytest
 
 from edge.report.records import Event
-from edge.report.timeline import EventFilter, merge_events, most_important
+from edge.report.schema import Entry
+from edge.report.timeline import EventFilter, group_caps, merge_events, most_important
 
 
 def lines(kind, subject, *observed, started=()):
@@ -68,3 +69,16 @@ def test_purges_push_out_no_fault():
     fault = Event(0, "origin", "o", "down", is_fault=True)
     purges = [Event(at_s, "purge", "", "") for at_s in range(1, 9)]
     assert most_important([*purges, fault], 2) == [fault, purges[-1]]
+
+
+def test_places_that_are_capped_together_have_one_line():
+    texts = {
+        1: "zone pune: bitrate capped at 300 kbit/s: stalls",
+        2: "zone agra, isp jio: bitrate capped at 300 kbit/s: agreed by other nodes",
+        30: "zone pune: bitrate cap removed: no stalls",
+        40: "zone pune: bitrate capped at 300 kbit/s: stalls",
+        200: "zone goa: bitrate capped at 300 kbit/s: stalls",
+    }
+    first, *rest = group_caps(Entry(at_s, "quality", text) for at_s, text in texts.items())
+    assert first.text == "bitrate capped at 300 kbit/s in pune and agra/jio"
+    assert [entry.text for entry in rest] == list(texts.values())[2:]
