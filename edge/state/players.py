@@ -68,8 +68,8 @@ class SegmentCopies:
                 return
             segments = self._tracks[track] = {}
         if track.is_variant and track != self._variant:
+            self._may_be_shared |= self._variant is not None
             self._variant = track
-            self._may_be_shared = True
         if (known := segments.get(number)) and now < known.until:
             known.copies += 1
             self._may_be_shared = True

@@ -51,7 +51,7 @@ class Sampling(NamedTuple):
 class _Viewer(Struct, gc=False):
     checksum: int
     address: str
-    requested_at: float = 0.0
+    requested_at: float = -math.inf
     stream: str = OTHER
     every_s: float = math.inf  # see `StreamObject`
     has_played: bool = False
@@ -104,6 +104,7 @@ class Viewers:
         if viewer is None:
             self.overflowed += 1
             return False
+        idle_s = now - viewer.requested_at
         viewer.requested_at = now
         self._viewers.move_to_end(name)
         track = sent.track
@@ -111,7 +112,8 @@ class Viewers:
         viewer.every_s = sent.every_s or viewer.every_s
         if track.segment_s:
             viewer.has_played = True
-            if is_copy:
+            # Copies take memory and time, so they are kept only once a client requests as often as a player.
+            if is_copy and (viewer.copies or idle_s < 2 * track.segment_s):
                 viewer.copies = viewer.copies or SegmentCopies()
                 viewer.copies.add(sent, now)
         if viewer.copies and (players := viewer.copies.recount(now)) is not None:
