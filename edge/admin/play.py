@@ -1,7 +1,7 @@
 """This node's public port, for the player of the live page. The admin token is never sent on.
 
 GET /v1/play/<path>      as an anonymous viewer, for a page that reaches only the admin port
-GET /v1/preview/<path>   as a node, which needs no token and is no viewer; only for an operator who has logged in
+GET /v1/preview/<path>   without a signed URL, and not counted as a viewer; needs an operator's login
 """
 
 import asyncio

@@ -122,7 +122,7 @@ class HealthMeter:
         self._refused.add(viewer, refused, now, has_played=self._viewers.has_played(viewer))
 
     def count(self, selection: Selection, now: float) -> ViewerCounts:
-        """Who watches and who is refused, for the census."""
+        """Count the watching and the refused viewers, for the census."""
         return ViewerCounts(self._viewers.by_stream(selection, now), self._refused.count(selection, now))
 
     def survey(self, is_stuck: Callable[[str], bool], now: float) -> Survey:

@@ -76,7 +76,7 @@ class SegmentCopies:
             return
         segments[number] = _Segment(1, now + _SEGMENTS_KEPT * track.segment_s)
         if len(segments) > _SEGMENTS_KEPT:
-            # The lowest number goes, so that a player who has rewound does not displace the live edge.
+            # Drop an expired segment, or else the lowest number, so that rewinds do not evict the newest segments.
             oldest = next(iter(segments))
             del segments[oldest if segments[oldest].until <= now else min(segments)]
 

@@ -17,7 +17,7 @@ PER_ADDRESS_MAX = 256  # one client can invent any number of sessions
 
 
 class Refusal(NamedTuple):
-    """Who was refused, and why."""
+    """The client of a refused request, and the reason."""
 
     address: str
     client: str  # address and User-Agent
