@@ -25,7 +25,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
-.PHONY: help install install-loadtest run monitoring test integration sim check tools ci nightly bench comparison speed swarm fuzz soak chart metrics settings
+.PHONY: help install install-loadtest run monitoring test integration sim check tools ci nightly bench comparison speed swarm fuzz soak match chart metrics settings
 .PHONY: dist release image loadtest-image image-test e2e e2e-smoke e2e-kind try-kubernetes clean lock
 
 help:  ## list the targets
@@ -96,6 +96,9 @@ fuzz: $(VENV)/.installed-dev  ## a minute of random inputs (ARGS=--help; ARGS='p
 
 soak: $(VENV)/.installed-dev  ## six nodes under modest load: does memory stay flat? (MINUTES=75, the first 15 to fill; ARGS=--help)
 	@$(BIN)/python -m loadtest soak $(or $(MINUTES),75) $(ARGS)
+
+match: $(VENV)/.installed-dev  ## rehearse a final with faults and procedures (MINUTES=90 SEED=1; ARGS=--help); as root, needs `make tools`
+	@$(BIN)/python -m loadtest match $(or $(MINUTES),90) --seed $(SEED) $(ARGS)
 
 chart: $(VENV)/.installed-dev  ## lint the chart and check its generated files (ARGS=--write: update them); needs Go
 	@$(BIN)/python .ci/chart.py $(ARGS)

@@ -24,6 +24,7 @@ JOBS = {  # their commands, and the module of each
     "Benchmarks and other checks": {
         "bench": "loadtest.checks.bench.command",
         "comparison": "loadtest.checks.comparison.command",
+        "match": "loadtest.checks.match.command",
         "soak": "loadtest.checks.soak.command",
         "swarm": "loadtest.checks.swarm.command",
         "record": "loadtest.checks.traffic.recording",

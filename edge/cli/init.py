@@ -1,33 +1,37 @@
-"""`edge init`: writes the files that a production node needs."""
+"""`edge init`: writes the files that a production node or a whole cluster needs."""
 
 import ipaddress
-import json
 import os
 import shlex
 import sys
 from pathlib import Path
 from string import Template
+from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from edge.cli.examples import examples
-from edge.cli.keygen import new_gossip_key
+from edge.cli.init_cluster import init_cluster
 from edge.config import DnsConfig, Source, load
 from edge.config.cache import DEFAULT_ORIGIN
 from edge.config.dns import label_of
+from edge.hosts.keys import CLUSTER_KEY
+from edge.hosts.node_settings import DNS_PORT, GOSSIP_PORT, PUBLIC_PORT
+from edge.hosts.rendering import (
+    NGINX_UNIT,
+    SERVICE_STATE,
+    SETTINGS,
+    SYSCTL,
+    UNIT,
+    fill_sample,
+    toml_value,
+    unit_path,
+    unit_text,
+)
 from edge.model import Address, ConfigError
-from edge.net.key_files import create_key_file
+from edge.net.key_files import create_key_file, new_gossip_key
 
-SETTINGS = "edge.toml"
-UNIT = "edge.service"
-KEY = "cluster.key"
-NGINX_UNIT = "edge-nginx.service"
-SYSCTL = "60-edge.conf"
-SAMPLES = Path(__file__).with_name("samples")
-_SERVICE_STATE = Path("/var/lib/edge")  # StateDirectory in the unit
-_GOSSIP_PORT = 7700
-_PUBLIC_PORT = 7780
-_DNS_PORT = 53
 _LOOPBACK = "127.0.0.1"
 _NGINX_SETTINGS = Template("""\
 # nginx has the port for viewers, and serves cache hits. `edge nginx` runs it.
@@ -60,11 +64,15 @@ $bind
 
 @click.command(
     epilog=examples(
+        "edge init hosts --cluster cluster.toml",
         "edge init /etc/edge",
         "edge init /etc/edge --address 10.0.0.1 --seeds 10.0.0.1:7700,10.0.0.2:7700 --origin http://10.0.0.8:80",
     )
 )
 @click.argument("directory")
+@click.option(
+    "--cluster", metavar="FILE", help="Description of a whole cluster, in place of all other options."
+)
 @click.option("--address", default=_LOOPBACK, show_default=True, help="IP address of this machine.")
 @click.option("--seeds", default="", help="Some nodes of the cluster, comma-separated: host:port.")
 @click.option("--origin", default=DEFAULT_ORIGIN, show_default=True, help="Your origin: http(s)://host:port.")
@@ -77,8 +85,29 @@ $bind
     default="",
     help="With --domain: the --address of each node that answers queries, comma-separated.",
 )
-def init(
+def init(directory: str, cluster: str | None, **options: Any) -> None:
+    """Write settings, keys and systemd units.
+
+    With --cluster, DIRECTORY gets a folder for each host. Run it again after a change: it keeps the keys, and says
+    what must be restarted.
+
+    Without it, DIRECTORY gets the files of one node, and existing ones are never overwritten. For each further node,
+    first copy cluster.key into its DIRECTORY.
+    """
+    if cluster is None:
+        _init_node(directory, **options)
+        return
+    for name in options:
+        if click.get_current_context().get_parameter_source(name) is ParameterSource.COMMANDLINE:
+            raise ConfigError(
+                f"--{name.replace('_', '-')}", "cannot be combined with --cluster", f"set it in {cluster}"
+            )
+    init_cluster(Path(cluster), Path(directory))
+
+
+def _init_node(
     directory: str,
+    *,
     address: str,
     seeds: str,
     origin: str,
@@ -88,37 +117,40 @@ def init(
     domain: str,
     name_servers: str,
 ) -> None:
-    """Write settings, a systemd unit and a cluster key.
-
-    Existing files in DIRECTORY are never overwritten. For each further node, first copy cluster.key into its DIRECTORY.
-    """
+    if directory.endswith(".toml") and Path(directory).is_file():
+        raise ConfigError(
+            "DIRECTORY", f"{directory} is a file", f"run: edge init hosts --cluster {directory}"
+        )
     folder = Path(directory).absolute()
-    gossip, public = (_with_port(address, port) for port in (_GOSSIP_PORT, _PUBLIC_PORT))
+    gossip, public = (_with_port(address, port) for port in (GOSSIP_PORT, PUBLIC_PORT))
     state = _state_folder(folder)
     dns = _dns_config(domain, name_servers, zone)
-    settings = _fill_sample(
+    settings = fill_sample(
         SETTINGS,
         file=shlex.quote(str(folder / SETTINGS)),
-        name=f"name = {_toml(name)}" if name else '# name = "edge-1"',
-        zone=f"zone = {_toml(zone)}" if zone else '# zone = "mumbai"',
+        name=f"name = {toml_value(name)}" if name else '# name = "edge-1"',
+        zone=f"zone = {toml_value(zone)}" if zone else '# zone = "mumbai"',
         dns=_dns_settings(dns, zone, address) if domain else "",
-        state=_toml(str(state)),
-        gossip=_toml(gossip),
-        public=_toml(public),
-        seeds=_toml([seed.strip() for seed in seeds.split(",") if seed.strip()]),
-        origin=_toml(origin),
-        key=_toml(str(folder / KEY)),
-        nginx=_NGINX_SETTINGS.substitute(folder=_toml(str(state / "nginx"))) if nginx else "",
+        state=toml_value(str(state)),
+        gossip=toml_value(gossip),
+        public=toml_value(public),
+        seeds=toml_value([seed.strip() for seed in seeds.split(",") if seed.strip()]),
+        origin=toml_value(origin),
+        key=toml_value(str(folder / CLUSTER_KEY)),
+        nginx=_NGINX_SETTINGS.substitute(folder=toml_value(str(state / "nginx"))) if nginx else "",
     )
     load(
         Source({"node.name": name or "edge-1"}, "--name"),
         Source({"cache.origin": origin}, "--origin"),
         Source.toml(settings, SETTINGS),
     )
-    units = {unit: _unit(unit, folder, state) for unit in ((UNIT, NGINX_UNIT) if nginx else (UNIT,))}
+    units = {
+        unit: unit_text(unit, _program(), folder, state)
+        for unit in ((UNIT, NGINX_UNIT) if nginx else (UNIT,))
+    }
     _write(
         folder,
-        {KEY: f"{new_gossip_key()}\n", **units, SYSCTL: _fill_sample(SYSCTL), SETTINGS: settings},
+        {CLUSTER_KEY: f"{new_gossip_key()}\n", **units, SYSCTL: fill_sample(SYSCTL), SETTINGS: settings},
         state,
     )
     defaults = {
@@ -132,7 +164,7 @@ def init(
     if domain:
         click.echo(f"\nWhen the name servers run, add these records to the zone above {dns.apex}:")
         click.echo("\n".join(f"  {line}" for line in dns.delegation))
-        click.echo(f"Then give players http://{dns.apex}:{_PUBLIC_PORT}/v1/route/<path>.")
+        click.echo(f"Then give players http://{dns.apex}:{PUBLIC_PORT}/v1/route/<path>.")
 
 
 def _dns_config(domain: str, name_servers: str, zone: str) -> DnsConfig:
@@ -148,17 +180,17 @@ def _dns_config(domain: str, name_servers: str, zone: str) -> DnsConfig:
 def _dns_settings(dns: DnsConfig, zone: str, address: str) -> str:
     is_server = str(ipaddress.ip_address(address)) in dns.name_servers.values()
     return _DNS_SETTINGS.substitute(
-        zone_url=_toml(f"http://{label_of(zone)}.{dns.apex}:{_PUBLIC_PORT}"),
-        domain=_toml(dns.apex),
-        servers=_toml(list(dns.name_servers.values())),
-        bind=f"{'' if is_server else '# '}bind = {_toml([_with_port(address, _DNS_PORT)])}",
+        zone_url=toml_value(f"http://{label_of(zone)}.{dns.apex}:{PUBLIC_PORT}"),
+        domain=toml_value(dns.apex),
+        servers=toml_value(list(dns.name_servers.values())),
+        bind=f"{'' if is_server else '# '}bind = {toml_value([_with_port(address, DNS_PORT)])}",
     )
 
 
 def _state_folder(folder: Path) -> Path:
     """A folder for the state file that both the service and the user who runs this command can write."""
     is_system_wide = folder.is_relative_to("/etc") and os.geteuid() == 0
-    return _SERVICE_STATE if is_system_wide else folder / "state"
+    return SERVICE_STATE if is_system_wide else folder / "state"
 
 
 def _with_port(address: str, port: int) -> str:
@@ -172,34 +204,10 @@ def _with_port(address: str, port: int) -> str:
     return str(Address(address, port))
 
 
-def _toml(value: str | list[str]) -> str:
-    return json.dumps(value, ensure_ascii=False)  # the same in both formats
-
-
-def _fill_sample(sample: str, **values: str) -> str:
-    return Template((SAMPLES / sample).read_text("utf-8")).substitute(values)
-
-
-def _unit(sample: str, folder: Path, state: Path) -> str:
-    return _fill_sample(
-        sample,
-        edge=_program(),
-        config=_quoted(folder / SETTINGS),
-        directory=_quoted(folder),
-        state=_quoted(state),
-        sandbox=_fill_sample("sandbox.conf").rstrip(),
-    )
-
-
 def _program() -> str:
     """The command of this installation, for a systemd unit."""
     program = Path(sys.executable).with_name("edge")
-    return _quoted(program) if program.exists() else f"{_quoted(Path(sys.executable))} -m edge"
-
-
-def _quoted(path: Path) -> str:
-    """A path in a systemd unit, where % begins a specifier."""
-    return shlex.quote(str(path)).replace("%", "%%")
+    return unit_path(program) if program.exists() else f"{unit_path(Path(sys.executable))} -m edge"
 
 
 def _write(folder: Path, files: dict[str, str], state: Path) -> None:
@@ -213,14 +221,14 @@ def _write(folder: Path, files: dict[str, str], state: Path) -> None:
         if (folder / SETTINGS).exists():
             hint = "edit them, or name another directory"
             raise ConfigError("DIRECTORY", f"{folder} has settings already ({SETTINGS})", hint)
-        if state != _SERVICE_STATE:
+        if state != SERVICE_STATE:
             state.mkdir(mode=0o700, exist_ok=True)
         for name, text in files.items():
             path = folder / name
             if path.exists():
                 click.echo(f"kept  {path}")
                 continue
-            if name == KEY:
+            if name == CLUSTER_KEY:
                 create_key_file(str(path), text.encode(), "DIRECTORY")
             else:
                 with path.open("x", encoding="utf-8") as file:
@@ -233,16 +241,18 @@ def _write(folder: Path, files: dict[str, str], state: Path) -> None:
 
 def _print_next_steps(folder: Path, state: Path, defaults: list[str], *, nginx: bool) -> None:
     """Say what to do, e.g. to set the settings that still have their defaults."""
-    directory, settings, unit, key = (shlex.quote(str(folder / name)) for name in ("", SETTINGS, UNIT, KEY))
+    directory, settings, unit, key = (
+        shlex.quote(str(folder / name)) for name in ("", SETTINGS, UNIT, CLUSTER_KEY)
+    )
     # With its content, which a trial in a terminal has left there.
-    chown_state = "" if state == _SERVICE_STATE else f"\n     sudo chown -R edge: {shlex.quote(str(state))}"
+    chown_state = "" if state == SERVICE_STATE else f"\n     sudo chown -R edge: {shlex.quote(str(state))}"
     terminal = f"edge run --config {settings}"
     if nginx:
         unit += f" {shlex.quote(str(folder / NGINX_UNIT))}"
         terminal = f"edge nginx --config {settings} &\n     {terminal}"
     steps = [
         "Before a large event, set admission.kbps and node.capacity: by default, a node admits 1,000 viewers.",
-        f"Copy {KEY} to the same directory on every other node, then run `edge init` there.",
+        f"Copy {CLUSTER_KEY} to the same directory on every other node, then run `edge init` there.",
         f"""Turn on BBR, which keeps viewers' bitrate under packet loss:
      sudo cp {shlex.quote(str(folder / SYSCTL))} /etc/sysctl.d/
      sudo sysctl -p /etc/sysctl.d/{SYSCTL}""",

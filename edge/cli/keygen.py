@@ -1,8 +1,6 @@
 """`edge keygen`: creates gossip keys, keys for signed URLs and identity keys."""
 
-import base64
 import os
-import secrets
 import stat
 import sys
 from contextlib import suppress
@@ -12,9 +10,8 @@ import msgspec
 
 from edge.cli.examples import examples
 from edge.model import ConfigError
-from edge.net.key_files import create_key_file
+from edge.net.key_files import create_key_file, new_gossip_key
 from edge.net.text_files import read_text
-from edge.wire.keys import KEY_BYTES
 
 
 @click.command(
@@ -55,11 +52,6 @@ def keygen(jwks: str | None, public: str | None, identity: str | None, to: str |
     click.echo(text)
     if not public:
         _warn_of_readable_output()
-
-
-def new_gossip_key() -> str:
-    """A random key for the file of `gossip.keys_file`."""
-    return base64.b64encode(secrets.token_bytes(KEY_BYTES)).decode()
 
 
 def _warn_of_readable_output() -> None:

@@ -50,7 +50,7 @@ class Source:
             if name in known:
                 values[known[name]] = _without_quotes(value)
             elif name.startswith(sections) and not _SERVICE_LINK.search(name):
-                raise ConfigError(name, "no such variable", _suggestion(name, list(known)))
+                raise ConfigError(name, "no such variable", suggestion(name, list(known)))
         return cls(values, "{variable}")
 
     @classmethod
@@ -70,12 +70,12 @@ class Source:
                 values["cache.services_file"] = where
         for section, table in tables.items():
             if section not in sections:
-                raise ConfigError(f"{where}: [{section}]", "no such section", _suggestion(section, sections))
+                raise ConfigError(f"{where}: [{section}]", "no such section", suggestion(section, sections))
             if not isinstance(table, dict):
                 raise ConfigError(f"{where}: {section}", "is a section", f"begin it with [{section}]")
             for name, value in table.items():
                 if (path := f"{section}.{name}") not in known:
-                    raise ConfigError(f"{where}: {path}", "no such field", _suggestion(path, known))
+                    raise ConfigError(f"{where}: {path}", "no such field", suggestion(path, known))
                 values[path] = value
         return cls(values, f"{where}: {{path}}")
 
@@ -142,6 +142,7 @@ def _without_quotes(value: str) -> str:
     return value[1:-1] if quoted and value[0] not in value[1:-1] else value
 
 
-def _suggestion(name: str, known: list[str]) -> str:
+def suggestion(name: str, known: list[str]) -> str:
+    """The hint for a name that is not known."""
     similar = difflib.get_close_matches(name, known, n=1)
     return f"did you mean {similar[0]}?" if similar else f"known are: {', '.join(sorted(known))}"

@@ -2,6 +2,7 @@
 
 import re
 import tomllib
+from collections.abc import Sequence
 from typing import Any
 
 from edge.model import ConfigError
@@ -42,3 +43,31 @@ def read_toml(text: str, where: str, hint: str) -> dict[str, Any]:
         if "\u00a0" in line:
             raise ConfigError(place, "has a no-break space", "use an ordinary space") from None
         raise ConfigError(where, f"is not valid TOML: {error}", hint) from None
+
+
+def line_of(text: str, keys: Sequence[str]) -> int:
+    """The line that sets a nested key, or else the nearest table above it; 0 if the text has neither.
+
+    The parser keeps no positions, so this parses ever longer beginnings of the text. Use it only for errors.
+    """
+    lines = text.split("\n")
+    found = 0
+    found_depth = 0
+    first = 1  # line of the present statement
+    for last in range(1, len(lines) + 1):
+        try:
+            depth = _depth(tomllib.loads("\n".join(lines[:last])), keys)
+        except tomllib.TOMLDecodeError:
+            continue
+        if depth > found_depth:
+            found = first
+            found_depth = depth
+        first = last + 1
+    return found
+
+
+def _depth(table: object, keys: Sequence[str]) -> int:
+    """How many of the nested keys exist."""
+    if keys and isinstance(table, dict) and keys[0] in table:
+        return 1 + _depth(table[keys[0]], keys[1:])
+    return 0

@@ -56,7 +56,7 @@ def keepalived_config(
     Raises:
         ConfigError: a value is wrong. Names its flag of `edge failover-config keepalived`.
     """
-    own = _parse(address, "--address")
+    own = parse_host_address(address, "--address")
     fixed = _parse_all(hosts, "--host", own)
     moving = _parse_all(floating, "--floating", own)
     _check_addresses(own, fixed, moving)
@@ -109,7 +109,7 @@ def _check_addresses(own: IpAddress, fixed: list[IpAddress], moving: list[IpAddr
 def _parse_all(texts: Sequence[str], flag: str, own: IpAddress) -> list[IpAddress]:
     found: list[IpAddress] = []
     for text in texts:
-        address = _parse(text, flag)
+        address = parse_host_address(text, flag)
         if address.version != own.version:
             hint = "VRRP needs one version for all addresses"
             raise ConfigError(
@@ -121,7 +121,8 @@ def _parse_all(texts: Sequence[str], flag: str, own: IpAddress) -> list[IpAddres
     return sorted(found, key=int)
 
 
-def _parse(text: str, flag: str) -> IpAddress:
+def parse_host_address(text: str, flag: str) -> IpAddress:
+    """An address at which other machines can reach a host; raises ConfigError, which names `flag`."""
     try:
         address = ipaddress.ip_address(text)
     except ValueError:

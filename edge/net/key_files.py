@@ -1,11 +1,18 @@
 """Creates files for keys, which only their owner can read."""
 
+import base64
 import contextlib
 import os
 import pathlib
 import secrets
 
 from edge.model import ConfigError
+from edge.wire.keys import KEY_BYTES
+
+
+def new_gossip_key() -> str:
+    """A random key for the file of `gossip.keys_file`."""
+    return base64.b64encode(secrets.token_bytes(KEY_BYTES)).decode()
 
 
 def create_key_file(path: str, content: bytes, field: str) -> None:

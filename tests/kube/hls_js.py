@@ -1,4 +1,4 @@
-"""Plays a URL with hls.js in Chromium until SIGTERM, and prints the state of failover/viewer.js twice a second.
+"""Plays a URL with hls.js in Chromium until SIGTERM, and prints the state of viewer.js twice a second.
 
 It fails at the end if the control in the same browser has stalled.
 """

@@ -10,8 +10,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from edge.cli.init import SAMPLES, SYSCTL
 from edge.failover.haproxy import haproxy_config
+from edge.hosts.rendering import SAMPLES, SYSCTL
 from needs import needs
 from programs import Process
 from wait import PATIENCE_S, until

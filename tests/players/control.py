@@ -13,7 +13,7 @@ from players.browser import library_of
 from players.encoders.aligned import run_origin
 from speed import TOO_SLOW
 
-PLAYER = Path(__file__).parent / "failover/viewer.js"
+PLAYER = Path(__file__).parents[2] / "loadtest/checks/match/viewer.js"
 _CONTROL = f"{TOO_SLOW}: the control, which plays straight from an origin,"
 _SLOWEST_REQUEST_S = (
     "Math.max(0, ...performance.getEntriesByType('resource').map((one) => one.duration)) / 1000"

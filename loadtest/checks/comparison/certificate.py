@@ -1,6 +1,7 @@
 """The certificate of the zones' addresses."""
 
 import ipaddress
+from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -10,10 +11,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from loadtest.checks.comparison.topology import BALANCERS
 
-_VALID = timedelta(days=1)
+_VALID = timedelta(days=90)
 
 
-def write_certificate(folder: Path) -> Path:
+def write_certificate(folder: Path, names: Sequence[str] = ()) -> Path:
     """Write a self-signed certificate and return its file. The key is in `FILE.key`, where HAProxy looks for it."""
     key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "comparison")])
@@ -22,7 +23,7 @@ def write_certificate(folder: Path) -> Path:
         x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
         .not_valid_before(now - _VALID)
         .not_valid_after(now + _VALID)
-        .add_extension(x509.SubjectAlternativeName(addresses), critical=False)
+        .add_extension(x509.SubjectAlternativeName([*addresses, *map(x509.DNSName, names)]), critical=False)
         .sign(key, hashes.SHA256())
     )
     file, pem = folder / "zones.crt", serialization.Encoding.PEM

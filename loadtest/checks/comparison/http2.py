@@ -4,6 +4,7 @@ The viewers' HTTP client has only HTTP/1.1. So an HAProxy on their own host, whi
 their connections. Unlike a browser, it waits for the server's SETTINGS, so a new connection takes one more round trip.
 """
 
+from collections.abc import Sequence
 from pathlib import Path
 
 from edge.player.access import VIEWER_HEADER
@@ -35,17 +36,22 @@ frontend viewers
     use_backend %[req.hdr(host)]
 """
 _ZONE = """
-backend {address}
+backend {host}
     # Only requests with the same server name share a connection. The certificate cannot have these names.
     default-server ssl sni var(txn.viewer) verify none no-ssl-reuse
     default-server pool-purge-delay 1h pool-low-conn 4000  # idle connections stay open
-    server zone {address} alpn h2 proto h2
+    server zone {host}{options} alpn h2 proto h2
 """
+_BY_NAME = ":443 resolvers default resolve-prefer ipv4"
 _OWN_ADDRESS = "    source 0.0.0.0 usesrc clientip\n"
 
 
-def proxy_config(socket: Path, *, has_addresses: bool = False) -> str:
-    """The configuration of that HAProxy, which listens at a Unix socket. Viewers may have addresses of their own."""
+def proxy_config(socket: Path, *, has_addresses: bool = False, names: Sequence[str] = ()) -> str:
+    """The configuration of that HAProxy, which listens at a Unix socket. Viewers may have addresses of their own.
+
+    With `names`, it connects to these hosts in place of the comparison's zones, and follows their changes in DNS.
+    """
     backend = _ZONE + (_OWN_ADDRESS if has_addresses else "")
-    zones = (backend.format(address=f"{host.address}:{PUBLIC_PORT}") for host in BALANCERS)
+    addresses = [f"{host.address}:{PUBLIC_PORT}" for host in BALANCERS]
+    zones = (backend.format(host=host, options=_BY_NAME if names else "") for host in names or addresses)
     return _PROXY.format(socket=socket, header=VIEWER_HEADER) + "".join(zones)

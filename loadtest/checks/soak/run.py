@@ -6,7 +6,7 @@ import random
 import secrets
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
@@ -79,11 +79,16 @@ async def _observe(
     end = asyncio.Event()
     async with http_client() as session:
         disturbances = Disturbances(cluster, session, random.Random(setting.seed))
-        sampler = Sampler(cluster, session, setting.folder / SAMPLES_FILE)
+        sampler = Sampler(setting.folder / SAMPLES_FILE)
+
+        async def take_sample(at_s: float) -> None:
+            await sampler.sample(cluster, session)
+            on_sample(at_s, sampler)
+
         viewers = asyncio.create_task(run_viewers(viewer_settings, end, lambda _line: None))
         disturbing = asyncio.create_task(disturbances.run(setting.length_s, warm_up_s(setting.length_s)))
         try:
-            seconds = await _sample_until(setting, stop, sampler, on_sample)
+            seconds = await _sample_until(setting, stop, take_sample)
         finally:
             end.set()
             disturbing.cancel()
@@ -98,13 +103,12 @@ async def _observe(
 
 
 async def _sample_until(
-    setting: Setting, stop: asyncio.Event, sampler: Sampler, on_sample: OnSample
+    setting: Setting, stop: asyncio.Event, take_sample: Callable[[float], Awaitable[None]]
 ) -> float:
     """Take samples until the end; how long it took, seconds."""
     start = time.monotonic()
     while (at_s := time.monotonic() - start) < setting.length_s and not stop.is_set():
-        await sampler.sample()
-        on_sample(at_s, sampler)
+        await take_sample(at_s)
         due = min((at_s // setting.every_s + 1) * setting.every_s, setting.length_s)
         try:
             await asyncio.wait_for(stop.wait(), max(0.01, start + due - time.monotonic()))

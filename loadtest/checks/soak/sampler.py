@@ -10,7 +10,6 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from loadtest.checks.soak.verdict import Sample
 from loadtest.load.nodes.cluster import Cluster
-from loadtest.load.nodes.program import Program
 
 SAMPLES_FILE = "samples.csv"
 _METRICS = (  # that could explain more memory
@@ -27,46 +26,48 @@ _COLUMNS = ("at_s", "node", "life", "own_bytes", "pss_bytes", "rss_bytes", "file
 class Sampler:
     """Takes samples, and writes each to a file at once; `unanswered` counts failed requests for metrics."""
 
-    def __init__(self, cluster: Cluster, session: aiohttp.ClientSession, file: Path) -> None:
+    def __init__(self, file: Path) -> None:
         self.samples: list[Sample] = []
         self.unanswered = 0
-        self._cluster, self._session, self._file = cluster, session, file
+        self._file = file
         self._pids: dict[str, int] = {}
         self._lives: dict[str, int] = {}
         self._start = time.monotonic()
         with file.open("w", newline="") as opened:
             csv.writer(opened).writerow(_COLUMNS)
 
-    async def sample(self) -> None:
-        """Take a sample of each process that runs."""
-        programs = [
-            (node.name, node.process, await self._metrics(node.admin_url)) for node in self._cluster.nodes
-        ]
-        programs.append(("origin", self._cluster.origin, {}))
-        samples = [sample for one in programs if (sample := self._sample(*one))]
-        self.samples += samples
-        with self._file.open("a", newline="") as opened:
-            csv.writer(opened).writerows(_row(one) for one in samples)
+    async def sample(self, cluster: Cluster, session: aiohttp.ClientSession) -> None:
+        """Take a sample of each process of a cluster."""
+        for node in cluster.nodes:
+            self.add(node.name, node.process.pid, await self._metrics(session, node.admin_url))
+        self.add("origin", cluster.origin.pid, {})
 
-    def _sample(self, name: str, program: Program, metrics: dict[str, float]) -> Sample | None:
+    def add(self, name: str, pid: int, metrics: dict[str, float]) -> None:
+        """Take a sample of a process, if it runs."""
+        if sample := self._sample(name, pid, metrics):
+            self.samples.append(sample)
+            with self._file.open("a", newline="") as opened:
+                csv.writer(opened).writerow(_row(sample))
+
+    def _sample(self, name: str, pid: int, metrics: dict[str, float]) -> Sample | None:
         """None if the process has ended."""
         try:
-            process = psutil.Process(program.pid)
+            process = psutil.Process(pid)
             with process.oneshot():
                 memory, cpu, files = process.memory_full_info(), process.cpu_times(), process.num_fds()
         except psutil.Error:
             return None
         if not memory.uss:  # a zombie
             return None
-        if self._pids.setdefault(name, program.pid) != program.pid:
-            self._pids[name] = program.pid
+        if self._pids.setdefault(name, pid) != pid:
+            self._pids[name] = pid
             self._lives[name] = self._lives.get(name, 0) + 1
         at_s, life, cpu_s = time.monotonic() - self._start, self._lives.get(name, 0), cpu.user + cpu.system
         return Sample(at_s, name, life, memory.uss, memory.pss, memory.rss, files, cpu_s, metrics)
 
-    async def _metrics(self, admin_url: str) -> dict[str, float]:
+    async def _metrics(self, session: aiohttp.ClientSession, admin_url: str) -> dict[str, float]:
         try:
-            async with self._session.get(f"{admin_url}/metrics") as response:
+            async with session.get(f"{admin_url}/metrics") as response:
                 text = await response.text()
         except (aiohttp.ClientError, TimeoutError, OSError):
             self.unanswered += 1

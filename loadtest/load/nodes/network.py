@@ -117,7 +117,7 @@ class Network:
     def command_prefix(self, host: Host, last_signal: str = "KILL") -> list[str]:
         """Put before a command, runs it on `host`. It gets `last_signal` if this thread ends first."""
         end_with_parent = ("setpriv", "--pdeathsig", last_signal)  # last, since a change of user resets it
-        return [*self._router_prefix(), "ip", "netns", "exec", host.name, *end_with_parent]
+        return [*self.router_prefix(), "ip", "netns", "exec", host.name, *end_with_parent]
 
     def unix_socket(self, host: Host, port: int) -> str:
         """The path of the Unix socket that is connected to a port of `host`."""
@@ -271,7 +271,7 @@ class Network:
         """Returns the number of a routing table that sends all packets through the new line."""
         table = _FIRST_DELAY_TABLE + len(self._delay_tables)
         device, script = f"{_DELAY_DEVICE}{table}", str(Path(__file__).with_name("delay_line.py"))
-        command = [*self._router_prefix(), sys.executable, script, device, str(delay_ms)]
+        command = [*self.router_prefix(), sys.executable, script, device, str(delay_ms)]
         if self._stack.enter_context(Program(*command, stdout=subprocess.PIPE)).read_line() != "ready":
             raise ConfigError(
                 "link delay", "no TUN device can be created", "run it as root, with /dev/net/tun"
@@ -331,14 +331,15 @@ class Network:
         self._run("sh", "-c", "echo 0 > /proc/sys/net/ipv4/icmp_ratelimit")
         self._run("nft", "-f", "-", text=_TABLE)
 
-    def _router_prefix(self) -> list[str]:
+    def router_prefix(self) -> list[str]:
+        """Put before a command, runs it on the router. There, /run is private and has netns/HOST."""
         user = ["--user", "--preserve-credentials"] if _AS_USER else []
         return ["nsenter", f"--target={self._router_pid}", *user, "--net", "--mount"]
 
     def _run(self, *command: str, text: str = "") -> str:
         """Run a command on the router; returns its output."""
         result = subprocess.run(
-            [*self._router_prefix(), *command],
+            [*self.router_prefix(), *command],
             input=text,
             capture_output=True,
             text=True,

@@ -1,0 +1,1 @@
+"""The files that `edge init` writes for hosts with systemd."""

@@ -1,0 +1,49 @@
+"""Runs commands and waits for conditions, each with a timeout."""
+
+import asyncio
+import subprocess
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from pathlib import Path
+
+_COMMAND_S = 240.0
+_WAIT_S = 180.0
+
+
+class StepError(Exception):
+    """A command has failed, or a wait has timed out."""
+
+
+async def run(*command: str | Path, name: str = "") -> str:
+    """The standard output of a command. Raises StepError, which calls it `name`."""
+    name = name or " ".join(map(str, command))
+    process = await asyncio.create_subprocess_exec(
+        *command,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        start_new_session=True,
+    )
+    try:
+        output, errors = await asyncio.wait_for(process.communicate(), _COMMAND_S)
+    except TimeoutError:
+        raise StepError(f"{name}: took more than {_COMMAND_S:.0f} s") from None
+    finally:
+        with suppress(ProcessLookupError):
+            process.kill()
+        await process.wait()
+    if process.returncode:
+        raise StepError(f"{name}: {(output + errors).decode(errors='replace').strip() or 'failed'}")
+    return output.decode(errors="replace")
+
+
+async def retry(step: Callable[[], Awaitable[object]], every_s: float = 1.0) -> None:
+    """Repeat a step until it raises no StepError, for up to three minutes."""
+    deadline = time.monotonic() + _WAIT_S
+    while time.monotonic() < deadline:
+        with suppress(StepError):
+            await step()
+            return
+        await asyncio.sleep(every_s)
+    await step()

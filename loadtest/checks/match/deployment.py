@@ -1,0 +1,188 @@
+"""The cluster, set up as the manual says, and its origins, resolvers and Prometheus."""
+
+import asyncio
+import shutil
+import sys
+import tempfile
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, asynccontextmanager, suppress
+from functools import partial
+from pathlib import Path
+
+import aiohttp
+
+from edge.hosts.node_settings import ADMIN_PORT
+from loadtest.checks.comparison.certificate import write_certificate
+from loadtest.checks.comparison.http2 import proxy_config
+from loadtest.checks.match.commands import StepError, retry, run
+from loadtest.checks.match.machine import SHARED, Machine
+from loadtest.checks.match.topology import (
+    BALANCERS,
+    CITIES,
+    CLUSTER,
+    DESCRIPTION,
+    HOSTS,
+    MONITOR,
+    NODES,
+    ORIGINS,
+    PROMETHEUS_PORT,
+    City,
+    lay_cables,
+)
+from loadtest.checks.match.wheels import CURRENT, build_wheels
+from loadtest.load.nodes.network import Host, Network, run_network
+from loadtest.load.nodes.program import Program
+
+_EDGE = (sys.executable, "-m", "edge")
+_PIP = "/opt/edge/bin/python -m pip install --quiet --no-index --no-deps --force-reinstall"
+_NAMES = (CLUSTER.domain, *(city.zone_name for city in CITIES))
+_REQUEST = aiohttp.ClientTimeout(total=3)
+_RESOLVER = """
+server:
+  local-zone: . refuse
+  local-zone: test. transparent
+  module-config: iterator
+  do-ip6: no
+  chroot: ""
+  username: ""
+  pidfile: ""
+  use-syslog: no
+stub-zone:
+  name: {domain}
+"""
+
+
+@asynccontextmanager
+async def deploy(out: Path) -> AsyncIterator["Deployment"]:
+    """Set everything up. `out` gets the logs."""
+    with (
+        tempfile.TemporaryDirectory(prefix="match-") as folder,
+        run_network(HOSTS, (ADMIN_PORT, PROMETHEUS_PORT)) as network,
+        ExitStack() as stack,
+    ):
+        deployment = Deployment(network, Path(folder), out, stack)
+        try:
+            await deployment.set_up()
+            yield deployment
+        finally:
+            await deployment.save_journals()
+
+
+class Deployment:
+    """The hosts. `folder` is that of the operator, with the description and what `edge init` writes."""
+
+    def __init__(self, network: Network, folder: Path, out: Path, stack: ExitStack) -> None:
+        self.network = network
+        self.folder = folder
+        self.out = out
+        self.description = folder / DESCRIPTION.name
+        self.keys = folder / "hosts/keys"
+        self.machines = {
+            host: Machine(host, network, folder, out / f"{host.name}.log") for host in (*NODES, *BALANCERS)
+        }
+        self._stack = stack
+        for machine in self.machines.values():
+            stack.callback(machine.destroy)
+
+    async def set_up(self) -> None:
+        """Install the cluster, and start the programs around it."""
+        lay_cables(self.network)
+        for host in ORIGINS:
+            self.start(host, "edge", *_EDGE, "origin", f"--bind={host.address}:80", "--exit-with-parent")
+        shutil.copy(DESCRIPTION, self.description)
+        self.issue_certificate()
+        await asyncio.gather(build_wheels(self.folder), self.init())
+        await asyncio.gather(*map(self._set_up_host, self.machines))
+        await asyncio.gather(*map(self.install_folder, self.machines))
+        config = f"--config.file={self.folder}/hosts/monitoring/edge-prometheus.yaml"
+        self.start(MONITOR, "prometheus", "prometheus", config, f"--storage.tsdb.path={self.out}/prometheus")
+        self.network.use_resolver(MONITOR._replace(address="127.0.0.1"))
+        for city in CITIES:
+            await self._connect_viewers(city)
+
+    def issue_certificate(self) -> Path:
+        """Write a new certificate where the description expects it."""
+        return write_certificate(self.folder, _NAMES)
+
+    async def edge(self, *arguments: str) -> str:
+        """Run `edge` in the operator's folder."""
+        return await run("env", f"--chdir={self.folder}", *_EDGE, *arguments)
+
+    async def init(self) -> list[Host]:
+        """Write the folders; returns the hosts of which the command says that they have changed."""
+        lines = (await self.edge("init", "hosts", "--cluster", self.description.name)).splitlines()
+        return [
+            host
+            for host in self.machines
+            if any(line.split()[:2] == [host.name, "changed:"] for line in lines)
+        ]
+
+    async def install_wheel(self, host: Host, version: str) -> None:
+        """Install a version, also below a node that runs."""
+        await self.machines[host].run(f"{_PIP} {SHARED}/{version}/*.whl")
+
+    async def install_folder(self, host: Host) -> None:
+        """Copy its folder to a host, and run the script in it."""
+        await self.machines[host].run(
+            f"cp -aT {SHARED}/hosts/{host.name} edge-host && edge-host/install 2>&1"
+        )
+
+    def start(self, host: Host, name: str, *command: str) -> Program:
+        """Start a program on a host outside the cluster, with the log `HOST.NAME.log`."""
+        log = self.out / f"{host.name}.{name}.log"
+        return self._stack.enter_context(Program(*self.network.command_prefix(host), *command, log=log))
+
+    async def curl(self, host: Host, *arguments: str | Path) -> str:
+        """Send a request from a host; raises StepError unless it succeeds."""
+        curl = ["curl", "--silent", "--show-error", "--fail", "--noproxy", "*", "--max-time", "10"]
+        return await run(
+            *self.network.command_prefix(host), *curl, *arguments, name=f"{host.name}: {arguments[-1]}"
+        )
+
+    async def get(self, host: Host, path: str, port: int = ADMIN_PORT) -> str:
+        """The body of a response, past all faults between hosts; raises StepError if there is none."""
+        headers = {"Authorization": f"Bearer {(self.keys / 'admin.token').read_text().strip()}"}
+        connector = aiohttp.UnixConnector(self.network.unix_socket(host, port))
+        try:
+            async with aiohttp.ClientSession(
+                connector=connector, timeout=_REQUEST, raise_for_status=True
+            ) as session:
+                return await (await session.get(f"http://{host.address}{path}", headers=headers)).text()
+        except (aiohttp.ClientError, TimeoutError):
+            raise StepError(f"{host.name} does not answer {path}") from None
+
+    def proxy_socket(self, city: City) -> Path:
+        """Through which simulated viewers have HTTP/2 and an address in their city."""
+        return self.folder / f"{city.name}.sock"
+
+    async def save_journals(self) -> None:
+        """Write `HOST.journal` for each host that runs."""
+        for host, machine in self.machines.items():
+            with suppress(StepError):
+                text = await machine.ask("journalctl --output=short-precise --no-hostname")
+                (self.out / f"{host.name}.journal").write_text(text, "utf-8")
+
+    async def _set_up_host(self, host: Host) -> None:
+        await self.machines[host].boot()
+        await self.machines[host].provision()
+        await self.install_wheel(host, CURRENT)
+
+    async def _connect_viewers(self, city: City) -> None:
+        servers = "".join(f"  stub-addr: {address}\n" for address in CLUSTER.name_servers.values())
+        resolver = self.folder / f"{city.name}.unbound"
+        resolver.write_text(_RESOLVER.format(domain=CLUSTER.domain) + servers)
+        self.start(city.viewers, "unbound", "unbound", "-d", "-c", str(resolver))
+        for name in _NAMES:
+            await retry(
+                partial(
+                    self.curl,
+                    city.viewers,
+                    "--cacert",
+                    self.folder / CLUSTER.certificate,
+                    f"https://{name}/v1/ready",
+                )
+            )
+        proxy = self.folder / f"{city.name}.haproxy"
+        proxy.write_text(proxy_config(self.proxy_socket(city), has_addresses=True, names=_NAMES))
+        self.start(city.viewers, "haproxy", "haproxy3", "-db", "-f", str(proxy))
+        await retry(partial(run, "test", "-S", self.proxy_socket(city)))

@@ -1,0 +1,181 @@
+"""Faults with their repairs, and the procedures of the manual."""
+
+import asyncio
+import json
+import re
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import NamedTuple
+
+from edge.demo.origin.server import FAULT_MAX_S
+from loadtest.checks.match.audience import Audience
+from loadtest.checks.match.browser import Browser
+from loadtest.checks.match.commands import StepError, retry
+from loadtest.checks.match.deployment import Deployment
+from loadtest.checks.match.machine import SHARED, Machine
+from loadtest.checks.match.topology import CITIES, NODES, ORIGINS, City
+from loadtest.checks.match.wheels import CURRENT, RELEASED
+from loadtest.load.nodes.network import Host, Hosts
+
+
+class Scene(NamedTuple):
+    """What an incident acts on."""
+
+    deployment: Deployment
+    audience: Audience
+    browser: Browser
+    city: City
+    host: Host  # a node of that city
+    lasts_s: float  # until a fault is repaired
+
+    @property
+    def node(self) -> Machine:
+        """The machine of `host`."""
+        return self.deployment.machines[self.host]
+
+
+class Incident(NamedTuple):
+    """A fault or a procedure. `run` returns after the repair, or raises StepError."""
+
+    title: str  # with {node} and {city}
+    run: Callable[[Scene], Awaitable[None]]
+    restarts_all: bool = False
+
+
+async def _node_power(scene: Scene) -> None:
+    await _cut_power(scene.node, scene.lasts_s)
+
+
+async def _balancer_power(scene: Scene) -> None:
+    await _cut_power(scene.deployment.machines[scene.city.balancers[0]], scene.lasts_s)
+
+
+async def _cut_power(machine: Machine, seconds: float) -> None:
+    await machine.cut_power()
+    await asyncio.sleep(seconds)
+    await machine.boot()
+
+
+async def _crash(unit: str, scene: Scene) -> None:
+    await scene.node.run(f"systemctl kill --signal=KILL {unit}")
+    await asyncio.sleep(1)
+    await retry(partial(scene.node.ask, f"systemctl is-active {unit}"))
+
+
+async def _hang(scene: Scene) -> None:
+    await scene.node.run("systemctl kill --signal=STOP edge")
+    await asyncio.sleep(scene.lasts_s)
+    await scene.node.run("systemctl kill --signal=CONT edge")
+
+
+async def _freeze_encoder(scene: Scene) -> None:
+    async def set_mode(mode: str) -> None:
+        fault = json.dumps({"mode": mode, "for_s": FAULT_MAX_S})
+        url = f"http://{ORIGINS[0].address}/_origin/fault"
+        await scene.deployment.curl(ORIGINS[0], "--interface", "127.0.0.1", "--json", fault, url)
+
+    await set_mode("frozen")
+    await asyncio.sleep(scene.lasts_s)
+    await set_mode("ok")
+
+
+async def _cut(hosts: Hosts, others: Hosts, scene: Scene) -> None:
+    fault = scene.deployment.network.disconnect(hosts, others)
+    await asyncio.sleep(scene.lasts_s)
+    scene.deployment.network.repair(fault)
+
+
+async def _cut_from_origins(scene: Scene) -> None:
+    await _cut(scene.city.nodes, ORIGINS, scene)
+
+
+async def _purge(scene: Scene) -> None:
+    await scene.node.run("edge purge --prefix /live/")
+
+
+async def _restart(scene: Scene) -> None:
+    await scene.node.run("systemctl restart edge edge-nginx && edge wait")
+
+
+async def _change_settings(scene: Scene) -> None:
+    file = scene.deployment.description
+    before = file.read_text()
+    capacity = int(re.findall(r"capacity = (\d+)", before)[0]) + 1
+    file.write_text(re.sub(r"capacity = \d+", f"capacity = {capacity}", before))
+    await _apply_description(scene.deployment)
+    members = json.loads(await scene.deployment.get(scene.host, "/v1/members"))["members"]
+    if any((member["load"] or {}).get("capacity") != capacity for member in members):
+        raise StepError("not all nodes have the new capacity")
+
+
+async def _renew_certificate(scene: Scene) -> None:
+    certificate = scene.deployment.issue_certificate()
+    await _apply_description(scene.deployment)
+    for city in CITIES:
+        await retry(
+            partial(
+                scene.deployment.curl,
+                city.viewers,
+                "--cacert",
+                certificate,
+                f"https://{city.zone_name}/v1/ready",
+            )
+        )
+
+
+async def _apply_description(deployment: Deployment) -> None:
+    for host in await deployment.init():
+        await deployment.install_folder(host)
+
+
+async def _install(version: str, scene: Scene) -> None:
+    for host in NODES:
+        await scene.deployment.install_wheel(host, version)
+        await scene.deployment.install_folder(host)
+
+
+async def _replace_cluster_key(scene: Scene) -> None:
+    async def key_ids() -> set[str]:
+        return {key["id"] for key in json.loads(await scene.node.ask("edge keys list -o json"))["keys"]}
+
+    old = await key_ids()
+    await scene.node.run("edge keygen --to new.key && edge keys install new.key && rm new.key")
+    new = await key_ids() - old
+    await scene.node.run(f"edge keys use {' '.join(new)} && edge keys remove {' '.join(old)}")
+
+
+async def _replace_signing_key(scene: Scene) -> None:
+    deployment = scene.deployment
+    old = json.loads(scene.audience.signer.read_text())["keys"][0]["kid"]
+    signer = deployment.folder / f"after-{old}.json"
+    await deployment.edge("keygen", "--jwks=ES256", f"--to={signer}")
+    (deployment.folder / "new.json").write_text(await deployment.edge("keygen", f"--public={signer}"))
+    await scene.node.run(f"edge signing-keys add {SHARED}/new.json")
+    scene.audience.signer = signer
+    await scene.node.run(f"! edge signing-keys remove {old} 2>&1")  # too early, so it must refuse
+    scene.browser.log_in(signer)
+    await scene.audience.log_in_again()
+    await retry(partial(scene.node.run, f"edge signing-keys remove {old}"), 10)
+
+
+INCIDENTS = {
+    "node-power": Incident("{node} loses power", _node_power),
+    "balancer-power": Incident("the load balancer of {city} loses power", _balancer_power),
+    "node-crash": Incident("the node on {node} crashes", partial(_crash, "edge")),
+    "nginx-crash": Incident("nginx on {node} crashes", partial(_crash, "edge-nginx")),
+    "node-hang": Incident("the node on {node} hangs", _hang),
+    "encoder": Incident("the primary encoder freezes", _freeze_encoder),
+    "origin": Incident("the primary origin is lost", partial(_cut, ORIGINS[:1], NODES)),
+    "origin-link": Incident("{city} cannot reach the origins", _cut_from_origins),
+    "partition": Incident(
+        "the link between the zones is cut", partial(_cut, CITIES[0].servers, CITIES[1].servers)
+    ),
+    "purge": Incident("purge the stream", _purge),
+    "restart": Incident("restart {node}", _restart),
+    "certificate": Incident("renew the certificate", _renew_certificate),
+    "cluster-key": Incident("replace the cluster's key", _replace_cluster_key),
+    "signing-key": Incident("replace the signing key", _replace_signing_key),
+    "settings": Incident("change a setting of all nodes", _change_settings, restarts_all=True),
+    "rollback": Incident(f"roll back to {RELEASED}", partial(_install, RELEASED), restarts_all=True),
+    "upgrade": Incident(f"upgrade from {RELEASED}", partial(_install, CURRENT), restarts_all=True),
+}

@@ -1,0 +1,51 @@
+"""What happens in a match, and what goes wrong."""
+
+import time
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+
+@dataclass(slots=True)
+class Period:
+    """The time from the start of one incident to that of the next."""
+
+    name: str
+    at_s: float
+    repaired_s: float | None = None  # after its start
+    normal_s: float | None = None  # after the repair
+    stalled_s: float = 0.0  # of all viewers together
+    failed_requests: Counter[str] = field(default_factory=Counter)  # that players may get over
+    alerts: set[str] = field(default_factory=set)
+    problems: Counter[str] = field(default_factory=Counter)  # each fails the match
+
+
+class Record:
+    """The periods of a match. `say` gets a line for each period and each new problem."""
+
+    def __init__(self, say: Callable[[str], None]) -> None:
+        self.periods = [Period("the first viewers come", 0.0)]
+        self._say = say
+        self._began = time.monotonic()
+
+    @property
+    def now_s(self) -> float:
+        """The time since the match began."""
+        return time.monotonic() - self._began
+
+    @property
+    def period(self) -> Period:
+        """The present one."""
+        return self.periods[-1]
+
+    def begin(self, name: str) -> Period:
+        """Begin the next period."""
+        self.periods.append(Period(name, self.now_s))
+        self._say(name)
+        return self.period
+
+    def add_problem(self, text: str) -> None:
+        """Note something that must not happen."""
+        if text not in self.period.problems:
+            self._say(f"  PROBLEM: {text}")
+        self.period.problems[text] += 1

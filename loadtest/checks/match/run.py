@@ -1,0 +1,118 @@
+"""A match from the installation to the report."""
+
+import asyncio
+import math
+import random
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from edge.cli.service import until_stopped
+from loadtest.checks.match.audience import Audience
+from loadtest.checks.match.browser import Browser
+from loadtest.checks.match.commands import StepError, retry
+from loadtest.checks.match.deployment import Deployment, deploy
+from loadtest.checks.match.health import check_normal, observe
+from loadtest.checks.match.incidents import INCIDENTS, Scene
+from loadtest.checks.match.plan import plan
+from loadtest.checks.match.record import Period, Record
+from loadtest.checks.match.topology import NODES
+from loadtest.checks.soak.sampler import SAMPLES_FILE, Sampler
+from loadtest.checks.soak.verdict import Verdict, judge
+
+_FIRST_INCIDENT_S = 20.0
+_LAST_INCIDENT_S = 60.0  # before the end
+
+
+class Setting(NamedTuple):
+    """The options of a match."""
+
+    length_s: float
+    seed: int
+    viewers: int  # at the peak
+    only: tuple[str, ...]  # incidents in place of random ones; the match ends with the last
+    out: Path
+
+
+class Result(NamedTuple):
+    """How a match went."""
+
+    seconds: float
+    sessions: int
+    watched_s: float
+    browser_s: float
+    periods: list[Period]
+    memory: list[Verdict]
+    report: str  # of `edge report`
+
+    @property
+    def holds(self) -> bool:
+        """Whether the match has passed."""
+        return not any(period.problems for period in self.periods)
+
+
+async def play_match(setting: Setting, say: Callable[[str], None], stop: asyncio.Event) -> Result:
+    """Run until the end, or until `stop`. Raises StepError if the cluster cannot be set up."""
+    say("setting up the cluster")
+    async with deploy(setting.out) as deployment:
+        record = Record(say)
+        sampler = Sampler(setting.out / SAMPLES_FILE)
+        audience = Audience(deployment, record, random.Random(setting.seed))
+        browser = Browser(deployment, record)
+        browser.log_in(audience.signer)
+        async with asyncio.TaskGroup() as group:
+            tasks = [
+                group.create_task(audience.watch(setting.viewers, setting.length_s)),
+                group.create_task(browser.watch()),
+                group.create_task(observe(deployment, record, sampler)),
+            ]
+            await until_stopped(stop, _run_incidents(setting, deployment, audience, browser, record))
+            for task in tasks:
+                task.cancel()
+        seconds = record.begin("the end").at_s
+        report = await _report(deployment, record)
+    if stop.is_set():
+        record.add_problem("the match was interrupted")
+    memory = judge(sampler.samples, seconds)
+    for verdict in memory:
+        if not verdict.flat:
+            record.add_problem(f"memory or open files of {verdict.node} increase")
+    for journal in sorted(setting.out.glob("*.journal")):
+        if "Traceback" in journal.read_text("utf-8"):
+            record.add_problem(f"{journal} has a traceback")
+    return Result(
+        seconds, audience.sessions, audience.watched_s, browser.watched_s, record.periods, memory, report
+    )
+
+
+async def _run_incidents(
+    setting: Setting, deployment: Deployment, audience: Audience, browser: Browser, record: Record
+) -> None:
+    await asyncio.sleep(_FIRST_INCIDENT_S)
+    for step in plan(setting.seed, setting.only):
+        is_needed = setting.only or step.name == "upgrade"  # the release has no `edge report`
+        if record.now_s > setting.length_s - _LAST_INCIDENT_S and not is_needed:
+            await asyncio.sleep(setting.length_s - record.now_s)
+            return
+        incident = INCIDENTS[step.name]
+        period = record.begin(incident.title.format(node=step.host.name, city=step.city.name))
+        try:
+            await incident.run(Scene(deployment, audience, browser, step.city, step.host, step.lasts_s))
+            period.repaired_s = record.now_s - period.at_s
+            await retry(partial(check_normal, deployment, audience), 2)
+            period.normal_s = record.now_s - period.at_s - period.repaired_s
+        except StepError as error:
+            record.add_problem(str(error))
+        await asyncio.sleep(step.pause_s)
+
+
+async def _report(deployment: Deployment, record: Record) -> str:
+    machine = deployment.machines[NODES[0]]
+    try:
+        text = await machine.run(f"edge report --since {math.ceil(record.now_s)}s --html report.html")
+        (deployment.out / "report.html").write_text(await machine.ask("cat report.html"), "utf-8")
+    except StepError as error:
+        record.add_problem(str(error))
+        return ""
+    return text

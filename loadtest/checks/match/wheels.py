@@ -1,0 +1,28 @@
+"""Builds the wheels of this checkout and of the last release."""
+
+import sys
+import tempfile
+from pathlib import Path
+
+from loadtest.checks.match.commands import run
+
+ROOT = Path(__file__).parents[3]
+CURRENT = "current"
+RELEASED = "0.4.0"
+_RELEASED_COMMIT = "62918a10"
+
+
+async def build_wheels(folder: Path) -> None:
+    """Write one wheel into each of the subfolders `CURRENT` and `RELEASED`."""
+    with tempfile.TemporaryDirectory() as released:
+        await run("sh", "-ec", 'git -C "$0" archive "$1" | tar -xC "$2"', ROOT, _RELEASED_COMMIT, released)
+        for version, sources in ((CURRENT, ROOT), (RELEASED, released)):
+            build = [
+                sys.executable,
+                "-m",
+                "hatchling",
+                "build",
+                "--target=wheel",
+                f"--directory={folder / version}",
+            ]
+            await run("env", f"--chdir={sources}", *build)
