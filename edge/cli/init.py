@@ -117,10 +117,6 @@ def _init_node(
     domain: str,
     name_servers: str,
 ) -> None:
-    if directory.endswith(".toml") and Path(directory).is_file():
-        raise ConfigError(
-            "DIRECTORY", f"{directory} is a file", f"run: edge init hosts --cluster {directory}"
-        )
     folder = Path(directory).absolute()
     gossip, public = (_with_port(address, port) for port in (GOSSIP_PORT, PUBLIC_PORT))
     state = _state_folder(folder)

@@ -15,7 +15,7 @@ from manual.shell import open_shell
 from needs import needs
 from wait import PATIENCE_S
 
-# These pages use the two nodes of the quick start, as they are.
+# These pages use the two nodes of reference/single-nodes.md, as they are.
 WITH_TWO_NODES = (
     "troubleshooting",
     "purge",
@@ -104,6 +104,17 @@ def test_nginx_page(reader):
     reader.type("kill $(jobs -p); wait")
 
 
+@pytest.mark.integration
+@needs("unshare", "ip")
+def test_quick_start(reader):
+    (description,) = (block.text for block in page("quickstart") if block.language == "toml")
+    assert len(description.splitlines()) <= 30
+    (reader.folder / "cluster.toml").write_text(description)
+    files = Authority(reader.folder).sign("tls", "cdn.example.com", "*.cdn.example.com")
+    (reader.folder / "cdn.pem").write_text("".join(file.read_text() for file in files))
+    reader.follow(*page("quickstart"))
+
+
 def to_toml(sections):
     lines = []
     for name, tables in sections.items():
@@ -153,9 +164,9 @@ def write_certificates(folder):
 @pytest.mark.nightly
 @pytest.mark.integration
 @needs("curl", "unshare", "ip", "jq", "haproxy", "promtool")
-def test_quick_start_and_the_pages_that_build_on_it(reader):
+def test_two_nodes_and_the_pages_that_use_them(reader):
     reader.type("ip address add 10.0.0.0/24 dev lo; edge origin --bind 0.0.0.0:80 > origin.log 2>&1 &")
-    init, *checks = (block for block in page("quickstart") if block.is_run)
+    init, *checks = (block for block in page("reference/single-nodes") if block.is_run)
     reader.follow(init)
     first = FirstNode(reader)
     first.start()

@@ -7,6 +7,7 @@ import pytest
 from edge.config import Source, load
 from edge.config.cdns import parse_cdns
 from edge.config.services import parse_services
+from edge.hosts.description import parse_cluster
 from manual.pages import MANUAL, NOT_RUN, ROOT, blocks, parse_blocks
 
 README = ROOT / "README.md"
@@ -49,6 +50,9 @@ def test_no_block_escapes_the_tests_by_its_language(page):
 @each_page
 def test_settings_of_a_page_are_valid(page):
     for text in (block.text for block in blocks(page) if block.language == "toml"):
+        if "zones" in tomllib.loads(text):
+            parse_cluster(tomllib.loads(text))
+            continue
         load(Source.flags(BASE), Source.toml(text, page.name))
         if "services" in tomllib.loads(text):
             parse_services(text, page.name)

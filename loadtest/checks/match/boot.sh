@@ -21,4 +21,4 @@ fi
 umount --recursive /sys/fs/cgroup
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 exec setpriv --pdeathsig TERM systemd-nspawn --quiet --boot --directory=root --machine="$name" --register=no --keep-unit \
-  --console=pipe --resolv-conf=off --link-journal=no --network-namespace-path="/run/netns/$name" "$@"
+  --console=pipe --resolv-conf=off --link-journal=no --capability=CAP_NET_ADMIN --network-namespace-path="/run/netns/$name" "$@"

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import aiohttp
 
+from edge.cli.service import until_stopped
 from edge.hosts.node_settings import ADMIN_PORT
 from loadtest.checks.comparison.certificate import write_certificate
 from loadtest.checks.comparison.http2 import proxy_config
@@ -53,8 +54,8 @@ stub-zone:
 
 
 @asynccontextmanager
-async def deploy(out: Path) -> AsyncIterator["Deployment"]:
-    """Set everything up. `out` gets the logs."""
+async def deploy(out: Path, stop: asyncio.Event) -> AsyncIterator["Deployment"]:
+    """Set everything up, or raise StepError. `out` gets the logs."""
     with (
         tempfile.TemporaryDirectory(prefix="match-") as folder,
         run_network(HOSTS, (ADMIN_PORT, PROMETHEUS_PORT)) as network,
@@ -62,7 +63,9 @@ async def deploy(out: Path) -> AsyncIterator["Deployment"]:
     ):
         deployment = Deployment(network, Path(folder), out, stack)
         try:
-            await deployment.set_up()
+            await until_stopped(stop, deployment.set_up())
+            if stop.is_set():
+                raise StepError("the set-up was interrupted")
             yield deployment
         finally:
             await deployment.save_journals()

@@ -55,7 +55,7 @@ class Result(NamedTuple):
 async def play_match(setting: Setting, say: Callable[[str], None], stop: asyncio.Event) -> Result:
     """Run until the end, or until `stop`. Raises StepError if the cluster cannot be set up."""
     say("setting up the cluster")
-    async with deploy(setting.out) as deployment:
+    async with deploy(setting.out, stop) as deployment:
         record = Record(say)
         sampler = Sampler(setting.out / SAMPLES_FILE)
         audience = Audience(deployment, record, random.Random(setting.seed))

@@ -1,0 +1,235 @@
+"""`edge init --cluster` writes a folder for each host. tests/processes/test_match.py installs such folders."""
+
+import shutil
+import subprocess
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from certificates import Authority
+from edge.cli import main
+from edge.config import Source, load
+from needs import needs
+
+FULL = """\
+origins = ["http://10.0.0.9", "http://10.0.0.10"]
+domain = "cdn.test"
+name_servers = { a-1 = "203.0.113.1" }
+certificate = "tls.crt"
+certificate_key = "tls.key"
+signed = ["/live/"]
+
+[zones.a]
+nodes = { a-1 = "10.0.0.1", a-2 = "10.0.0.2" }
+balancers = { lb-1 = "10.0.0.50", lb-2 = "10.0.0.51" }
+address = "203.0.113.10"
+networks = [
+  "192.0.2.0/24",
+]
+
+[zones.b]
+nodes.b-1 = "10.0.1.1"
+balancers.b-1 = "10.0.1.1"
+
+[settings]
+node.capacity = 3000
+"""
+RESTART = "changed: restart edge and edge-nginx"
+RELOAD = "changed: reload haproxy"
+
+
+@pytest.fixture(autouse=True)
+def authority(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    authority = Authority(tmp_path)
+    authority.sign("tls", "cdn.test", "*.cdn.test")
+    return authority
+
+
+def init(text=FULL, *flags, encoding="utf-8", exit_code=0):
+    Path("c.toml").write_bytes(text.encode(encoding))
+    result = CliRunner().invoke(
+        main, ["init", "hosts", "--cluster", "c.toml", *flags], catch_exceptions=False
+    )
+    assert result.exit_code == exit_code, result.output
+    return result.output
+
+
+def changes(text=FULL, **options):
+    rows = (line.split(maxsplit=1) for line in init(text, **options).partition("\n\n")[0].splitlines())
+    return {name: change for name, change in rows if change != "unchanged"}
+
+
+def config_of(host):
+    return load(Source.toml(Path("hosts", host, "etc/edge/edge.toml").read_text(), host))
+
+
+def all_files():
+    return {path: path.read_bytes() for path in Path("hosts").rglob("*") if path.is_file()}
+
+
+def test_settings_follow_from_the_description():
+    assert "ns1.cdn.test. IN A 203.0.113.1" in init()
+    config = config_of("a-1")
+    assert config.cache.origins == ("http://10.0.0.9;priority=1", "http://10.0.0.10;priority=2")
+    assert config.public.zone_advertise == "https://a.cdn.test"
+    assert config.routing.trusted_proxies == ("10.0.0.50", "10.0.0.51", "10.0.1.1")
+    assert config.signing.required_prefixes == ("/live/",)
+    assert (config.dns.bind, config_of("a-2").dns.bind) == (("10.0.0.1:53",), ())
+    assert config_of("b-1").dns.zone_addresses == ("10.0.1.1",)
+
+
+@pytest.mark.parametrize(("address", "url"), [("10.0.0.1", "10.0.0.1"), ("2001:db8::1", "[2001:db8::1]")])
+def test_two_lines_are_enough(address, url):
+    output = init(f'origins = "http://10.0.0.9"\nzones.a.nodes.a-1 = "{address}"')
+    assert f"Players get http://{url}:7780/v1/route/" in output
+
+
+def test_without_name_servers_tokens_are_for_the_domain():
+    assert "a.cdn.test. IN A 203.0.113.10" in init(FULL.replace("name_servers", "# "))
+    assert config_of("b-1").signing.authority == "https://cdn.test"
+
+
+def test_each_secret_is_private_and_only_where_it_is_needed():
+    init()
+    for secret, folders in {
+        "hosts/keys/signer.json": {"keys"},
+        "hosts/keys/cluster.key": {"keys", "a-1", "a-2", "b-1"},
+        "hosts/keys/admin.token": {"keys", "a-1", "a-2", "b-1"},
+        "tls.key": {"lb-1", "lb-2", "b-1"},
+    }.items():
+        copies = [path for path, content in all_files().items() if Path(secret).read_bytes() in content]
+        assert {path.parts[1] for path in copies} == folders
+        assert not any(path.stat().st_mode & 0o077 for path in copies)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_second_run_changes_nothing(encoding):
+    init()
+    Path("hosts/keys/signer.json").unlink()  # the login service has it
+    before = all_files()
+    assert changes(FULL.replace("\n", "\r\n"), encoding=encoding) == {}
+    assert all_files() == before
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ("3000", "4000", dict.fromkeys(["a-1", "a-2", "b-1"], RESTART)),
+        ("192.0.2.0/24", "192.0.2.0/25", dict.fromkeys(["a-1", "a-2", "b-1"], "changed: no restart")),
+        (
+            '"10.0.0.2"',
+            '"10.0.0.2", a-3 = "10.0.0.3"',
+            {
+                "a-3": "new",
+                "monitoring": "changed: reload prometheus",
+                "lb-1": RELOAD,
+                "lb-2": RELOAD,
+                "b-1": RELOAD,
+            },
+        ),
+    ],
+)
+def test_change_names_what_must_be_restarted(old, new, expected):
+    init()
+    assert changes(FULL.replace(old, new)) == expected
+
+
+def test_new_certificate_reloads_only_haproxy(authority):
+    init()
+    authority.sign("tls", "cdn.test", "*.cdn.test")
+    assert changes() == dict.fromkeys(["lb-1", "lb-2", "b-1"], RELOAD)
+
+
+def test_what_is_removed_must_be_stopped():
+    init()
+    found = changes(FULL.replace(', a-2 = "10.0.0.2"', "").replace(', lb-2 = "10.0.0.51"', ""))
+    assert "`edge members forget a-2`" in found["a-2"]
+    assert "disable --now keepalived haproxy`" in found["lb-2"]
+    assert "disable --now keepalived`" in found["lb-1"]
+
+
+def test_lost_keys_are_not_replaced():
+    init()
+    shutil.rmtree("hosts/keys")
+    assert "cluster.key: is missing, but hosts have got it" in init(exit_code=2)
+
+
+def test_node_overrides_zone_overrides_cluster():
+    init(
+        FULL
+        + "[overrides.a-2]\nnode.capacity = 1\n[overrides.a]\nnode = { capacity = 2, tags = { lat = 19.10 } }"
+    )
+    assert [config_of(host).node.capacity for host in ("a-2", "a-1", "b-1")] == [1, 2, 3000]
+    assert config_of("a-1").node.tags == {"lat": "19.10"}
+
+
+def test_systemd_waits_for_a_long_drain():
+    init(FULL + 'node.drain_s = "1m"')
+    assert "TimeoutStopSec=210\n" in Path("hosts/a-1/etc/systemd/system/edge.service").read_text()
+
+
+def test_named_files_go_to_the_nodes():
+    Path("my $services.toml").write_text("# none")
+    init(FULL + 'cache.services_file = "my $services.toml"')
+    path = config_of("a-1").cache.services_file
+    assert Path(f"hosts/a-1{path}").read_text() == "# none"
+    assert f"copy_node '{path}'" in Path("hosts/a-1/install").read_text()
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "message"),
+    [
+        ("http://10.0.0.10", "10.0.0.10", "1: origins: "),
+        ("domain =", "domian =", "2: domian: no such field; did you mean domain?"),
+        ('"cdn.test"', '"https://cdn.test"', "2: domain: "),
+        ('"cdn.test"', "cdn.test", "2: the value of domain needs plain quotes"),
+        ('a-1 = "203', 'a-9 = "203', "3: name_servers.a-9: no such node"),
+        ('"cdn.test"', '"other.test"', "4: certificate: is not valid for other.test"),
+        ("certificate_key", "# ", "4: certificate: the key of tls.crt is missing"),
+        ("tls.crt", "tls.key", "4: certificate: tls.key has no certificate"),
+        ("tls.key", "none.key", "5: certificate_key: none.key cannot be read"),
+        ('"/live/"', '"live"', "6: signed: "),
+        ('"/live/"', '""', "6: signed: "),
+        ('["/live/"]', "true", "6: signed: "),
+        ('address = "203.0.113.10"', "", "8: zones.a.address: several load balancers need an address"),
+        ("a-2 =", '"../x" =', "9: zones.a.nodes.../x: '../x' is not a name"),
+        ("a-2 =", "keys =", "9: zones.a.nodes.keys: the name keys is reserved"),
+        ("a-2 =", "a-2.example.com =", "9: zones.a.nodes.a-2: needs a name without dots"),
+        ("10.0.0.2", "10.0.0.256", "9: zones.a.nodes.a-2: '10.0.0.256' is not the IP address"),
+        ("203.0.113.10", "2001:db8::1", "11: zones.a.address: 2001:db8::1 is IPv6"),
+        ("192.0.2.0/24", "192.0.2.1/24", "12: zones.a.networks: '192.0.2.1/24' is not a network"),
+        ("balancers.b-1", "# ", "16: zones.b.balancers: is needed with a domain"),
+        ("10.0.1.1", "10.0.0.1", "17: zones.b.nodes.b-1: 10.0.0.1 is used by zones.a.nodes.a-1"),
+        ("[settings]", 'signed = "/vod/"', "20: zones.b.signed: no such field; move it above"),
+        ("[settings]", "[overrides.c]", "20: overrides.c: no such zone or node"),
+        ("3000", "-1", "21: settings.node.capacity: -1 is not a whole number"),
+        ("capacity", "capacty", "21: settings.node.capacty: no such setting; did you mean node.capacity?"),
+        ("node.capacity", "cache.origin", "21: settings.cache.origin: follows from origins"),
+        ("node.capacity", "dns.records_file", "21: settings.dns.records_file: 3000 cannot be read"),
+    ],
+)
+def test_mistake_is_named_with_its_line_and_nothing_is_written(old, new, message):
+    assert f"c.toml:{message}" in init(FULL.replace(old, new), exit_code=2)
+    assert not Path("hosts").exists()
+
+
+def test_expired_certificate_is_refused(authority):
+    authority.sign("tls", "cdn.test", "*.cdn.test", lasts=timedelta(days=-1))
+    assert "c.toml:4: certificate: has expired" in init(exit_code=2)
+
+
+def test_flags_of_one_node_are_refused():
+    assert "--nginx: cannot be combined with --cluster" in init(FULL, "--nginx", exit_code=2)
+
+
+@pytest.mark.integration
+@needs("haproxy", "promtool")
+def test_haproxy_and_prometheus_accept_their_files():
+    init()
+    file = Path("hosts/lb-1/etc/haproxy/haproxy.cfg")
+    file.write_text(file.read_text().replace("/etc/", "hosts/lb-1/etc/"))
+    subprocess.run(["haproxy", "-c", "-f", file], check=True)
+    subprocess.run(["promtool", "check", "config", "hosts/monitoring/edge-prometheus.yaml"], check=True)
