@@ -163,6 +163,12 @@ class PlaylistWatch:
         """Whether the playlist was live and on time at the latest answer of an origin."""
         return origin in self._sightings and self._sightings[origin].is_live
 
+    def distrusts(self, origin: str, now: float) -> bool:
+        """Whether an origin has lately been in trouble, or lagged at a recent check."""
+        seen = self._sightings.get(origin)
+        lags = seen is not None and self._is_recent(seen, now) and not seen.level_checks
+        return lags or now - self._bad_at.get(origin, -math.inf) < RETURN_S
+
     def is_near_end(self, number: int | None) -> bool:
         """Whether a player that has the newest version may wait for the segment with this number."""
         end = (self.served.timeline or _UNKNOWN).end

@@ -328,6 +328,30 @@ async def test_a_stream_does_not_return_to_a_primary_that_lags(start_zones, pack
     assert node.streams.moves == {"frozen": 1}
 
 
+@pytest.mark.nightly(but="recovers")
+@pytest.mark.parametrize("encoder", ["recovers", "stays frozen"])
+async def test_rare_requests_renew_a_move_only_while_it_is_needed(start_zones, packagers, http, encoder):
+    """Players ask for the lowest rendition only when they start."""
+    primary, backup, _ = packagers
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+
+    async def request(times, every_s):
+        for _ in range(times):
+            assert (await fetch(http, f"{node.member.public}/hls/low/index.m3u8")).status == 200
+            await asyncio.sleep(every_s)
+
+    await fetch(http, f"{node.member.public}/hls/main.m3u8")
+    await request(5, 1)
+    primary.encoders["hls"].freeze()
+    await request(10, 1)
+    assert moves_of(node)
+    if encoder == "recovers":
+        primary.encoders["hls"].recover()
+    await request(7, MOVE_TTL_S / 6)
+    assert bool(moves_of(node)) == (encoder != "recovers")
+    assert node.streams.moves["frozen"] == 1
+
+
 @pytest.mark.nightly
 async def test_equal_origins_share_the_streams_but_none_is_split(start_zones, packagers, watch):
     """Their encoders have different names for their segments."""

@@ -278,7 +278,7 @@ class Streams:
             return
         elif before and not move and self.moved[stream].until - now < MOVE_TTL_S / 2:
             is_needed = before.playlist == watch.path and before.to == watch.current != origins[0]
-            move = before if is_needed else None
+            move = before if is_needed and watch.distrusts(origins[0], now) else None
         if move:
             self.apply(stream, move, MOVE_TTL_S, is_own=True)
             self.announce(stream, move)

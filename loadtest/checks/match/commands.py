@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 _COMMAND_S = 240.0
-_WAIT_S = 180.0
+_WAIT_S = 240.0
 
 
 class StepError(Exception):
@@ -39,7 +39,7 @@ async def run(*command: str | Path, name: str = "") -> str:
 
 
 async def retry(step: Callable[[], Awaitable[object]], every_s: float = 1.0) -> None:
-    """Repeat a step until it raises no StepError, for up to three minutes."""
+    """Repeat a step until it raises no StepError, for up to four minutes."""
     deadline = time.monotonic() + _WAIT_S
     while time.monotonic() < deadline:
         with suppress(StepError):

@@ -26,6 +26,7 @@ echo /mnt/libraries > /opt/edge/lib/python{version}/site-packages/libraries.pth
 ln -sf /opt/edge/bin/edge /usr/local/bin/edge
 ln -s /mnt/tools/haproxy3 /usr/haproxy3
 cp /mnt/tools/bin/haproxy3 /usr/sbin/haproxy
+ip route change $(ip route show default | sed "s/congctl cubic//")  # `edge tune-tcp` would keep that
 """
 _KILL_S = 10.0
 
