@@ -61,6 +61,7 @@ from edge.node.origins import OriginMonitor
 from edge.node.prewarm import Prewarmer
 from edge.node.publishing import LoadPublisher
 from edge.node.purges import PurgeRunner
+from edge.node.readiness import ReadinessCheck
 from edge.node.reroutes import Rerouter
 from edge.node.revocations import Revoker
 from edge.node.schedule import Schedule
@@ -451,10 +452,14 @@ class Node:
         name = self.config.node.name
         serving = self.serving
         shared = SharedTokens(self.gossip.view, serving.queries, serving.token_addresses, serving.revocations)
+        readiness = ReadinessCheck(
+            self.gossip, serving.queries, self._not_back, had_peers=self.store.has_peers
+        )
         sources = AdminSources(
             view=self._view,
             metrics=lambda: exposition(self._collector),
             not_ready=self._not_ready,
+            readiness=readiness.check,
             events=self.events,
             sync=BulkHandler(self.gossip, time.monotonic).handle,
             monsoon=self.monsoon,
@@ -573,6 +578,10 @@ class Node:
         if self._is_delayed():
             return "waiting for node.ready_delay_s"
         return self.serving.front.trouble if self.serving.front else ""
+
+    def _not_back(self) -> str:
+        """As `_not_ready`, for a rolling restart. With outdated rules, nginx still serves viewers."""
+        return self._not_ready() or (self.serving.front.outdated_rules if self.serving.front else "")
 
     def _takes_no_viewers(self) -> str:
         """As `_not_ready`, for the load balancer of viewers. A full node or one in a partition still takes them."""

@@ -40,6 +40,7 @@ from edge.node.keyring import KeyringManager
 from edge.node.monsoon import MonsoonRunner
 from edge.node.origin_registry import OriginRegistry
 from edge.node.prewarm import Prewarmer
+from edge.node.readiness import Readiness
 from edge.public.parser import NOT_UTF8, is_utf8
 from edge.public.redirects import BadRouteRequestError, Routes
 from edge.report.schema import PATH as REPORT_PATH
@@ -76,6 +77,7 @@ class AdminSources:
     view: Callable[[], dict[str, Any]]
     metrics: Callable[[], bytes]
     not_ready: Callable[[], str]  # why the node should get no viewers; empty if it is ready
+    readiness: Callable[[], Awaitable[Readiness]]
     events: DurableEvents
     sync: Handler
     monsoon: MonsoonRunner
@@ -127,6 +129,7 @@ class AdminApi:
             ("/v1/openapi.json", _json_handler(document)),
             ("/v1/audit", _json_handler(self._audit)),
             ("/v1/members", _json_handler(self._members)),
+            ("/v1/readiness", self._readiness),
             ("/v1/view", _json_handler(sources.view)),
             ("/v1/events", self._events),
             ("/v1/route", self._route),
@@ -210,6 +213,9 @@ class AdminApi:
     async def _readyz(self, request: web.Request) -> web.Response:
         reason = self._sources.not_ready()
         return web.Response(status=503 if reason else 200, text=f"{reason or 'ready'}\n")
+
+    async def _readiness(self, request: web.Request) -> web.Response:
+        return _json(msgspec.to_builtins(await self._sources.readiness()))
 
     async def _metrics(self, request: web.Request) -> web.Response:
         headers = {"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}

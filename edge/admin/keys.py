@@ -1,12 +1,11 @@
 """`/v1/keys`: the gossip keys of the cluster, and requests to install a key, make it the primary one, or remove it.
 
 GET                                   ids and fingerprints, and the members that have each key; never keys
-POST {"install": "<base64 key>"}      by HTTPS or from loopback only
+POST {"install": "<base64 key>"}      by HTTPS or from the node's machine only
 POST {"use": "a1", "force": false}    refused while a live member does not have the key
 POST {"remove": "3f", "force": false} refused while a member needs the key; with force, only live members count
 """
 
-import ipaddress
 import secrets
 from typing import Any
 
@@ -14,6 +13,7 @@ from aiohttp import web
 
 from edge.admin.events import create_event_response
 from edge.model import ConfigError, Status
+from edge.net.sockets import is_from_this_machine
 from edge.node.events import DurableEvents
 from edge.node.keyring import KeyringManager
 from edge.wire import key_commands
@@ -39,7 +39,7 @@ class KeysApi:
     async def post(self, request: web.Request, fields: dict[str, Any]) -> web.Response:
         """Answer POST. Responses and logs never contain the body, because it may be a key."""
         if "install" in fields and not _is_private(request):
-            text = "a key must not be sent unencrypted; use https, or send it from the node's own machine\n"
+            text = "a key must not be sent unencrypted; run the command on the node's own machine, or use https\n"
             return web.Response(status=403, text=text)
         return await create_event_response(self._events, self.apply, fields, 202)
 
@@ -152,7 +152,5 @@ class KeysApi:
 
 def _is_private(request: web.Request) -> bool:
     """Whether the request is encrypted, or from this machine."""
-    try:
-        return request.secure or ipaddress.ip_address(request.remote or "").is_loopback
-    except ValueError:
-        return False
+    own = request.get_extra_info("sockname")
+    return request.secure or bool(own and is_from_this_machine(request.remote or "", own[0]))

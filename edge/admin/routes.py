@@ -14,6 +14,7 @@ from edge.admin.tokens import Role
 from edge.decide.stream_checks import CHECKS_PATH, StreamChecks
 from edge.dns.explain import DnsExplanation
 from edge.gossip.bulk import PATH as SYNC
+from edge.node.readiness import Readiness
 from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
 from edge.report import schema as report
 
@@ -87,6 +88,9 @@ RULES: dict[tuple[str, str], Rule] = {
     ),
     ("GET", "/v1/openapi.json"): Rule(summary="This document.", role=None, response=responses.Object),
     ("GET", "/v1/members"): Rule(summary="Members of the cluster.", response=responses.Members),
+    ("GET", "/v1/readiness"): Rule(
+        summary="What is missing before the next node may restart. Asks other members.", response=Readiness
+    ),
     ("GET", "/v1/view"): Rule(
         summary="Everything that this node knows about the cluster.", response=responses.View
     ),
@@ -285,7 +289,7 @@ RULES: dict[tuple[str, str], Rule] = {
         response=responses.Keys,
     ),
     ("POST", "/v1/keys"): Rule(
-        summary="Install a gossip key (by HTTPS or from loopback only), make it the primary key, or remove it.",
+        summary="Install a gossip key (by HTTPS or from this machine only), make it the primary key, or remove it.",
         role=Role.OPERATE,
         status=202,
         request=requests.KeyRequest,

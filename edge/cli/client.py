@@ -11,7 +11,9 @@ from typing import Any
 import aiohttp
 import click
 import orjson
+from click.core import ParameterSource
 
+from edge.cli.local_node import SETTINGS_FILE, read_local_admin
 from edge.http_client import create_client
 from edge.model import PURGE_BATCH_MAX, Address, ConfigError
 from edge.net.text import printable
@@ -22,7 +24,9 @@ _HINT = "check the address of the admin port, --token-file, and --cert and --key
 _RATE_LIMIT_WAITS = 15  # of a second, for one request; the lowest rate allows one in ten seconds
 _BATCH_MAX_BYTES = 500_000  # as JSON; a node reads 1 MiB
 _META = "edge.admin."
+_LOCAL_TOKEN_FILE = f"{_META}local_token_file"
 _HINTS = {
+    401: f"{_HINT}; on the node's machine, try sudo",
     403: "use a token or certificate with that role",
     429: "send fewer commands a second",
     409: "without --majority it applies to this side now, and to the others when they return",
@@ -62,7 +66,11 @@ def connection_options(command: Any) -> Any:
     for option in (
         *_tls_options(),
         click.option(
-            "--token-file", envvar="EDGE_ADMIN_TOKEN_FILE", metavar="FILE", help="File with the admin token."
+            "--token-file",
+            envvar="EDGE_ADMIN_TOKEN_FILE",
+            metavar="FILE",
+            callback=_token_file,
+            help="File with the admin token.",
         ),
         click.option(
             "--admin",
@@ -71,7 +79,8 @@ def connection_options(command: Any) -> Any:
             show_default=True,
             metavar="URL",
             callback=_admin_url,
-            help="Admin port of the node, as a URL or host:port.",
+            help="Admin port of the node, as a URL or host:port. Without it, port and token are those in "
+            f"{SETTINGS_FILE}, if that is readable.",
         ),
     ):
         command = option(command)
@@ -90,11 +99,33 @@ def _admin_url(context: click.Context, _: click.Parameter, value: str) -> str:
     Raises:
         ConfigError: the text is neither a URL nor host:port.
     """
+    context.meta[_LOCAL_TOKEN_FILE] = None  # a subcommand may have --admin although its group has not
+    if context.get_parameter_source("admin") is ParameterSource.DEFAULT:
+        return _use_local_admin(context) or value
     if "://" in value:
         return value
     address = Address.parse(value.rstrip("/"), "--admin")
     scheme = "https" if any(context.meta.get(f"{_META}tls_{name}") for name in ("ca", "cert")) else "http"
     return f"{scheme}://{address}"
+
+
+def _use_local_admin(context: click.Context) -> str:
+    """The URL of this machine's node, whose files become the defaults of the command; empty if there is none."""
+    try:
+        local = read_local_admin()
+    except ConfigError as error:  # the node may run with what the file had before
+        _warn_once(str(error))
+        return ""
+    if local is None:
+        return ""
+    context.meta[_LOCAL_TOKEN_FILE] = local.token_file
+    context.meta[f"{_META}tls_ca"] = context.meta.get(f"{_META}tls_ca") or local.ca_file
+    return local.url
+
+
+def _token_file(context: click.Context, _: click.Parameter, value: str | None) -> str | None:
+    """The given file, or else the one that `_admin_url` has found: click calls that first if the flag is absent."""
+    return context.meta.get(_LOCAL_TOKEN_FILE) if value is None else value
 
 
 def _tls_options() -> list[Any]:
@@ -300,10 +331,12 @@ async def fetch_json(
 def error_from_response(url: str, status: int, content: bytes) -> ConfigError:
     """An error response as a `ConfigError`, with a hint for its status."""
     text = content[:300].decode(errors="replace").strip()
+    problem, _, hint = text.partition("; ")
+    if status == 403 and hint:
+        return ConfigError("--admin", f"{url} answered 403: {problem}", hint)
     if status != 400:
         kind = {404: UnknownRouteError, 429: RateLimitError}.get(status, ConfigError)
         return kind("--admin", f"{url} answered {status}: {text}", _HINTS.get(status, _HINT))
-    problem, _, hint = text.partition("; ")
     field, _, detail = problem.partition(" ")
     if parameter := _parameter_name(field.removesuffix(":")):
         return ConfigError(parameter, detail, hint or "correct the value")

@@ -47,6 +47,7 @@ NAMES = (
     "top",
     "tune-tcp",
     "view",
+    "wait",
 )
 
 
@@ -146,6 +147,8 @@ def _client_command(name: str) -> click.Command | None:
             from edge.cli.cluster import view as command
         case "members":
             from edge.cli.cluster import members as command
+        case "wait":
+            from edge.cli.wait import wait as command
         case "keys":
             from edge.cli.keys import keys as command
         case "log-level":
@@ -168,8 +171,6 @@ def _client_command(name: str) -> click.Command | None:
             from edge.cli.prewarm import prewarm as command
         case "popular":
             from edge.cli.prewarm import popular as command
-        case "quality":
-            from edge.cli.quality import quality as command
         case "route":
             from edge.cli.route import route as command
         case "schedule":
@@ -186,6 +187,8 @@ def _viewer_command(name: str) -> click.Command | None:
     match name:
         case "doctor":
             from edge.cli.doctor import doctor as command
+        case "quality":
+            from edge.cli.quality import quality as command
         case "report":
             from edge.cli.report import report as command
         case "sign-url":

@@ -33,6 +33,7 @@ _BACKEND_HELP = {
     "nginx_served": "Requests answered by nginx, by its cache status.",
     "nginx_steering_purges": "Times that steering manifests and redirects were removed from nginx's cache.",
     "nginx_steering_stored": "Steering manifests and redirects that nginx may cache.",
+    "nginx_rules_outdated": "1 while nginx has the rules of another version, or of other settings, than the node.",
     "nginx_up": "1 while nginx responds.",
     "nginx_revocation_errors": "Failures to tell nginx of a revocation; it may serve revoked tokens meanwhile.",
     "nginx_warm_errors": "New live segments that nginx could not be made to fetch.",

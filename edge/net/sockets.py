@@ -2,6 +2,7 @@
 
 import errno
 import fcntl
+import ipaddress
 import socket
 import struct
 from contextlib import suppress
@@ -167,3 +168,23 @@ def _is_port_unreachable(error: bytes, peer: str) -> bool:
     if (origin, kind, code) == _PORT_UNREACHABLE_V6 and len(sender) >= 24:
         return socket.inet_ntop(socket.AF_INET6, sender[8:24]) == peer.partition("%")[0]
     return False
+
+
+def as_local(bound: Address) -> Address:
+    """The address at which this machine reaches a server that may listen on all addresses."""
+    loopback = {"0.0.0.0": "127.0.0.1", "::": "::1" if has_ipv6() else "127.0.0.1"}  # noqa: S104
+    return Address(loopback.get(bound.host, bound.host), bound.port)
+
+
+def is_from_this_machine(source: str, destination: str) -> bool:
+    """Whether a connection between two IP addresses has begun here; `destination` is one of this machine."""
+    family = socket.AF_INET6 if ":" in destination else socket.AF_INET
+    try:
+        if ipaddress.ip_address(source).is_loopback or source == destination:
+            return True
+        # For a secondary address, Linux takes the primary one as the source. Nothing is sent.
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect((destination, 1))
+            return bool(source == probe.getsockname()[0])
+    except (OSError, ValueError):
+        return False

@@ -20,6 +20,7 @@ from edge.gossip import GossipNode
 from edge.http.observer import Observer
 from edge.http.request import Request
 from edge.http.response import Response
+from edge.model import GossipEvent
 from edge.net.tls import PublicTls
 from edge.nginx import headers, protocol
 from edge.nginx.cache_index import EVERYTHING, NginxCacheIndex
@@ -31,6 +32,7 @@ from edge.nginx.purger import Purger
 from edge.nginx.revoked import RevokedFiles
 from edge.nginx.routes import RouteCache
 from edge.nginx.rule_files import RuleFiles
+from edge.nginx.rules_check import RulesCheck
 from edge.nginx.scanner import Scanner
 from edge.nginx.shared_folder import SharedFolder, open_folder, touch_alive_file
 from edge.nginx.status import StubStatus
@@ -78,6 +80,7 @@ class NginxBackend:
         revocations: Revocations,
         authorizer: Authorizer,
         tls: PublicTls,
+        on_event: Callable[[GossipEvent], None],
     ) -> None:
         config = self._config = node_config.nginx
         folder = self._folder = SharedFolder(Path(config.folder))
@@ -100,6 +103,7 @@ class NginxBackend:
             tls=tls,
             config=node_config,
         )
+        self._rules_check = RulesCheck(node_config, self.status, self.files, on_event)
         self._revoked = RevokedFiles(folder, revocations, self.files.flags)
         self._vouching = Vouching(folder, self.files.flags, self.status)
         # Its cache
@@ -171,6 +175,11 @@ class NginxBackend:
         if self.files.lacks_certificates:
             return "nginx has not read the certificates of the services"
         return "" if self.workers.can_serve else "a worker process is starting"
+
+    @property
+    def outdated_rules(self) -> str:
+        """See `FrontCache`."""
+        return self._rules_check.problem
 
     def attach(self, decider: Decider) -> None:
         """See `FrontCache`."""
@@ -293,6 +302,7 @@ class NginxBackend:
                 **own.gauges,
                 "worker_processes": len(self.workers.reports),
                 "nginx_up": float(self.status.is_up),
+                "nginx_rules_outdated": float(bool(self.outdated_rules)),
                 "nginx_connections": self.status.connections,
                 "nginx_disk_full": float(self._volume.is_full),
             },
@@ -357,6 +367,7 @@ class NginxBackend:
         alive_at = float("-inf")
         while True:
             self._vouching.renew()
+            self._rules_check.update(time.monotonic())
             self.totals.update(self.status.requests)
             try:
                 await self._volume.check()

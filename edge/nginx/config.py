@@ -1,5 +1,7 @@
 """The values for `templates/nginx.conf.j2`, from the settings of the node and the limits of the machine."""
 
+import hashlib
+from dataclasses import replace
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
@@ -25,10 +27,24 @@ from edge.public.echo import CONNECTION_HEADER, ECHO_PATH
 from edge.state.networks import parse_network
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
+# The node cannot know the limits of nginx, which may run in another container.
+_ANY_MACHINE = Machine(cores=4, memory_bytes=1 << 40, open_files=1 << 30)
+
 
 def render(config: Config, machine: Machine | None = None) -> str:
     """The complete configuration, by default for this machine."""
-    machine = machine or read_machine()
+    return _render(config, machine or read_machine(), digest_of_rules(config))
+
+
+def digest_of_rules(config: Config) -> str:
+    """Stands for all that this version and these settings put into the configuration, on any machine."""
+    # Without IPv6, `edge nginx` replaces this address. Only that command needs the user.
+    public = replace(config.public, bind=config.public.bind.replace("[::]", "0.0.0.0"))  # noqa: S104
+    shared = replace(config, public=public, nginx=replace(config.nginx, user=""))
+    return hashlib.sha256(_render(shared, _ANY_MACHINE, "").encode()).hexdigest()[:16]
+
+
+def _render(config: Config, machine: Machine, rules_digest: str) -> str:
     public = config.public
     routing = config.routing
     proxies = {parse_network(network, "routing.trusted_proxies"): None for network in routing.trusted_proxies}
@@ -48,6 +64,7 @@ def render(config: Config, machine: Machine | None = None) -> str:
         idle_timeout_s=idle_timeout_s(config),
         signed_prefixes=[prefix_pattern(prefix) for prefix in config.signing.required_prefixes],
         signed_digest=digest_of_prefixes(config),
+        rules_digest=rules_digest,
         recorded_prefixes=[prefix_pattern(prefix) for prefix in config.nginx.recorded],
         query_patterns=keys.query_patterns(QueryRule.parse("all")),
         # What nginx has to do just as the node does.

@@ -14,8 +14,6 @@ from edge.cache.purge import Purge
 from edge.cache.segment_names import PATTERNS_MAX
 from edge.http.keys import path_of
 from edge.http_client import create_client
-from edge.model import Address
-from edge.net.sockets import has_ipv6
 from edge.state.bounded import BoundedDict
 from edge.state.decaying_sum import DecayingSum
 
@@ -115,9 +113,3 @@ class Prefetcher:
                     self.in_nginx.put(path, None)
         except (aiohttp.ClientError, TimeoutError):
             self.failed += 1
-
-
-def as_local(bound: Address) -> Address:
-    """The address at which this machine reaches a server that may listen on all addresses."""
-    loopback = {"0.0.0.0": "127.0.0.1", "::": "::1" if has_ipv6() else "127.0.0.1"}  # noqa: S104
-    return Address(loopback.get(bound.host, bound.host), bound.port)

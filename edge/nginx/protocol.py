@@ -45,6 +45,7 @@ STATUS_PATH = "/status"
 SERVICES_VERSION = "Edge-Services"  # of the included file that it has read
 SECRETS_VERSION = "Edge-Secrets"  # likewise
 SIGNED_PREFIXES = "Edge-Signed"  # `digest_of_prefixes` of the settings from which it was configured
+RULES_VERSION = "Edge-Rules"  # `digest_of_rules` of the same settings
 SIZING = "Edge-Sizing"  # the numbers of `NginxSizing`
 CAPACITY_WARNING = "Edge-Warning"  # why its machine is too small
 MODULE = "Edge-Module-"  # followed by the name of each optional module that it has

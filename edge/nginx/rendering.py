@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from edge.nginx import modules, protocol
 
-if TYPE_CHECKING:  # a node without services and signed URLs renders nothing
+if TYPE_CHECKING:  # a node without nginx renders nothing
     import jinja2
 
 

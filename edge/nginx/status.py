@@ -59,6 +59,7 @@ class StubStatus:
         self._own_requests = 0
         self.services = ""  # the version that nginx knows
         self.secrets = ""  # likewise
+        self.rules = ""  # likewise
         self.sizing: NginxSizing | None = None  # None: not known, or an earlier version has configured nginx
         self.delay_s = 0.0  # of the faster one of its last two answers
         self._last_delay_s = 0.0
@@ -111,6 +112,7 @@ class StubStatus:
     def _read_fields(self, fields: Mapping[str, str]) -> None:
         self.services = fields.get(protocol.SERVICES_VERSION, "")
         self.secrets = fields.get(protocol.SECRETS_VERSION, "")
+        self.rules = fields.get(protocol.RULES_VERSION, "")
         found = _SIZING.fullmatch(fields.get(protocol.SIZING, ""))
         self.sizing = (
             NginxSizing(*map(int, found.groups())) if found and 0 < int(found[2]) <= WORKERS_MAX else None

@@ -28,9 +28,9 @@ from edge.http_client import ClientTls
 from edge.model import Address, ConfigError, GossipEvent
 from edge.net import log_file
 from edge.net.machine import memory_limit_bytes
+from edge.net.sockets import as_local
 from edge.net.tls import PublicTls
 from edge.nginx.backend import NginxBackend
-from edge.nginx.prefetch import as_local
 from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.messages import Setup
 from edge.nginx.workers.pool import WorkerPool
@@ -409,6 +409,7 @@ class Serving:
             revocations=self.revocations,
             authorizer=self.authorizer,
             tls=self._node.tls,
+            on_event=self._node.on_event,
         )
         return front, front
 

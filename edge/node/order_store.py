@@ -140,6 +140,11 @@ class OrderStore:
             self._callbacks.append(callback)
             self._changed.set()
 
+    @property
+    def has_peers(self) -> bool:
+        """Whether this node has known other members, also before its restart."""
+        return bool(self._peers)
+
     def forget_peers(self) -> None:
         """No former peer has answered, so the next start need not wait for them."""
         self._peers = []

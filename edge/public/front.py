@@ -43,6 +43,10 @@ class FrontCache(Backend, Protocol):
         """Why this node cannot serve viewers; empty if it can."""
 
     @property
+    def outdated_rules(self) -> str:
+        """Which of its rules are outdated, and what to do; empty if none are."""
+
+    @property
     def jobs(self) -> Mapping[str, Callable[[], Awaitable[None]]]:
         """Background tasks, by name; they run from after `start` until before `close`."""
 

@@ -44,6 +44,7 @@ from edge.node.origin_registry import OriginRegistry
 from edge.node.origins import OriginMonitor
 from edge.node.prewarm import Prewarmer
 from edge.node.purges import PurgeRunner
+from edge.node.readiness import ReadinessCheck
 from edge.node.revocations import Revoker
 from edge.node.schedule import Schedule
 from edge.node.services import Services
@@ -152,6 +153,7 @@ def admin_sources(bench, events, **parts):
         "view": dict,
         "metrics": lambda: b"",
         "not_ready": lambda: "",
+        "readiness": ReadinessCheck(bench.node, _queries(bench), str, had_peers=False).check,
         "events": events,
         "sync": BulkHandler(bench.node, time.monotonic).handle,
         "monsoon": monsoon_runner(bench, events),
@@ -170,13 +172,17 @@ def admin_sources(bench, events, **parts):
     return AdminSources(**defaults | parts)
 
 
+def _queries(bench):
+    view = bench.node.view
+    return MemberQueries(view, PeerAuth("pune", "edge", bench.node.keys, view), ClientTls())
+
+
 def _revocations_api(bench, events):
     async def no_viewers(_):
         return {}
 
     view, table = bench.node.view, events._store.revocations
-    auth = PeerAuth("pune", "edge", bench.node.keys, view)
-    queries = MemberQueries(view, auth, ClientTls())
+    queries = _queries(bench)
     return RevocationsApi(
         Revoker(table, events, queries, ServiceTable), SharedTokens(view, queries, no_viewers, table)
     )

@@ -12,12 +12,13 @@ from edge.http.keys import Kind, kind_of, path_of
 from edge.http.request import Request
 from edge.http.response import Completeness, Response, StoredResponse
 from edge.model import Address
+from edge.net.sockets import as_local
 from edge.nginx import large_files, pacing
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_state import HEADER_BYTES, Write, next_serial
 from edge.nginx.headers import REPLACED_BY_STALE, Now, forbid_storing, reason_not_storable, storable_headers
 from edge.nginx.keys import PERSONAL, SLICE, Fill, with_variant
-from edge.nginx.prefetch import Demand, Prefetcher, as_local
+from edge.nginx.prefetch import Demand, Prefetcher
 from edge.nginx.protocol import ASK_NODE, CACHE_FILL, IS_LARGE, NO_STORE, PACE
 from edge.nginx.workers.barrier import WriteLog
 from edge.nginx.workers.cache import WorkerCache

@@ -1,0 +1,70 @@
+"""On a node's machine, commands need no flags."""
+
+import pytest
+
+from edge.cli import local_node
+from edge.cli.local_node import read_local_admin
+from edge.net.sockets import is_from_this_machine
+from edge.wire.keys import KEY_BYTES, KeyRing
+from programs import run_edge
+
+
+@pytest.fixture
+def settings(tmp_path, monkeypatch):
+    monkeypatch.setattr(local_node, "SETTINGS_FILE", str(tmp_path / "edge.toml"))
+    return tmp_path / "edge.toml"
+
+
+@pytest.fixture
+async def node(running, settings, tmp_path):
+    (token := tmp_path / "token").write_text("a-token-that-may-do-everything")
+    node = await running.start("pune", admin__token_file=str(token))
+    settings.write_text(f'[admin]\nbind = "{node.config.admin.bind}"\ntoken_file = "{token}"\nnew = 1\n')
+    return node
+
+
+async def test_address_and_token_come_from_the_settings(node, tmp_path):
+    assert "1 of 1 alive, as pune" in (await run_edge("members")).output
+    (tmp_path / "other").write_text("another-token")
+    assert "answered 401" in (await run_edge("members", f"--token-file={tmp_path}/other")).output
+
+
+@pytest.mark.parametrize("command", [["members"], ["members", "forget", "goa"], ["wait"]])
+async def test_token_is_not_sent_to_a_given_address(node, command, monkeypatch):
+    assert "answered 401" in (await run_edge(*command, "--admin", node.member.admin)).output
+    monkeypatch.setenv("EDGE_ADMIN", node.member.admin)
+    assert "answered 401" in (await run_edge(*command)).output
+
+
+async def test_invalid_settings_do_not_stop_a_command(running, settings):
+    settings.write_text("[admin")
+    node = await running.start("pune")
+    assert "goa" in (await run_edge("members", "forget", "goa", "--admin", node.member.admin)).output
+
+
+@pytest.mark.parametrize(
+    ("text", "url"),
+    [
+        ("token_file = 'README.md'", "http://127.0.0.1:7701"),
+        ("bind = '0.0.0.0:81'\nadvertise = 'http://a.example'", "http://127.0.0.1:81"),
+        ("bind = '10.0.0.1:81'\ntls_cert_file = '/a'", "https://10.0.0.1:81"),
+        ("advertise = 'https://a.example'\ntls_cert_file = '/a'", "https://a.example"),
+    ],
+)
+def test_url_follows_the_settings(settings, text, url):
+    assert read_local_admin() is None
+    settings.write_text(f"[admin]\n{text}")
+    assert read_local_admin() == (url, None, None)
+
+
+def test_only_own_addresses_are_from_this_machine():
+    assert is_from_this_machine("192.0.2.1", "192.0.2.1")
+    assert not is_from_this_machine("192.0.2.1", "127.0.0.1")
+    assert not is_from_this_machine("", "127.0.0.1")
+
+
+async def test_key_from_another_machine_is_refused_with_advice(node, monkeypatch):
+    monkeypatch.setattr("aiohttp.web.BaseRequest.remote", "192.0.2.1")
+    result = await run_edge("keys", "install", "-", text=KeyRing((bytes(KEY_BYTES),)).text())
+    assert result.exit_code == 2
+    assert result.output.endswith("run the command on the node's own machine, or use https\n")
