@@ -24,6 +24,7 @@ _BACKEND_HELP = {
     "nginx_halves_removed": "Incomplete cache files removed after nginx was killed.",
     "nginx_landings_lost": "Stored responses forgotten before their cache file was found.",
     "nginx_limited": "Requests that nginx dropped because their address had too many in progress.",
+    "nginx_log_earlier_bytes": "Bytes of the access log from before the start of the node, which are not read.",
     "nginx_log_junk": "Lines of the access log that could not be parsed.",
     "nginx_log_lines": "Lines read from the access log.",
     "nginx_log_lost_lines": "Requests without a line in the access log while that had no space.",

@@ -71,7 +71,7 @@ async def test_access_log_is_truncated(site, running, monkeypatch):
     assert backend(node).totals.totals["nginx_log_junk"] == 0
 
 
-async def test_requests_from_before_the_start_are_not_counted(site, running):
+async def test_requests_from_before_the_start_are_not_counted(site, running, monkeypatch):
     node = await site.start_node(running)
     await site.get(SEGMENT)
     await running.crash("pune")
@@ -81,7 +81,11 @@ async def test_requests_from_before_the_start_are_not_counted(site, running):
     node = await site.start_node(running)
     await site.get(SEGMENT)
     await until(lambda: node.traffic.requests_total == 1)
-    assert backend(node).totals.totals["nginx_log_skipped_bytes"] > 500
+    assert backend(node).totals.totals["nginx_log_earlier_bytes"] > 500
+    assert backend(node).totals.totals["nginx_log_skipped_bytes"] == 0  # or EdgeNginxLogLost would be pending
+    monkeypatch.setattr("edge.nginx.access_log.BACKLOG_MAX_BYTES", 10)
+    await site.get(SEGMENT)
+    await until(lambda: backend(node).totals.totals["nginx_log_skipped_bytes"] > 10)
 
 
 def playlist(first):

@@ -64,6 +64,8 @@ class Totals:
         self._crowded_until = -math.inf
         self._unlogged = 0  # requests without a line, for whatever reason
         self._lost_lines = 0
+        self._started_workers = set[int]()
+        self._earlier_log_bytes = 0
 
     @property
     def totals(self) -> dict[str, int]:
@@ -73,6 +75,7 @@ class Totals:
             "nginx_log_lines": counts.log_lines,
             "nginx_log_junk": counts.malformed_lines,
             "nginx_log_skipped_bytes": counts.skipped_log_bytes,
+            "nginx_log_earlier_bytes": self._earlier_log_bytes,
             "nginx_log_lost_lines": self._lost_lines,
             "nginx_limited": counts.limited,
             "nginx_answers_stored": counts.stored,
@@ -129,6 +132,7 @@ class Totals:
                 counters.hits += hits
                 counters.served_bytes += size_bytes
         self._audience.session_queue.add_arrivals(report.arrivals)
+        self._count_earlier_log(worker, report.counts)
         self._add_counts(report.counts)
 
     def update(self, nginx_requests: int) -> None:
@@ -142,6 +146,13 @@ class Totals:
             unlogged = max(unlogged, self._unlogged)  # some lines were only late
             self._lost_lines += unlogged - self._unlogged
         self._unlogged = unlogged
+
+    def _count_earlier_log(self, worker: int, counts: Counts) -> None:
+        """What nginx has logged before the node started is no loss. What it logs while a worker restarts is."""
+        if worker not in self._started_workers:
+            self._started_workers.add(worker)
+            self._earlier_log_bytes += counts.skipped_log_bytes
+            counts.skipped_log_bytes = 0
 
     def _add_counts(self, counts: Counts) -> None:
         """Add them up, also where the main process counts the same events."""

@@ -210,9 +210,9 @@ class Worker:
             self._channel.send(Started(has_earlier_objects=False, error=error))
             return
         self._channel.send(Started(cache.has_earlier_objects))
+        self._log.open()  # before the first report, which says how much it has skipped
         self._update(first)
         self._responder.prefetcher.start()
-        self._log.open()
         if self._request_log:
             self._request_log.file.start()
         jobs = (
