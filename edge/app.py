@@ -21,6 +21,7 @@ from edge.admin.port import AdminPort
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
 from edge.admin.services import service_totals, services_json
+from edge.admin.signing_keys import SigningKeysApi
 from edge.admin.view_json import served_json, streams_json, view_json
 from edge.admin.viewers_json import viewers_json
 from edge.config import Config
@@ -66,6 +67,7 @@ from edge.node.reroutes import Rerouter
 from edge.node.revocations import Revoker
 from edge.node.schedule import Schedule
 from edge.node.shared_tokens import SharedTokens
+from edge.node.signing_keys import SigningKeys
 from edge.node.sites import watch_sites
 from edge.node.streams import StreamMonitor
 from edge.public.agent import serve_agent
@@ -150,7 +152,7 @@ class Node:
             self._server = serving.create_server(purge, self._takes_no_viewers)
 
             self._lag = LagMeter()
-            self._keys = KeyringManager(self.gossip, config, self.events, self._on_event)
+            self._set_up_keys()
             self.schedule = self._create_schedule()
             self.recorder = Recorder(config, self.gossip, serving, self.events, self.schedule)
             serving.census.on_usage = self.recorder.add_usage
@@ -176,6 +178,10 @@ class Node:
         self._bulk = BulkClient(self.gossip, time.monotonic, send, self._admin.peers)
         seeds = [Address.parse(seed, "gossip.seeds") for seed in config.gossip.seeds]
         self._discovery = Discovery(seeds, self._on_seeds, config.gossip.reseed_s, self._is_alone)
+
+    def _set_up_keys(self) -> None:
+        self._keys = KeyringManager(self.gossip, self.config, self.events, self._on_event)
+        self._signing_keys = SigningKeys(self.gossip, self.serving, self.events, self._on_event)
 
     def _create_viewer_connections(self) -> ViewerConnections:
         if self.serving.front:  # it ends TLS, and has all connections
@@ -422,6 +428,7 @@ class Node:
             jobs |= {"dns": self.name_server.run, "dns-records": self.name_server.files.run}
         if signing:
             jobs["signing-keys"] = signing.verifiers.files.run
+            jobs["signing-key-changes"] = self._signing_keys.run
         if self._expects_others:
             jobs["seeds"] = self._discovery.run
             jobs["contact"] = ContactMonitor(self.gossip, self._is_alone, self._discovery.addresses).run
@@ -467,6 +474,9 @@ class Node:
             routes=self.serving.routes,
             schedule=ScheduleApi(self.schedule, self.events, self.gossip.view),
             keys=self._keys,
+            signing_keys=SigningKeysApi(
+                self.gossip.view, serving.queries, self._signing_keys.describe, self.events
+            ),
             origins=self._origin_registry,
             check_streams=self.streams.check,
             cdns=self._cdn_registry,

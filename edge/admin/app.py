@@ -27,6 +27,7 @@ from edge.admin.report import CreateReport, report_response
 from edge.admin.requests import parse
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
+from edge.admin.signing_keys import SigningKeysApi
 from edge.admin.view_stream import ViewFeed
 from edge.decide.stream_checks import CHECKS_PATH, StreamChecks
 from edge.dns.explain import DnsExplanation
@@ -85,6 +86,7 @@ class AdminSources:
     routes: Routes
     schedule: ScheduleApi
     keys: KeyringManager
+    signing_keys: SigningKeysApi
     origins: OriginRegistry
     check_streams: Callable[[str, str], Awaitable[StreamChecks]]  # see `StreamMonitor.check`
     cdns: CdnRegistry
@@ -141,6 +143,7 @@ class AdminApi:
             ("/v1/log", _json_handler(self._log_status)),
             ("/v1/schedule", _json_handler(sources.schedule.status)),
             ("/v1/keys", _json_handler(keys.status)),
+            ("/v1/signing-keys", self._signing_keys),
             ("/v1/origins", _json_handler(sources.origins.status)),
             (CHECKS_PATH, self._check_streams),
             ("/v1/cdns", _json_handler(sources.cdns.status)),
@@ -163,6 +166,7 @@ class AdminApi:
             ("/v1/monsoon", sources.monsoon.order_override),
             ("/v1/prewarm", sources.prewarm.announcements.announce),
             ("/v1/schedule", sources.schedule.add),
+            ("/v1/signing-keys", sources.signing_keys.change),
             ("/v1/origins", sources.origins.change),
             ("/v1/cdns", sources.cdns.change),
             ("/v1/revocations", sources.revocations.revoker.order),
@@ -216,6 +220,9 @@ class AdminApi:
 
     async def _readiness(self, request: web.Request) -> web.Response:
         return _json(msgspec.to_builtins(await self._sources.readiness()))
+
+    async def _signing_keys(self, request: web.Request) -> web.Response:
+        return _json(msgspec.to_builtins(await self._sources.signing_keys.status()))
 
     async def _metrics(self, request: web.Request) -> web.Response:
         headers = {"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}

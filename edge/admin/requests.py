@@ -192,6 +192,19 @@ class KeyRequest(EventRequest):
     force: Flag | UnsetType = UNSET
 
 
+class SigningKeyRequest(EventRequest):
+    """Adds a public key for signed URLs, or removes a key."""
+
+    one_of = ("add", "remove")
+
+    add: Annotated[dict[str, Any], Meta(description="a public key, as a JWK")] | UnsetType = UNSET
+    remove: Annotated[str, Meta(description="an id that `edge signing-keys list` shows")] | UnsetType = UNSET
+    service: Annotated[str, Meta(max_length=_NAME_MAX, description="the name of a service")] | UnsetType = (
+        UNSET
+    )
+    force: Flag | UnsetType = UNSET
+
+
 class OriginRequest(EventRequest):
     """Adds, drains or removes an origin, or follows the configuration again."""
 

@@ -10,6 +10,7 @@ from msgspec import Meta, Struct
 
 from edge.admin import requests, responses
 from edge.admin.report import TIME_MAX_S
+from edge.admin.signing_keys import KeyList
 from edge.admin.tokens import Role
 from edge.decide.stream_checks import CHECKS_PATH, StreamChecks
 from edge.dns.explain import DnsExplanation
@@ -296,6 +297,18 @@ RULES: dict[tuple[str, str], Rule] = {
         response=responses.Event,
         errors=(403, *_EVENT_ERRORS),
         audited=("force",),  # a client may send a key where an id belongs
+    ),
+    ("GET", "/v1/signing-keys"): Rule(
+        summary="The keys of signed URLs, the members that have them, and their sessions.", response=KeyList
+    ),
+    ("POST", "/v1/signing-keys"): Rule(
+        summary="Add a public key for signed URLs on all nodes, or remove a key that no session uses.",
+        role=Role.OPERATE,
+        status=202,
+        request=requests.SigningKeyRequest,
+        response=responses.Event,
+        errors=_EVENT_ERRORS,
+        audited=("service", "force"),  # the event has the id; a client may send a secret
     ),
     ("GET", "/v1/audit"): Rule(
         summary="The latest write requests to this node, and their outcome.",

@@ -7,13 +7,12 @@ import click
 from edge.cli.client import node_options, request
 from edge.cli.events import describe_progress, wait_until_applied
 from edge.cli.examples import examples
-from edge.cli.output import make_console, plain_table, print_json
+from edge.cli.output import make_console, plain_table, print_json, shorten_names
 from edge.model import ConfigError
 from edge.wire.keys import parse_key
 
 _PATH = "/v1/keys"
 _WAIT_S = 5.0  # for all members to apply a command
-_NAMES_MAX = 5
 _FORCE = click.option("--force", is_flag=True, help="Ignore members that are unreachable.")
 
 
@@ -91,7 +90,7 @@ def _print_keys(data: dict[str, Any]) -> None:
         note = "" if key["wanted"] or not key["fingerprint"] else " (being removed)"
         counts = [f"{len(key[part])} of {data['members']}" for part in ("held", "seals")]
         table.add_row(
-            key["id"] + note, key["fingerprint"] or "not on this node", *counts, _names(key["lacking"])
+            key["id"] + note, key["fingerprint"] or "not on this node", *counts, shorten_names(key["lacking"])
         )
     make_console(markup=False).print(table)
     if data["waits"]:
@@ -100,9 +99,4 @@ def _print_keys(data: dict[str, Any]) -> None:
         if data[problem]:
             click.echo(f"{data['self']}: {data[problem]}")
     if data["silent"]:
-        click.echo(f"no key information from: {_names(data['silent'])}")
-
-
-def _names(names: list[str]) -> str:
-    more = f" and {len(names) - _NAMES_MAX} more" if len(names) > _NAMES_MAX else ""
-    return ", ".join(names[:_NAMES_MAX]) + more
+        click.echo(f"no key information from: {shorten_names(data['silent'])}")

@@ -44,6 +44,7 @@ NAMES = (
     "services",
     "shared-tokens",
     "sign-url",
+    "signing-keys",
     "top",
     "tune-tcp",
     "view",
@@ -193,6 +194,8 @@ def _viewer_command(name: str) -> click.Command | None:
             from edge.cli.report import report as command
         case "sign-url":
             from edge.cli.signing import sign_url as command
+        case "signing-keys":
+            from edge.cli.signing_keys import signing_keys as command
         case "revoke":
             from edge.cli.revoke import revoke as command
         case "revocations":

@@ -143,6 +143,7 @@ class Response(Struct, eq=False, gc=False):
     pace: Pace | None = None  # while a bitrate cap applies
     holder: Holder | None = None  # of the viewer's token, valid or not; for the access log
     refusal: str = ""  # why the viewer is refused: a reason of the phase `authorize`, `FULL` or `DEGRADED`
+    key_reference: str = ""  # of a valid token; see `TokenUse.record`
 
 
 def count(response: Response, counter: Callable[[int], None]) -> None:

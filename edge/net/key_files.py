@@ -1,10 +1,11 @@
-"""Creates files for keys, which only their owner can read."""
+"""Writes files with keys. Only their owner can read new ones."""
 
 import base64
 import contextlib
 import os
 import pathlib
 import secrets
+import tempfile
 
 from edge.model import ConfigError
 from edge.wire.keys import KEY_BYTES
@@ -45,3 +46,29 @@ def replace_file(path: pathlib.Path, content: bytes) -> None:
     with open(new, "wb", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
         file.write(content)
     new.replace(path)
+
+
+def rewrite_file(path: pathlib.Path, content: bytes) -> None:
+    """Replace an operator's file atomically, and keep its permissions.
+
+    Raises:
+        OSError: the file cannot be written.
+    """
+    mode = path.stat().st_mode & 0o777
+    number, name = tempfile.mkstemp(prefix=".keys-", dir=path.parent)
+    try:
+        with os.fdopen(number, "wb") as file:
+            file.write(content)
+            file.flush()
+            os.fsync(file.fileno())
+        pathlib.Path(name).chmod(mode)
+        pathlib.Path(name).replace(path)
+    except OSError:
+        with contextlib.suppress(OSError):
+            pathlib.Path(name).unlink()
+        raise
+
+
+def is_linked(path: pathlib.Path) -> bool:
+    """Whether a file or its folder is a symbolic link, as in a mounted Secret. Nodes do not replace such a file."""
+    return path.is_symlink() or path.parent.is_symlink()

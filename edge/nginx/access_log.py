@@ -51,6 +51,7 @@ class LogLine(msgspec.Struct, gc=False, array_like=True):
     subscriber_id: str = ""
     for_node: str = ""  # not empty if another node has sent it
     byte_range: str = ""  # the Range field
+    key_reference: str = ""  # see `TokenUse.record`
 
 
 _line_decoder = msgspec.json.Decoder(LogLine)

@@ -60,7 +60,7 @@ def answer(authorizer: Authorizer, services: ServiceIndex, question: Request, *,
     if token is None or authorizer.tokens is None:
         return Answer(_response(200, {}), allows_address)
     path = request.marks.path if request.marks else request.raw_path
-    response = _response(200, {}, token.grant.holder)
+    response = _response(200, {}, token.grant.holder, token.grant.key_reference)
     if cookie := token.renewed_cookie(path, request.scheme):
         response.headers[protocol.RENEWED_COOKIE] = cookie
     elif token.token == in_uri and (attributes := token.cookie_attributes(path, request.scheme)):
@@ -121,5 +121,7 @@ def _holds_for_folder(guard: "TokenGuard", token: AcceptedToken, request: Reques
     return token.covers_folder and is_unambiguous(path) and rules <= {guard.rule(path), None}
 
 
-def _response(status: int, fields: dict[str, str], holder: Holder | None = None) -> Response:
-    return Response(status, protocol.NO_STORE | fields | holder_fields(holder))
+def _response(
+    status: int, fields: dict[str, str], holder: Holder | None = None, key_reference: str = ""
+) -> Response:
+    return Response(status, protocol.NO_STORE | fields | holder_fields(holder, key_reference))

@@ -41,7 +41,7 @@ from edge.nginx.strain import StrainMeter
 from edge.nginx.vouching import Doubt, Vouching
 from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.coordinator import Coordinator
-from edge.nginx.workers.messages import CountViewers, Finish, TokenAddresses
+from edge.nginx.workers.messages import CountKeySessions, CountViewers, Finish, TokenAddresses
 from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.nginx.workers.volume import Volume
@@ -53,7 +53,7 @@ from edge.public.session_start import Admit
 from edge.public.uri_tokens import UriTokens
 from edge.state.counts import Selection, ViewerCounts
 from edge.state.revocations import Revocations
-from edge.state.token_use import Addresses
+from edge.state.token_use import Addresses, KeySessions
 from edge.state.viewers import Sampling, ViewerSample
 
 log = logging.getLogger(__name__)
@@ -251,6 +251,11 @@ class NginxBackend:
     async def token_addresses(self, token_ids: Collection[str]) -> list[Addresses]:
         """`TokenUse.addresses` of each worker that answers in time."""
         return await self.workers.call_all(TokenAddresses(tuple(token_ids)), _ANSWER_S)
+
+    async def key_sessions(self) -> list[KeySessions] | None:
+        """See `FrontCache`."""
+        answers = await self.workers.call_all(CountKeySessions(), _ANSWER_S)
+        return answers if len(answers) >= self.workers.size else None
 
     def sample_viewers(self, sampling: Sampling) -> list[ViewerSample]:
         """Ask all workers for a `Viewers.sample`, and return those of the last call."""

@@ -18,6 +18,7 @@ from edge.nginx.keys import Fill, is_unambiguous
 from edge.nginx.protocol import (
     CACHE_FILL,
     CACHE_STATUS_DETAIL,
+    KEY_REFERENCE,
     NO_CACHE_CONTROL,
     NO_STORE,
     RESPONSE_ID,
@@ -167,7 +168,7 @@ def forbid_storing(request: Request, response: Response, reason: str) -> None:
     response.headers |= NO_STORE
 
 
-def holder_fields(holder: Holder | None) -> dict[str, str]:
-    """The ids of a token, for nginx's log."""
-    ids = zip((TOKEN_ID, SUBSCRIBER_ID), holder or (), strict=False)
+def holder_fields(holder: Holder | None, key_reference: str) -> dict[str, str]:
+    """The ids of a token and of its key, for nginx's log."""
+    ids = zip((KEY_REFERENCE, TOKEN_ID, SUBSCRIBER_ID), (key_reference, *(holder or ())), strict=False)
     return {name: ident for name, ident in ids if ident}

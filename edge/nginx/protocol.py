@@ -39,6 +39,7 @@ RENEWED_COOKIE = "Edge-Renewed"  # a whole cookie with a new token
 # For the log; also in responses to `keys.PERSONAL`.
 TOKEN_ID = "Edge-Token-Id"  # noqa: S105  (the name of a field)
 SUBSCRIBER_ID = "Edge-Subscriber-Id"
+KEY_REFERENCE = "Edge-Key-Reference"
 
 # Fields of nginx's status.
 STATUS_PATH = "/status"

@@ -6,11 +6,8 @@ in a mounted Secret, the keys are kept in memory only, and a warning says so.
 """
 
 import asyncio
-import contextlib
 import logging
-import os
 import pathlib
-import tempfile
 import time
 from collections.abc import Callable
 
@@ -18,6 +15,7 @@ from edge.config import Config
 from edge.gossip import GossipNode
 from edge.model import ConfigError, Durable, EventKind, GossipEvent
 from edge.net.file_watcher import FileWatcher
+from edge.net.key_files import is_linked, rewrite_file
 from edge.node.events import DurableEvents
 from edge.node.files import read_ring
 from edge.wire import key_commands
@@ -189,7 +187,7 @@ class KeyringManager:
         if self.path is None or self._is_linked or not self._is_unsaved or self._file.changed:
             return
         try:
-            _write(self.path, ring)
+            rewrite_file(self.path, (_HEADER + ring.text()).encode())
         except OSError as error:
             self._warn_unsaved(f"{self.path} cannot be written ({error.strerror})")
         else:
@@ -200,7 +198,7 @@ class KeyringManager:
 
     @property
     def _is_linked(self) -> bool:
-        return self.path is not None and (self.path.is_symlink() or self.path.parent.is_symlink())
+        return self.path is not None and is_linked(self.path)
 
     @property
     def _is_unsaved(self) -> bool:
@@ -220,24 +218,3 @@ class KeyringManager:
 
     def _report(self, text: str) -> None:
         self._on_event(GossipEvent("keys", self.node.member.name, text, time.monotonic()))
-
-
-def _write(path: pathlib.Path, ring: KeyRing) -> None:
-    """Replace the file atomically, and keep its permissions.
-
-    Raises:
-        OSError: the file cannot be written.
-    """
-    mode = path.stat().st_mode & 0o777
-    number, name = tempfile.mkstemp(prefix=".keys-", dir=path.parent)
-    try:
-        with os.fdopen(number, "w", encoding="utf-8") as file:
-            file.write(_HEADER + ring.text())
-            file.flush()
-            os.fsync(file.fileno())
-        pathlib.Path(name).chmod(mode)
-        pathlib.Path(name).replace(path)
-    except OSError:
-        with contextlib.suppress(OSError):
-            pathlib.Path(name).unlink()
-        raise

@@ -65,7 +65,7 @@ class RequestCounter:
                 is_copy=not done.session and sent.track.segment_s > 0 and done.is_whole,
             )
             if done.token_id:
-                self.traffic.tokens.record(done.token_id, done.address, now)
+                self.traffic.tokens.record(done.token_id, done.address, now, done.key_reference)
         if self.health and self.health.on_request(viewer, done, now):
             self.health.on_segment(viewer, done, now)
         return segment is not None

@@ -39,6 +39,7 @@ class Finished(Struct, gc=False):
     cmcd: str = ""  # the raw argument of the query
     headers: Mapping[str, str] = {}  # at least those of CMCD
     byte_range: str = ""  # the Range field
+    key_reference: str = ""  # see `TokenUse.record`
 
     @classmethod
     def of(cls, request: Request, response: Response, size_bytes: int) -> "Finished":
@@ -50,7 +51,7 @@ class Finished(Struct, gc=False):
             request.address, request.user_agent, request.session,
             holder.token_id, holder.subscriber_id,
             response.status, response.headers.get("Cache-Status", ""), size_bytes, request.cmcd, request.headers,
-            request.headers.get("Range", ""),
+            request.headers.get("Range", ""), response.key_reference,
         )  # fmt: skip
 
     @property

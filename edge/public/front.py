@@ -12,7 +12,7 @@ from edge.public.gate import GateSnapshot, Question
 from edge.public.health import Survey
 from edge.public.uri_tokens import UriTokens
 from edge.state.counts import Selection, ViewerCounts
-from edge.state.token_use import Addresses
+from edge.state.token_use import Addresses, KeySessions
 from edge.state.viewers import Sampling, ViewerSample
 
 
@@ -82,6 +82,9 @@ class FrontCache(Backend, Protocol):
 
     async def token_addresses(self, token_ids: Collection[str]) -> list[Addresses]:
         """`TokenUse.addresses` of each process that counts its requests."""
+
+    async def key_sessions(self) -> list[KeySessions] | None:
+        """`TokenUse.sessions` of each process that counts its requests; None if one gives no answer."""
 
     def sample_viewers(self, sampling: Sampling) -> list[ViewerSample]:
         """Ask each process that counts its viewers for a `Viewers.sample`, and return those of the last call."""

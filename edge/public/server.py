@@ -168,6 +168,7 @@ class PublicServer:
         if token:
             token.add_cookie(request, response)
             response.holder = token.grant.holder
+            response.key_reference = token.grant.key_reference
         # Phase `count`
         is_segment = self._counter.count_response(request, response, bytes_at_once(request, response))
         if is_segment and self.features.on_media:  # reports without media cost nothing to invent

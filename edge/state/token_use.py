@@ -1,4 +1,4 @@
-"""From which addresses each token was used lately.
+"""From which addresses each token was used lately, and how many sessions use each signing key.
 
 One process sees only some of a token's viewers. So a search has two rounds: each process names the tokens that it has
 seen from several addresses, and then all say from which addresses they have seen these.
@@ -6,6 +6,7 @@ seen from several addresses, and then all say from which addresses they have see
 
 import heapq
 import math
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 
 WINDOW_S = 60.0  # an address counts for between half of this and all of it
@@ -14,6 +15,7 @@ ADDRESSES_MAX = 256  # of one token, in a process and in each half of the window
 TOKENS_MAX = 1 << 20
 
 Addresses = dict[str, list[str]]  # by id of the token
+KeySessions = tuple[dict[str, int], dict[str, int]]  # by reference to a key, in each half of the window
 
 
 class TokenUse:
@@ -22,11 +24,17 @@ class TokenUse:
     def __init__(self) -> None:
         self._current: dict[str, tuple[str, ...]] = {}
         self._previous: dict[str, tuple[str, ...]] = {}
+        self._current_sessions = Counter[str]()
+        self._previous_sessions = Counter[str]()
         self._turn_at = -math.inf
         self.overflowed = 0  # requests whose token did not fit
 
-    def record(self, token_id: str, address: str, now: float) -> None:
-        """Note a request with a valid token."""
+    def record(self, token_id: str, address: str, now: float, key_reference: str = "") -> None:
+        """Note a request with a valid token.
+
+        `key_reference` is the fingerprint of its signing key, or the id of its seal's secret. It is empty if an earlier
+        version has configured nginx.
+        """
         if now >= self._turn_at:
             self._turn(now)
         known = self._current.get(token_id, ())
@@ -34,8 +42,16 @@ class TokenUse:
             return
         if known or len(self._current) < TOKENS_MAX:
             self._current[token_id] = (*known, address)
+            self._current_sessions[key_reference] += 1
         else:
             self.overflowed += 1
+            self._current_sessions.setdefault(key_reference, 1)
+
+    def sessions(self, now: float) -> KeySessions:
+        """A session is a token at an address."""
+        if now >= self._turn_at:
+            self._turn(now)
+        return dict(self._previous_sessions), dict(self._current_sessions)
 
     def addresses(self, token_ids: Collection[str], now: float) -> Addresses:
         """Those of some tokens; without any, those of the tokens with the most addresses, if they have several."""
@@ -53,6 +69,8 @@ class TokenUse:
         is_adjacent = now < self._turn_at + WINDOW_S / 2
         self._previous = self._current if is_adjacent else {}
         self._current = {}
+        self._previous_sessions = self._current_sessions if is_adjacent else Counter()
+        self._current_sessions = Counter()
         self._turn_at = (self._turn_at if is_adjacent else now) + WINDOW_S / 2
 
 

@@ -11,6 +11,7 @@ from edge.admin.auth import Authorizer
 from edge.admin.play import PlayRelay
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
+from edge.admin.signing_keys import SigningKeysApi
 from edge.cache.settings import CacheSettings
 from edge.config import (
     AdminConfig,
@@ -49,6 +50,7 @@ from edge.node.revocations import Revoker
 from edge.node.schedule import Schedule
 from edge.node.services import Services
 from edge.node.shared_tokens import SharedTokens
+from edge.node.signing_keys import NodeKeys
 from edge.node.streams import StreamMonitor
 from edge.public.audience import Audience
 from edge.public.caps import CapEnforcer
@@ -141,6 +143,10 @@ def keyring_manager(bench, events):
     return KeyringManager(bench.node, Config(node=NodeConfig(name="pune")), events, lambda _: None)
 
 
+async def _no_keys():
+    return NodeKeys()
+
+
 async def _empty_report(*_):
     return Draft(Span(0, 10), 10, [], str).finish("edge", "")
 
@@ -161,6 +167,7 @@ def admin_sources(bench, events, **parts):
         "routes": Routes(bench.node.view, RoutingConfig(), ServiceIndex(), random.Random(1)),
         "schedule": schedule_api(bench, events),
         "keys": keyring_manager(bench, events),
+        "signing_keys": SigningKeysApi(bench.node.view, _queries(bench), _no_keys, events),
         "origins": OriginRegistry(bench.node, events, Services(), origins.configured, monitor.status),
         "check_streams": StreamMonitor(_cache(), bench.node, events, 1024, lambda _: None).check,
         "cdns": CdnRegistry(bench.node, events, Cdns(lambda _: None)),

@@ -67,6 +67,29 @@ async def test_media_playlists_are_the_same_for_all_and_need_no_python(site, sig
         assert (answer.body, answer.cache) == (body, "hit")
 
 
+async def test_sessions_of_a_key_are_counted_wherever_their_token_is(site, signer, tmp_path, caplog):
+    async def has_sessions(count):
+        described = await site.node._signing_keys.describe()
+        assert "does not log keys" not in described.doubt
+        return described.sessions == {signer.key.fingerprint: count}
+
+    assert site.node.backend.outdated_rules == ""
+    guard, token = site.node.serving.signing, signer.token(sub="from another node")
+    sealed = guard.seals.seal(token, guard.verifiers.of(KeysFile()).verify(token), "", "/live/")
+    requests = [
+        (f"{MAIN}?{TOKEN_FIELD}={signer.token(sub='playlist')}", {}),
+        (f"{SEGMENT}?{TOKEN_FIELD}={signer.token(sub='query')}", {}),
+        (SEGMENT, {"Cookie": f"{TOKEN_FIELD}={signer.token(sub='cookie')}"}),
+        (f"/live/edge-token={sealed}/v240/7.m4s", {}),
+    ]
+    for count, (path, fields) in enumerate(requests, 1):
+        answer = await site.get(path, **fields)
+        assert (answer.status, answer.headers.get("Edge-Key-Reference")) == (200, None)
+        await until(lambda count=count: has_sessions(count))
+    Signer(tmp_path)  # replaces the file
+    await until(lambda: "removed while in use (sessions: 4)" in caplog.text)
+
+
 async def test_it_is_not_in_the_debug_log(site, signer, caplog):
     playlist = await exchanged(site, signer.token())
     with caplog.at_level("DEBUG", "edge.public.objects"):

@@ -70,6 +70,8 @@ async def test_nginx_serves_stores_and_refuses_until_its_reload_and_after_it(
         assert (await get(site, path, USA)).status == 403
         await until(lambda: node.traffic.requests_total >= 4)
         assert backend(node).totals.totals["nginx_log_junk"] == 0
+        assert "another version" in backend(node).outdated_rules
+        assert "does not log keys" in (await node._signing_keys.describe()).doubt
 
         await site.stop_nginx()
         await site.start_nginx()

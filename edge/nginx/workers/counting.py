@@ -192,6 +192,7 @@ class LogCounter:
             line.method, path, target, kind, service, line.entry != "",
             address, line.user_agent, session, line.token_id, line.subscriber_id,
             line.status, line.sent_cache_status, line.size_bytes, line.cmcd, headers, line.byte_range,
+            line.key_reference,
         )  # fmt: skip
 
     def _sample(self, done: Finished, now: float) -> None:

@@ -39,7 +39,7 @@ from edge.public.session_start import Admission, SessionStart
 from edge.public.uri_tokens import UriTokens
 from edge.state.counts import Selection, ViewerCounts
 from edge.state.quality import Sample
-from edge.state.token_use import Addresses
+from edge.state.token_use import Addresses, KeySessions
 from edge.state.traffic import Batch
 from edge.state.view import ClusterView
 from edge.state.viewers import Sampling, ViewerSample
@@ -173,6 +173,11 @@ class TokenAddresses(Call[Addresses]):
     """To a worker: see `TokenUse.addresses`."""
 
     token_ids: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class CountKeySessions(Call[KeySessions]):
+    """To a worker: see `TokenUse.sessions`."""
 
 
 @dataclass(frozen=True, slots=True)

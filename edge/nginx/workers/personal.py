@@ -39,7 +39,7 @@ async def personalize(
         token.add_cookie(request, response)
         response.holder = token.grant.holder
     if is_personal:
-        response.headers |= holder_fields(response.holder)
+        response.headers |= holder_fields(response.holder, token.grant.key_reference if token else "")
     return Reply(response, on_sent=reply.on_sent)
 
 

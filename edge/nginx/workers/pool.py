@@ -112,6 +112,11 @@ class WorkerPool:
         return len(self.reports) == len(self._tasks) > 0
 
     @property
+    def size(self) -> int:
+        """How many workers should run."""
+        return len(self._tasks)
+
+    @property
     def can_serve(self) -> bool:
         """Whether each of them works, or did within `ABSENCE_MAX_S`. Its requests then wait for its successor."""
         since = time.monotonic() - ABSENCE_MAX_S

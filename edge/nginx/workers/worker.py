@@ -34,6 +34,7 @@ from edge.nginx.workers.links import Links
 from edge.nginx.workers.main_process import MainProcess
 from edge.nginx.workers.messages import (
     CheckStream,
+    CountKeySessions,
     CountViewers,
     Finish,
     GetObject,
@@ -270,6 +271,8 @@ class Worker:
                 return True
             case TokenAddresses(token_ids):
                 return self._counter.traffic.tokens.addresses(token_ids, time.monotonic())
+            case CountKeySessions():
+                return self._counter.traffic.tokens.sessions(time.monotonic())
             case CountViewers(selection):
                 return self._counter.health.count(selection, time.monotonic())
             case Prewarm(target, options):

@@ -202,7 +202,14 @@ class TokenGuard:
             return None
         if self._is_revoked(holder := Holder(token.ident, token.subscriber)):
             return None
-        grant = Grant(Container(prefix=folder), 0, int(token.expires) + 1, int(token.expires), holder=holder)
+        grant = Grant(
+            Container(prefix=folder),
+            0,
+            int(token.expires) + 1,
+            int(token.expires),
+            holder=holder,
+            key_reference=token.secret_id,
+        )
         return AcceptedToken(token.jwt, grant, request.path, rule.verifier, True, "", self.seals)
 
     def _find_rule(self, path: str) -> Rule | None:

@@ -11,6 +11,7 @@ Each key is used with its one algorithm only, whatever the header of a token say
 
 import base64
 import binascii
+import hashlib
 import pathlib
 import re
 import secrets
@@ -55,6 +56,21 @@ class Key(NamedTuple):
             if isinstance(key, bytes)
             else key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
         )
+
+    @property
+    def fingerprint(self) -> str:
+        """See `fingerprint_of`."""
+        return fingerprint_of(self.material)
+
+    @property
+    def ident(self) -> str:
+        """By which operators name it."""
+        return self.kid or self.fingerprint
+
+
+def fingerprint_of(material: bytes) -> str:
+    """Stands for `Key.material` in logs and lists."""
+    return hashlib.sha256(b"edge signing key " + material).hexdigest()[:16]
 
 
 def read_keys(path: str, field: str = FIELD) -> tuple[Key, ...]:
@@ -109,9 +125,9 @@ def parse_keys(content: bytes, path: str, field: str) -> tuple[Key, ...]:
     if not isinstance(listed, list) or not 1 <= len(listed) <= KEYS_MAX:
         raise ConfigError(field, f"{path} must contain a list of 1 to {KEYS_MAX} keys", _HINT)
     keys = tuple(
-        _key(jwk, f"{path}, key {number}", field)
+        parse_key(jwk, f"{path}, key {number}", field)
         for number, jwk in enumerate(listed, 1)
-        if not _is_for_encryption(jwk)
+        if not is_for_encryption(jwk)
     )
     if not keys:
         raise ConfigError(field, f"{path} has only keys for encryption", _HINT)
@@ -145,7 +161,7 @@ def public_part(jwk: Mapping[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in jwk.items() if name not in ("d", "key_ops")}
 
 
-def _is_for_encryption(jwk: Any) -> bool:
+def is_for_encryption(jwk: Any) -> bool:
     """Whether a key says so by its use, its operations or its algorithm (RFC 7517 §4.2 to §4.4)."""
     if not isinstance(jwk, dict):
         return False
@@ -155,7 +171,12 @@ def _is_for_encryption(jwk: Any) -> bool:
     return jwk.get("use") == "enc" or bool(_JWE_ALGORITHM.fullmatch(str(jwk.get("alg"))))
 
 
-def _key(jwk: Any, where: str, field: str) -> Key:
+def parse_key(jwk: Any, where: str, field: str) -> Key:
+    """One JWK; `where` names it in errors.
+
+    Raises:
+        ConfigError: it is invalid or unsupported.
+    """
     kind = jwk.get("kty") if isinstance(jwk, dict) else None
     algorithm = ALGORITHMS.get(kind) if isinstance(kind, str) else None
     if algorithm is None or jwk.get("alg", algorithm) != algorithm:

@@ -20,7 +20,7 @@ from urllib.parse import unquote_to_bytes
 from edge.config.protection import Protection
 from edge.config.signing import RFC_9246
 from edge.http.marks import SEALED, PathToken
-from edge.public.signing.keys import Key
+from edge.public.signing.keys import Key, fingerprint_of
 from edge.public.signing.token import Grant
 from edge.public.signing.verifier import Verifiers
 from edge.wire.keys import KeyRing
@@ -36,6 +36,11 @@ class Secret(NamedTuple):
     value: str
     service: str  # its name
     key: bytes  # `Key.material`
+
+    @property
+    def fingerprint(self) -> str:
+        """Of the signing key."""
+        return fingerprint_of(self.key)
 
 
 class Seals:

@@ -21,7 +21,7 @@ from msgspec import Meta, Struct
 from edge.config import SigningConfig
 from edge.public.signing.conditions import Conditions
 from edge.public.signing.container import Container, ContainerError, parse_container
-from edge.public.signing.keys import Key
+from edge.public.signing.keys import Key, fingerprint_of
 from edge.state.revocations import Holder, Id, subscriber_id, token_id
 
 TOKEN_MAX = 3072  # characters; cookies end at 4,096 bytes (RFC 6265 §6.1)
@@ -117,6 +117,7 @@ class Grant:
     key: bytes = field(default=b"", repr=False)  # `Key.material` of the one that has verified it
     holder: Holder = Holder()  # noqa: RUF009  (a tuple)
     session_s: int = 0  # by how much a session that it begins outlasts it; 0 for the token of a session
+    key_reference: str = ""  # see `TokenUse.record`
 
     def for_session(self, session_s: int) -> "Grant":
         """The same for some more seconds. It begins no further session."""
@@ -136,7 +137,17 @@ class Summary(NamedTuple):
         """The grant of the token, once a key has verified it."""
         valid_from = self.begins - config.leeway_s
         valid_until = self.expires + config.leeway_s
-        return Grant(scope, valid_from, valid_until, self.expires, renewal, key.material, self.holder)
+        material = key.material
+        return Grant(
+            scope,
+            valid_from,
+            valid_until,
+            self.expires,
+            renewal,
+            material,
+            self.holder,
+            key_reference=fingerprint_of(material),
+        )
 
 
 def summarize_jwt(text: str) -> Summary | None:
@@ -193,7 +204,12 @@ def renew_token(renewal: Renewal, grant: Grant, key: Key, now: float) -> tuple[s
         "edge_id": grant.holder.token_id,
         **({"iat": int(now)} if "iat" in claims else {}),
     }
-    later = replace(grant, valid_until=expires + grant.valid_until - grant.expires, expires=expires)
+    later = replace(
+        grant,
+        valid_until=expires + grant.valid_until - grant.expires,
+        expires=expires,
+        key_reference=key.fingerprint,
+    )
     return create_token(claims | changed, key), later
 
 

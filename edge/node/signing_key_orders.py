@@ -1,0 +1,65 @@
+"""Writes the orders of `edge signing-keys` into a keys file.
+
+An order is a durable event of kind OVERRIDE with the key `signing-keys/SERVICE/ID`. Its body is a public JWK, or empty
+for a removal. A node gets its events again after a restart. So a second file lists the orders that it has applied,
+and a later change by hand stays.
+"""
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+from urllib.parse import quote, unquote
+
+from edge.model import ConfigError, Durable
+from edge.net.key_files import is_linked, replace_file, rewrite_file
+
+KEY_PREFIX = "signing-keys/"
+_RECORDED_MAX = 1024
+
+
+def order_key(service: str, key_id: str) -> str:
+    """The key of an event. The service is empty for `signing.keys_file`."""
+    return f"{KEY_PREFIX}{service}/{quote(key_id, safe='')}"
+
+
+def service_of(order: Durable) -> str:
+    """The service in `order_key`."""
+    return order.key.split("/")[1]
+
+
+def why_read_only(path: Path) -> str:
+    """Why orders cannot change a file; empty if they can."""
+    if is_linked(path):
+        return f"{path} is a symbolic link, as in a mounted Secret"
+    return "" if os.access(path.parent, os.W_OK) else f"the node may not write to {path.parent}"
+
+
+def apply_orders(path: Path, orders: Sequence[Durable]) -> str:
+    """Apply those of a file's orders that are new. Return why one has failed; empty if none has. It blocks."""
+    from edge.public.signing.key_edits import with_key  # noqa: PLC0415  (see `edge.node.build`)
+
+    record = path.with_name(f".{path.name}.applied")
+    by_name = {
+        f"{order.at}/{order.key}".encode(): order for order in sorted(orders, key=lambda order: order.rank)
+    }
+    problem = ""
+    try:
+        recorded = set(record.read_bytes().splitlines()) if record.exists() else set()
+        applied = set[bytes]()
+        before = content = path.read_bytes()
+        for name in (name for name in by_name if name not in recorded):
+            order = by_name[name]
+            try:
+                content = with_key(content, str(path), unquote(order.key.rpartition("/")[2]), order.body)
+                applied.add(name)
+            except ConfigError as error:
+                problem = str(error)
+        if reason := why_read_only(path):
+            return problem if content == before else reason
+        if content != before:
+            rewrite_file(path, content)
+        if applied:
+            replace_file(record, b"\n".join(sorted(applied | recorded)[-_RECORDED_MAX:]))
+    except OSError as error:
+        return f"{path} cannot be changed: {error.strerror}"
+    return problem
