@@ -117,8 +117,7 @@ class NginxBackend:
         )
         self._large = LargeFiles(self._nginx, self._purger)
         self.route_cache = RouteCache(self._nginx, self._purger.start)
-        # nginx would serve each stale object of a restarted stream once more, so it forgets them.
-        cache.on_new_content = lambda purge: self._purger.start(replace(purge, soft=False))
+        cache.on_new_content = self._on_new_content
         self._coordinator = Coordinator(
             caches=cache,
             snapshots=snapshots,
@@ -359,6 +358,10 @@ class NginxBackend:
             self._vouching.add(Doubt.FIRST_SCAN)
             self._purger.call_when_idle(partial(self._vouching.remove, Doubt.FIRST_SCAN))
         return count
+
+    def _on_new_content(self, purge: Purge) -> None:
+        """Remove the objects of a restarted stream, because nginx would serve each stale one once more."""
+        self._purger.start(replace(purge, soft=False))
 
     def _on_revocations(self) -> None:
         self._vouching.remove(Doubt.MISSED_REVOCATIONS)

@@ -38,8 +38,9 @@ async def personalize(
     if token and needs_cookie:
         token.add_cookie(request, response)
         response.holder = token.grant.holder
+        response.key_reference = token.grant.key_reference
     if is_personal:
-        response.headers |= holder_fields(response.holder, token.grant.key_reference if token else "")
+        response.headers |= holder_fields(response.holder, response.key_reference)
     return Reply(response, on_sent=reply.on_sent)
 
 
