@@ -448,8 +448,8 @@ class Node:
         if self.serving.front:
             stack.push_async_callback(self.serving.front.finish, self._close_s)
         if sockets.agent:
-            agent = await serve_agent(sockets.agent, self.gossip.view, self._takes_no_viewers)
-            stack.callback(agent.close)
+            agent = partial(serve_agent, sockets.agent, self.gossip.view, self._takes_no_viewers)
+            stack.callback(self._tasks.start("agent-connections", agent).cancel)
         log.info(
             "%s is running: public %s, admin %s, gossip %s",
             *(self.member.name, self.member.public, self.member.admin, self.member.address),

@@ -120,6 +120,13 @@ class _Loop(asyncio.SelectorEventLoop):
     def __init__(self):
         super().__init__(_Selector())
 
+    async def _accept_connection2(self, create_protocol, accepted, extra, tls, server, *timeouts):
+        """asyncio forgets a connection whose server has closed since the last turn. Our programs use uvloop."""
+        if server.is_serving():
+            await super()._accept_connection2(create_protocol, accepted, extra, tls, server, *timeouts)
+        else:
+            accepted.close()
+
     async def shutdown_default_executor(self, *timeout):
         CLOCK.use_real_time()
         await super().shutdown_default_executor(*timeout)

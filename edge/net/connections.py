@@ -10,13 +10,14 @@ import logging
 import socket
 import ssl
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import suppress
+from collections.abc import Awaitable, Callable
+from functools import partial
 from itertools import islice
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import NamedTuple, TypeVar, cast
 
 from aiohttp import web
 
+from edge.net.listener import accept_connections
 from edge.net.proxy_protocol import read_client_address
 from edge.state.networks import client_network
 
@@ -29,8 +30,6 @@ IDLE_S = 30.0  # between requests
 LINGER_S = 2.0  # time to discard an unread body, so that the client receives the response
 STALLED_S = 20.0
 _CHECK_EVERY_S = 0.5
-_RETRY_S = 0.1  # after the system refused a connection, e.g. without free file descriptors
-_ACCEPTED_MAX = 64  # in one turn of the event loop, which serves all open connections as well
 _CANDIDATES = 4096  # connections that are considered when one must be closed
 
 OnRefused = Callable[[str, str], None]  # called with the reason and the client's address
@@ -94,18 +93,20 @@ class ConnectionLimiter:
             create_http: creates the HTTP protocol of a connection.
             proxied: another one, whose connections begin with a header of the PROXY protocol.
         """
+        listeners = {
+            opened: partial(self._add, create_http=create_http, has_header=opened is proxied)
+            for opened in filter(None, (sock, proxied))
+        }
         try:
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(self._keep_closing_slow())
-                if proxied:
-                    tasks.create_task(self._accept(proxied, create_http, has_header=True))
-                await self._accept(sock, create_http, has_header=False)
+                try:
+                    await accept_connections(self._port, listeners)
+                finally:  # at once: the HTTP server would not close a connection that opens a turn later
+                    self._abort_handshakes()
         except asyncio.CancelledError:
-            for opened in filter(None, (sock, proxied)):
+            for opened in listeners:
                 opened.close()
-            for connection in list(self._connections):
-                if connection.opening:
-                    connection.opening.cancel()
             raise
 
     @web.middleware
@@ -147,21 +148,15 @@ class ConnectionLimiter:
                 del self._by_client[connection.client]
             connection.client = ""
 
-    async def _accept(
-        self, sock: socket.socket, create_http: Callable[[], asyncio.Protocol], *, has_header: bool
+    def _add(
+        self,
+        accepted: socket.socket,
+        address: str,
+        *,
+        create_http: Callable[[], asyncio.Protocol],
+        has_header: bool,
     ) -> None:
-        loop = asyncio.get_running_loop()
-        while True:
-            try:
-                first = await loop.sock_accept(sock)
-            except OSError as error:  # the client is gone already, or there are too many open files
-                log.warning("the %s port could not accept a connection: %s", self._port, error)
-                await asyncio.sleep(_RETRY_S)
-                continue
-            for accepted, address in (first, *_accept_waiting(sock)):
-                self._add(accepted, _Connection(self, create_http(), str(address[0])), has_header=has_header)
-
-    def _add(self, accepted: socket.socket, connection: "_Connection", *, has_header: bool) -> None:
+        connection = _Connection(self, create_http(), address)
         self.accepted += 1
         reason = "" if self._count_client(connection) else "client_connections"
         if reason or (len(self) >= self._limits.connections_max and not self._close_idle()):
@@ -174,6 +169,11 @@ class ConnectionLimiter:
             self._open(connection, accepted, has_header=has_header)
         )
         task.add_done_callback(lambda task: self._on_opened(connection, accepted, task))
+
+    def _abort_handshakes(self) -> None:
+        for connection in self._connections:
+            if connection.opening:
+                connection.opening.cancel()
 
     def _count_client(self, connection: "_Connection") -> bool:
         """Count a connection for its client; False if that has too many."""
@@ -330,12 +330,3 @@ class _Connection(asyncio.Protocol):
             self.opening.cancel()
         if self._transport:
             self._transport.abort()
-
-
-def _accept_waiting(sock: socket.socket) -> Iterator[tuple[socket.socket, Any]]:
-    """More connections, as far as they are waiting. An error will come again at the next attempt."""
-    with suppress(OSError):
-        for _ in range(_ACCEPTED_MAX - 1):
-            accepted, address = sock.accept()
-            accepted.setblocking(False)
-            yield accepted, address

@@ -150,16 +150,18 @@ async def test_unfinished_tls_handshakes_end_and_do_not_keep_others_out(
 
 
 async def test_port_accepts_connections_again_after_a_bug(running, connect, http, monkeypatch):
-    def fail(accepted, *_, **__):
+    add = connections.ConnectionLimiter._add
+
+    def fail_once(_, accepted, *__, **___):
+        monkeypatch.setattr(connections.ConnectionLimiter, "_add", add)
         accepted.close()
         raise ValueError("a bug")
 
     monkeypatch.setattr(tasks, "RESTART_MIN_S", 0.01)
+    monkeypatch.setattr(connections.ConnectionLimiter, "_add", fail_once)
     node = await running.start("pune")
-    with monkeypatch.context() as patch:
-        patch.setattr(node._admin.connections, "_add", fail)
-        await connect(node.member.admin)
-        await until(lambda: node._tasks.restarts["admin-connections"])
+    await connect(node.member.admin)
+    await until(lambda: node._tasks.restarts["admin-connections"])
     assert await duration_of(node, http, "/healthz") < PROMPT_S
 
 
