@@ -47,6 +47,7 @@ class Network:
         self._serials = itertools.count()
         self._in_flight = []  # heap of arrival time, serial, source, target, data
         self._names = {}  # by address
+        self._unread = {}  # datagrams and their sources, by name of a node in `stall`
 
     def start(self, me, *seeds, ring=None, cluster="test", ahead_s=0.0, signing=UNSIGNED):
         """Start a node whose clock is `ahead_s` ahead of the others'."""
@@ -78,6 +79,16 @@ class Network:
         """Stop a node like SIGSTOP, and lose datagrams to it. Return a function that resumes it."""
         node = self.nodes.pop(name)
         return lambda: self.nodes.update({name: node})
+
+    def stall(self, name, seconds):
+        """Pause a node, whose socket keeps the datagrams. It runs its timers before it reads them."""
+        self._unread[name] = []
+        resume = self.pause(name)
+        self.run(seconds)
+        resume()
+        self.nodes[name].handle_timer(self.now)
+        for data, source in self._unread.pop(name):
+            self.nodes[name].receive_datagram(data, source, self.now)
 
     def separate(self, *names):
         """Block all datagrams between these nodes and the others."""
@@ -143,7 +154,9 @@ class Network:
 
     def _deliver(self, source, target, data):
         if (name := self._names.get(target)) is not None:
-            if name in self.nodes:  # else it is paused
+            if name in self._unread:
+                self._unread[name].append((data, source))
+            elif name in self.nodes:  # else it is paused
                 self.nodes[name].receive_datagram(data, source, self.now)
         elif self.refuses and source in self._names:
             self.nodes[self._names[source]].report_refused(target, self.now)

@@ -159,3 +159,22 @@ def test_many_members_that_leave_are_no_partition():
         network.crash(name)
     network.run(5)
     assert network.healed()
+
+
+@pytest.mark.parametrize(("paused_s", "running_s"), [(0.4, 0.05), (0.9, 0.1), (0.9, 0.002), (2, 0.1)])
+def test_node_with_little_processor_time_detects_a_partition_and_no_false_one(paused_s, running_s):
+    network = Zones({"pune": 1, "delhi": 3})
+
+    def starve(seconds):
+        for _ in range(round(seconds / (paused_s + running_s))):
+            network.stall("1", paused_s)
+            network.run(running_s)
+
+    starve(60)
+    assert network.nodes["1"].counters.probes_failed == 0
+    network.isolate("pune")
+    starve(40)
+    assert network.partitions()["1"]
+    network.heal()
+    starve(20)
+    assert network.healed()

@@ -22,6 +22,7 @@ DIRECT_TRIES = 3  # with 25% loss in each direction 44% of single pings fail, bu
 RELAYS_MAX = 1024
 _EXTRA_PROBES = 3  # started early when neither a member nor any helper answered,
 _PROBES_MAX = 8  # unless this many are in flight
+_RESTARTS_MAX = 3  # of one probe
 ZONES_MAX = 1024
 _PRESENT = (Status.ALIVE, Status.SUSPECT)
 _CLOCK_STEP_S = 5.0  # a larger change of a measured offset means that the clock was set
@@ -30,10 +31,11 @@ _CLOCK_STEP_S = 5.0  # a larger change of a measured offset means that the clock
 class Probe:
     """A probe of one member, in flight."""
 
-    __slots__ = ("address", "helpers", "nacks", "name", "sent", "seq", "since", "timer", "tries")
+    __slots__ = ("address", "helpers", "nacks", "name", "restarts", "sent", "seq", "since", "timer", "tries")
 
-    def __init__(self, seq: int, member: Member, now: float) -> None:
+    def __init__(self, seq: int, member: Member, now: float, restarts: int) -> None:
         self.seq = seq
+        self.restarts = restarts  # after pauses of this process
         self.name = member.name
         self.address = member.address
         self.tries = 0
@@ -153,12 +155,17 @@ class Prober:
             self._start(peer.member, now)
 
     def restart_probes(self, now: float) -> None:
-        """Start all probes in flight again, because this process was paused and may not have read the acks yet."""
+        """Start the probes in flight again, because this process was paused and may not have read the acks yet.
+
+        After a few restarts a probe goes on. Otherwise a node that is paused all the time would never finish one.
+        """
         self._link_checker.reset()
         for probe in list(self._probes.values()):
+            if probe.restarts >= _RESTARTS_MAX:
+                continue
             self._end(probe)
             if peer := self._core.members.get(probe.name):
-                self._start(peer.member, now)
+                self._start(peer.member, now, probe.restarts + 1)
 
     def _zone_rtt(self, member: Member) -> RttEstimator:
         if (known := self._zones.get(member.zone)) is None:
@@ -218,8 +225,8 @@ class Prober:
                     return peer.member
         return None
 
-    def _start(self, member: Member, now: float) -> None:
-        probe = Probe(next(self._seqs), member, now)
+    def _start(self, member: Member, now: float, restarts: int = 0) -> None:
+        probe = Probe(next(self._seqs), member, now, restarts)
         self._probes[probe.seq] = self._in_flight[probe.name] = probe
         self._core.counters.probes += 1
         self._send_ping(probe, now)
