@@ -13,6 +13,8 @@ from edge.demo.viewers import ViewerSettings
 from edge.model import Address
 from edge.player.viewer import GC_THRESHOLDS
 
+_VIEWERS_STOP_S = 3.0
+
 
 @click.command(epilog=examples("edge demo", "edge demo --viewers 1000 --open"))
 @click.option(
@@ -97,4 +99,4 @@ def demo_viewers(
         await run_viewers(settings, stop, click.echo)
 
     gc.set_threshold(*GC_THRESHOLDS)
-    run_service(work, exit_with_parent=exit_with_parent)
+    run_service(work, exit_with_parent=exit_with_parent, orphan_max_s=_VIEWERS_STOP_S)

@@ -6,7 +6,9 @@ import os
 import signal
 import sys
 import threading
+import time
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from typing import Any, TypeVar
 
 try:
@@ -23,11 +25,13 @@ def run_service(
     work: Callable[[asyncio.Event], Coroutine[Any, Any, Result]],
     *,
     exit_with_parent: bool = False,
+    orphan_max_s: float | None = None,
     on_hangup: Callable[[], None] | None = None,
 ) -> Result:
     """Run `work(stop)` until it returns. SIGTERM, SIGINT or the parent's exit set `stop`; a second signal kills.
 
     SIGHUP calls `on_hangup`. Without it, SIGHUP ends the service like SIGTERM, unless it is ignored (nohup).
+    `orphan_max_s` after the parent's exit, the process ends even if `work` has not: nobody is left to kill it.
     """
 
     async def main() -> Result:
@@ -44,7 +48,7 @@ def run_service(
         if on_hangup or signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
             loop.add_signal_handler(signal.SIGHUP, on_hangup or on_signal)
         if exit_with_parent:
-            watcher = threading.Thread(target=_watch_stdin, args=(loop, stop), daemon=True)
+            watcher = threading.Thread(target=_watch_stdin, args=(loop, stop, orphan_max_s), daemon=True)
             watcher.start()
         return await work(stop)
 
@@ -69,8 +73,13 @@ async def until_stopped(stop: asyncio.Event, work: Coroutine[Any, Any, None]) ->
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-def _watch_stdin(loop: asyncio.AbstractEventLoop, stop: asyncio.Event) -> None:
+def _watch_stdin(loop: asyncio.AbstractEventLoop, stop: asyncio.Event, orphan_max_s: float | None) -> None:
     """Set `stop` when standard input closes: it is a pipe that only the parent process keeps open."""
-    while os.read(sys.stdin.fileno(), 4096):
-        pass
-    loop.call_soon_threadsafe(stop.set)
+    with suppress(ConnectionError):  # uvloop's pipes are sockets, which can be reset
+        while os.read(sys.stdin.fileno(), 4096):
+            pass
+    with suppress(RuntimeError):  # the loop is closed
+        loop.call_soon_threadsafe(stop.set)
+    if orphan_max_s is not None:
+        time.sleep(orphan_max_s)
+        os._exit(KILLED)
