@@ -13,7 +13,10 @@ _LIBRARIES = ("hdrh", "matplotlib", "numpy", "psutil")
 def require(*libraries: str) -> None:
     """Raise ConfigError if one of these libraries is not installed."""
     if not all(map(find_spec, libraries)):
-        hint = "in a checkout of edge, run `make install-loadtest` or `pip install '.[loadtest]'`"
+        hint = (
+            "run `pip install 'edge-coordinator[loadtest] @ git+URL'` with the URL of your repository, "
+            "or in a checkout `make install-loadtest` or `pip install '.[loadtest]'`"
+        )
         raise ConfigError("loadtest", "needs more libraries", hint)
 
 

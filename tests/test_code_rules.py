@@ -130,12 +130,16 @@ def test_mentioned_make_targets_exist(page):
 
 def installs_by_name(text):
     """The commands in a text that would take a package of this project's name from an index."""
-    return re.findall(r"(?:\binstall|\buvx|\buv add)\b[^\n`]*[ '\"]edge[-_]coordinator(?![-/])", text)
+    without_url = r"(?:\binstall|\buvx|\buv add)\b[^\n`]*[ '\"]edge[-_]coordinator(?![-/]|(?:\[\w+\])? @ )"
+    # If a URL has a package of another name, pip looks for the given name in the index.
+    wrong_name = r"(?:\bpipx? install|\buvx|\buv add)\b[^\n`#]*[ '\"]edge(?![-_/\w])"
+    return re.findall(f"{without_url}|{wrong_name}", text)
 
 
 def test_nothing_tells_users_to_install_the_project_from_an_index():
     """The name is not ours there."""
     assert installs_by_name("pip install -U 'edge-coordinator[tracing]'")
+    assert installs_by_name("pip install 'edge[loadtest] @ git+https://git.example.com/edge.git'")
     assert not installs_by_name("pip install edge_coordinator-1.0-py3-none-any.whl")
     assert not [page for page in MARKDOWN if installs_by_name(page.read_text("utf-8"))]
     sources = rules.read_sources(ROOT, "edge", "loadtest")

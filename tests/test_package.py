@@ -14,6 +14,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from edge.model import ConfigError
+from loadtest.extra import require
 from needs import needs
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -127,3 +129,22 @@ def test_release_needs_its_tag_unchanged_files_and_a_changelog(checkout):
     run(checkout, "git", "tag", "--force", TAG)
     assert f"{VERSION} has no section" in dist(checkout, f"--tag={TAG}", status=1)
     assert not list(checkout.glob("dist/*"))
+
+
+@pytest.mark.nightly
+@pytest.mark.integration
+@needs("git", "npm")
+def test_pip_finds_the_extra_as_manual_and_error_name_it_without_an_index(checkout):
+    with pytest.raises(ConfigError) as missing:
+        require("no_such_library")
+    in_manual, in_error = (
+        re.findall(r"pip install '(.*?)'", re.sub(r"git\+[^']+", f"git+file://localhost{checkout}", text))
+        for text in ((ROOT / "docs/loadtest.md").read_text("utf-8"), str(missing.value))
+    )
+    assert in_manual == in_error
+    assert len(in_manual) == 2
+    for requirement in in_manual:
+        options = ("--dry-run", "--no-index", "--no-build-isolation")
+        output = run(checkout, sys.executable, "-m", "pip", "install", *options, requirement)
+        assert "Would install edge-coordinator-" in output
+        assert "already satisfied: hdrhistogram" in output
