@@ -13,8 +13,8 @@ jobs:
 
   publish:
     needs: checks
-    runs-on: ubuntu-24.04
-    timeout-minutes: 15
+    runs-on: ubuntu-24.04 # has Docker, gh and skopeo
+    timeout-minutes: 30
     permissions:
       contents: write
     steps:
@@ -28,3 +28,6 @@ jobs:
         env:
           TAG: ${{ github.ref_name }}
           GH_TOKEN: ${{ github.token }}
+          REGISTRY: ${{ vars.REGISTRY }}
+          REGISTRY_USER: ${{ vars.REGISTRY_USER }}
+          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
