@@ -221,7 +221,8 @@ nginx:
   statusPort: 7782
   resources:
     requests:
-      # -- CPU. `auto`: 100m for each 1,000 viewers of `config.node.capacity`, at least 100m.
+      # -- CPU. `auto`: 100m for a `config.node.capacity` of up to 1,000 viewers, and 330m for each further 1,000 (with
+      # `public.tls` 640m; with an autoscaler by CPU 100m).
       cpu: auto
       # -- Memory, without the system's page cache for cached files. `auto`: 64Mi and 64Ki for each viewer, at least 128Mi.
       memory: auto

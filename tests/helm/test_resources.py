@@ -7,6 +7,7 @@ import pytest
 
 from edge.decide.sizing import Machine, capacity_warning, size_nginx
 from helm.render import render
+from loadtest.checks.bench.sizing import scaled_viewers, stored_values
 
 LARGE = "config.node.capacity=100000"
 TLS = "public.tls.secretName=web"
@@ -51,7 +52,20 @@ def test_up_to_the_default_capacity_the_amounts_are_the_released_ones(values):
 def test_amounts_follow_the_capacity_that_the_program_reads(values):
     assert render(values).config().node.capacity == 100_000
     assert amounts(values) == ("1735m", "1568Mi", "1824Mi")
-    assert amounts(values, "nginx") == ("10000m", "6314Mi", "12628Mi")
+    assert amounts(values, "nginx") == ("32770m", "6314Mi", "12628Mi")
+
+
+@pytest.mark.parametrize(("column", "values"), [("plain", ""), ("tls", f",{TLS}")])
+def test_nginx_requests_what_a_full_node_of_the_sizing_table_uses(column, values):
+    viewers = scaled_viewers(stored_values(), column, 1000, cores=16)
+    cpu = amounts(f"config.node.capacity={viewers}{values}", "nginx")[0]
+    assert int(cpu.removesuffix("m")) == pytest.approx(
+        0.6 * 16_000, rel=0.5
+    )  # benchmarks differ by that much
+
+
+def test_with_an_autoscaler_by_cpu_nginx_requests_less():
+    assert amounts(f"{LARGE},autoscaling.enabled=true", "nginx")[0] == "10000m"
 
 
 def test_without_nginx_the_amounts_are_those_of_one_process():
@@ -84,7 +98,7 @@ def test_explicit_amounts_stay_and_bound_the_automatic_ones(values, expected):
 
 
 def test_explicit_amounts_of_nginx_stay_and_bound_the_automatic_ones():
-    assert amounts(f"{LARGE},nginx.resources.limits.memory=1Gi", "nginx") == ("10000m", "1Gi", "1Gi")
+    assert amounts(f"{LARGE},nginx.resources.limits.memory=1Gi", "nginx") == ("32770m", "1Gi", "1Gi")
     assert amounts("nginx.resources.requests.memory=400Mi", "nginx") == ("100m", "400Mi", "512Mi")
 
 

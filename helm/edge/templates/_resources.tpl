@@ -15,12 +15,15 @@
 {{- end -}}
 {{- end -}}
 
-{{/* What `auto` means for nginx: a core for 10,000 viewers, and 64 KiB for the connections of each, which suffices with TLS. */}}
+{{/* What `auto` means for nginx: the CPU that viewers at 1 Mb/s use (docs/sizing.md), and 64 KiB for the connections of each,
+which suffices with TLS. An autoscaler by CPU needs a lower request, so that it adds pods before they are full. */}}
 {{- define "edge.nginxAmounts" -}}
 {{- $viewers := include "edge.capacity" . | int64 -}}
 {{- $mib := max 128 (add 64 (div $viewers 16)) -}}
+{{- $perThousand := ternary 330 640 (empty ((.Values.public).tls).secretName) -}}
+{{- if and .Values.autoscaling.enabled (eq .Values.autoscaling.type "cpu") -}}{{- $perThousand = 100 -}}{{- end -}}
 requests:
-  cpu: {{ max 100 (div $viewers 10) }}m
+  cpu: {{ div (sub $viewers 1000 | max 0 | mul $perThousand) 1000 | add 100 }}m
   memory: {{ $mib }}Mi
 limits:
   memory: {{ max 512 (mul 2 $mib) }}Mi
