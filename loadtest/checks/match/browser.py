@@ -34,6 +34,8 @@ play("hls.js", {url}, "");
 setInterval(() => {{
   console.log("{mark}" + JSON.stringify(state()) + "{mark}");
   resetTotals();
+  // A busy machine plays too slowly, and a buffer that grew would hide every fault.
+  if (state().buffer_s > 9) video.currentTime += state().buffer_s - 7;
 }}, 1000);
 </script>
 """

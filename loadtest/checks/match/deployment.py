@@ -124,9 +124,9 @@ class Deployment:
         """Install a version, also below a node that runs."""
         await self.machines[host].run(f"{_PIP} {SHARED}/{version}/*.whl")
 
-    async def install_folder(self, host: Host) -> None:
-        """Copy its folder to a host, and run the script in it."""
-        await self.machines[host].run(
+    async def install_folder(self, host: Host) -> str:
+        """Copy its folder to a host, and run the script in it; returns its output."""
+        return await self.machines[host].run(
             f"cp -aT {SHARED}/hosts/{host.name} edge-host && edge-host/install 2>&1"
         )
 

@@ -39,7 +39,6 @@ class Incident(NamedTuple):
 
     title: str  # with {node} and {city}
     run: Callable[[Scene], Awaitable[None]]
-    restarts_all: bool = False
 
 
 async def _node_power(scene: Scene) -> None:
@@ -62,8 +61,8 @@ async def _crash(unit: str, scene: Scene) -> None:
     await retry(partial(scene.node.ask, f"systemctl is-active {unit}"))
 
 
-async def _hang(scene: Scene) -> None:
-    await scene.node.run("systemctl kill --signal=STOP edge")
+async def _hang(processes: str, scene: Scene) -> None:
+    await scene.node.run(f"systemctl kill --kill-whom={processes} --signal=STOP edge")
     await asyncio.sleep(scene.lasts_s)
     await scene.node.run("systemctl kill --signal=CONT edge")
 
@@ -142,6 +141,7 @@ async def _replace_cluster_key(scene: Scene) -> None:
     await scene.node.run("edge keygen --to new.key && edge keys install new.key && rm new.key")
     new = await key_ids() - old
     await scene.node.run(f"edge keys use {' '.join(new)} && edge keys remove {' '.join(old)}")
+    await _install_old_folder(scene, "cluster.key")
 
 
 async def _replace_signing_key(scene: Scene) -> None:
@@ -156,6 +156,15 @@ async def _replace_signing_key(scene: Scene) -> None:
     scene.browser.log_in(signer)
     await scene.audience.log_in_again()
     await retry(partial(scene.node.run, f"edge signing-keys remove {old}"), 10)
+    await _install_old_folder(scene, "keys.json")
+
+
+async def _install_old_folder(scene: Scene, key_file: str) -> None:
+    """Mistakes must change nothing: the folder of another host, and one with a former key."""
+    await scene.node.run(f"! {SHARED}/hosts/{scene.city.balancers[0].name}/install 2>&1")
+    output = await scene.deployment.install_folder(scene.host)
+    if f"kept /etc/edge/{key_file}" not in output or "restarting" in output:
+        raise StepError(f"the old folder has changed {scene.host.name}: {output}")
 
 
 INCIDENTS = {
@@ -163,7 +172,8 @@ INCIDENTS = {
     "balancer-power": Incident("the load balancer of {city} loses power", _balancer_power),
     "node-crash": Incident("the node on {node} crashes", partial(_crash, "edge")),
     "nginx-crash": Incident("nginx on {node} crashes", partial(_crash, "edge-nginx")),
-    "node-hang": Incident("the node on {node} hangs", _hang),
+    "node-hang": Incident("the main process on {node} hangs", partial(_hang, "main")),
+    "node-freeze": Incident("all processes behind nginx on {node} hang", partial(_hang, "all")),
     "encoder": Incident("the primary encoder freezes", _freeze_encoder),
     "origin": Incident("the primary origin is lost", partial(_cut, ORIGINS[:1], NODES)),
     "origin-link": Incident("{city} cannot reach the origins", _cut_from_origins),
@@ -175,7 +185,7 @@ INCIDENTS = {
     "certificate": Incident("renew the certificate", _renew_certificate),
     "cluster-key": Incident("replace the cluster's key", _replace_cluster_key),
     "signing-key": Incident("replace the signing key", _replace_signing_key),
-    "settings": Incident("change a setting of all nodes", _change_settings, restarts_all=True),
-    "rollback": Incident(f"roll back to {RELEASED}", partial(_install, RELEASED), restarts_all=True),
-    "upgrade": Incident(f"upgrade from {RELEASED}", partial(_install, CURRENT), restarts_all=True),
+    "settings": Incident("change a setting of all nodes", _change_settings),
+    "rollback": Incident(f"roll back to {RELEASED}", partial(_install, RELEASED)),
+    "upgrade": Incident(f"upgrade from {RELEASED}", partial(_install, CURRENT)),
 }
