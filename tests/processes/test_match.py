@@ -17,8 +17,7 @@ def play(folder, *incidents):
     flags = [f"--out={folder}", *(f"--only={name}" for name in incidents)]
     command = [sys.executable, "-m", "loadtest", "match", "4", *flags]
     before = set(Path("/sys/fs/cgroup").rglob("edge-match-*"))
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    print(done.stdout, done.stderr)
+    done = subprocess.run(command, check=False)
     assert set(Path("/sys/fs/cgroup").rglob("edge-match-*")) == before
     (file,) = folder.glob("*/report.json")
     return done.returncode, json.loads(file.read_text())
