@@ -52,6 +52,7 @@ class _Session:
     task: asyncio.Task[None]
     city: City
     player: str
+    seen_at: float = 0.0  # while it played
     stalls: int = 0
     stalled_s: float = 0.0
 
@@ -130,7 +131,8 @@ class Audience:
             self._add_problem(session, "has a fatal error" if "viewers" in states else "does not start")
             session.task.cancel()
         if (playback := session.viewer.playback) and "viewers" in states:
-            self.watched_s += _TICK_S
+            self.watched_s += now - (session.seen_at or now)
+            session.seen_at = now
             self._record.period.stalled_s += playback.stalled_s(now) - session.stalled_s
             session.stalled_s = playback.stalled_s(now)
             if playback.stalls > session.stalls:

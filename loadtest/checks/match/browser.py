@@ -1,4 +1,4 @@
-"""A real hls.js with its default options, in a Chromium in the first city."""
+"""A real hls.js at the lowest bitrate, in a Chromium in the first city."""
 
 import asyncio
 import json
@@ -30,7 +30,7 @@ _PAGE = """<video autoplay muted width=160></video>
 <script src="{hls_js}"></script>
 <script src="{viewer}"></script>
 <script>
-play("hls.js", {url}, "");
+play("hls.js", {url}, "const player = new Hls(); player.autoLevelCapping = 0;"); // the cheapest to decode
 setInterval(() => {{
   console.log("{mark}" + JSON.stringify(state()) + "{mark}");
   resetTotals();

@@ -31,7 +31,7 @@ PROGRAMS = (*deployment.PROGRAMS, CHROMIUM, "git", "prometheus", "ss", "systemd-
 @click.command("match", context_settings={"show_default": True})
 @click.argument("minutes", type=click.FloatRange(2, 1440), default=90.0)
 @click.option("--seed", type=click.IntRange(0), default=1, help="Chooses the incidents and the viewers.")
-@click.option("--viewers", type=click.IntRange(8, 500), default=48, help="At the peak.")
+@click.option("--viewers", type=click.IntRange(8, 500), default=24, help="At the peak.")
 @click.option(
     "--only", type=click.Choice(list(INCIDENTS)), multiple=True, help="Run these incidents, and end."
 )
@@ -82,6 +82,7 @@ def _print_result(result: Result) -> None:
         "normal after",
         "failed requests",
         "stalled",
+        "cores busy",
         "alerts and problems",
         box=SIMPLE,
     )
@@ -107,5 +108,6 @@ def _row(period: Period) -> list[str | Text]:
         *("" if seconds is None else f"{seconds:.0f} s" for seconds in (period.repaired_s, period.normal_s)),
         str(period.failed_requests.total()),
         f"{period.stalled_s:.1f} s",
+        f"{period.busy_share:.0%}",
         Text("\n").join(notes),
     ]

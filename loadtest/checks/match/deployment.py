@@ -13,6 +13,7 @@ import aiohttp
 
 from edge.cli.service import until_stopped
 from edge.hosts.node_settings import ADMIN_PORT
+from edge.http_client import create_client
 from loadtest.checks.comparison.certificate import write_certificate
 from loadtest.checks.comparison.http2 import proxy_config
 from loadtest.checks.match.commands import StepError, retry, run
@@ -38,6 +39,8 @@ _EDGE = (sys.executable, "-m", "edge")
 _PIP = "/opt/edge/bin/python -m pip install --quiet --no-index --no-deps --force-reinstall"
 _NAMES = (CLUSTER.domain, *(city.zone_name for city in CITIES))
 _REQUEST = aiohttp.ClientTimeout(total=3)
+# As in the comparison: few large packets take less processor time in the delay lines.
+_BATCH = "sysctl --quiet --ignore net.ipv4.tcp_min_tso_segs=24 net.ipv4.tcp_tso_rtt_log=16"
 _RESOLVER = """
 server:
   local-zone: . refuse
@@ -90,6 +93,8 @@ class Deployment:
     async def set_up(self) -> None:
         """Install the cluster, and start the programs around it."""
         lay_cables(self.network)
+        for host in (*ORIGINS, *self.machines):
+            await run(*self.network.command_prefix(host), "sh", "-ec", _BATCH)
         for host in ORIGINS:
             self.start(host, "edge", *_EDGE, "origin", f"--bind={host.address}:80", "--exit-with-parent")
         shutil.copy(DESCRIPTION, self.description)
@@ -147,9 +152,7 @@ class Deployment:
         headers = {"Authorization": f"Bearer {(self.keys / 'admin.token').read_text().strip()}"}
         connector = aiohttp.UnixConnector(self.network.unix_socket(host, port))
         try:
-            async with aiohttp.ClientSession(
-                connector=connector, timeout=_REQUEST, raise_for_status=True
-            ) as session:
+            async with create_client(connector=connector, timeout=_REQUEST, raise_for_status=True) as session:
                 return await (await session.get(f"http://{host.address}{path}", headers=headers)).text()
         except (aiohttp.ClientError, TimeoutError):
             raise StepError(f"{host.name} does not answer {path}") from None

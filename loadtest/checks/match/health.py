@@ -4,6 +4,7 @@ import asyncio
 import csv
 import json
 
+from loadtest.checks.comparison.processors import busiest_share, read_ticks
 from loadtest.checks.match.audience import Audience
 from loadtest.checks.match.commands import StepError
 from loadtest.checks.match.deployment import Deployment
@@ -37,9 +38,11 @@ async def check_normal(deployment: Deployment, audience: Audience) -> None:
 
 
 async def observe(deployment: Deployment, record: Record, sampler: Sampler) -> None:
-    """Note alerts and memory, until this is cancelled. No incident justifies a page."""
+    """Note alerts, memory and processor time, until this is cancelled. No incident justifies a page."""
     while True:
+        before = read_ticks()
         await asyncio.sleep(_SAMPLE_EVERY_S)
+        record.period.busy_share = max(record.period.busy_share, busiest_share([before, read_ticks()]))
         for host in NODES:
             if pid := deployment.machines[host].main_pid("system.slice/edge.service"):
                 sampler.add(host.name, pid, {})

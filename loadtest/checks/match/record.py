@@ -15,6 +15,7 @@ class Period:
     repaired_s: float | None = None  # after its start
     normal_s: float | None = None  # after the repair
     stalled_s: float = 0.0  # of all viewers together
+    busy_share: float = 0.0  # of the processors, at most; near 1, viewers may stall without a fault
     failed_requests: Counter[str] = field(default_factory=Counter)  # that players may get over
     alerts: set[str] = field(default_factory=set)
     problems: Counter[str] = field(default_factory=Counter)  # each fails the match

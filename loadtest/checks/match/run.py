@@ -80,7 +80,7 @@ async def play_match(setting: Setting, say: Callable[[str], None], stop: asyncio
             record.add_problem(f"memory or open files of {verdict.node} increase")
     for journal in sorted(setting.out.glob("*.journal")):
         if "Traceback" in journal.read_text("utf-8"):
-            record.add_problem(f"{journal} has a traceback")
+            record.add_problem(f"{journal.name} has a traceback")
     return Result(
         seconds, audience.sessions, audience.watched_s, browser.watched_s, record.periods, memory, report
     )
