@@ -173,7 +173,7 @@ class ConnectionLimiter:
     def _abort_handshakes(self) -> None:
         for connection in self._connections:
             if connection.opening:
-                connection.opening.cancel()
+                connection.abort()
 
     def _count_client(self, connection: "_Connection") -> bool:
         """Count a connection for its client; False if that has too many."""
@@ -326,6 +326,10 @@ class _Connection(asyncio.Protocol):
     def close(self, reason: str) -> None:
         """Close the connection at once, and report the reason."""
         self._limiter.on_refused(reason, self.address)
+        self.abort()
+
+    def abort(self) -> None:
+        """Close it at once. If only its opening were cancelled, uvloop would not tell the HTTP protocol."""
         if self.opening:
             self.opening.cancel()
         if self._transport:

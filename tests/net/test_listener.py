@@ -101,6 +101,28 @@ def test_closing_port_leaves_no_connection_open_in_uvloop(serve, turns):
         runner.run(connect_while_closing(serve, turns))
 
 
+@pytest.mark.parametrize("turns", TURNS)
+def test_request_at_a_closing_port_logs_no_error(turns, caplog):
+    """When an opening is cancelled, uvloop closes the connection without telling the HTTP server."""
+
+    async def request_while_closing():
+        with ListeningSocket() as sock, socket.socket() as client:
+            async with AsyncExitStack() as stack:
+                job = await AdminPort(AdminConfig()).open(stack, web.Application(), sock, 0.01)
+                accepting = asyncio.create_task(job())
+                await asyncio.sleep(0.01)
+                client.connect(sock.getsockname())
+                client.send(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+                for _ in range(turns):
+                    await asyncio.sleep(0)
+                accepting.cancel()
+                await asyncio.sleep(0.02)
+
+    with asyncio.Runner(loop_factory=EventLoop) as runner:
+        runner.run(request_while_closing())
+    assert caplog.messages == []
+
+
 async def test_listener_pauses_without_file_descriptors(caplog):
     with ListeningSocket() as sock, socket.create_connection(sock.getsockname()):
         sock.errors.append(OSError(errno.EMFILE, "Too many open files"))
