@@ -283,6 +283,8 @@ class _Connection(asyncio.Protocol):
         self._limiter.on_open(self, transport)
         self.header_since = self._time()
         self._http.connection_made(transport)
+        if self.opening and self.opening.cancelling():  # it was aborted before it had a transport
+            self._transport.abort()
 
     def data_received(self, data: bytes) -> None:
         if not (self.busy or self.has_header):

@@ -70,6 +70,8 @@ class Presence:
             if runs and abs(runs[0].first_s - runs[0].generation) < _START_S:
                 yield Entry(runs[0].first_s, "started", f"{node} started")
             for process, following in zip(runs, [*runs[1:], None], strict=False):
+                if self._is_end_unknown(node, process):
+                    continue
                 if following or process.has_left or process.last_s < known_until_s - SAMPLE_GAP_S:
                     yield from _ending(node, process, following)
         yield from self._partitions()
@@ -106,6 +108,15 @@ class Presence:
         """The processes of a node in order. One that was seen only once has merely corrected its generation."""
         seen = [process for _, process in sorted(self._processes.get(node, {}).items()) if process.alive]
         return [process for process in seen if process.last_s > process.first_s or process is seen[-1]]
+
+    def _is_end_unknown(self, node: str, process: _Process) -> bool:
+        """Whether it kept no records, and those of all others end with its last sighting, as in a rollback."""
+        last_s = process.last_s
+        if process.has_left or any(
+            end_s > process.first_s and start_s < last_s for start_s, end_s in self._recorded.get(node, ())
+        ):
+            return False
+        return not any(self.has_recorded(other, last_s, last_s + _NOTICED_S) for other in self._recorded)
 
     def _may_have_run(self, node: str) -> Times:
         """When a node ran. Behind a partition that lasts, it may still do so."""
