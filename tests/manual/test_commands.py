@@ -22,9 +22,9 @@ WITH_TWO_NODES = (
     "events",
     "report",
     "overload",
-    "other-cdns",
     "loadtest",
     "keys",
+    "other-cdns",  # last, because it ends with all viewers at another CDN
 )
 # These use the first node alone. It is restarted with the settings that a page has given before a command.
 WITH_THEIR_SETTINGS = (

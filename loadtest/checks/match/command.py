@@ -108,6 +108,6 @@ def _row(period: Period) -> list[str | Text]:
         *("" if seconds is None else f"{seconds:.0f} s" for seconds in (period.repaired_s, period.normal_s)),
         str(period.failed_requests.total()),
         f"{period.stalled_s:.1f} s",
-        f"{period.busy_share:.0%}",
+        f"{period.busy_share:.0%}" if period.busy_share else "",
         Text("\n").join(notes),
     ]
