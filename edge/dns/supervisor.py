@@ -14,6 +14,7 @@ from edge.net.children import (
     SILENCE_MAX_S,
     START_MAX_S,
     child_process,
+    child_timeout,
     keep_running,
     receive_message,
     send_message,
@@ -88,7 +89,7 @@ class NameServer:
             patience_s = START_MAX_S
             while not writer.is_closing():
                 send_message(writer, snapshot := self._snapshot())
-                async with asyncio.timeout(patience_s):
+                async with child_timeout(patience_s):
                     self.counts.add(await receive_message(reader))
                 patience_s = SILENCE_MAX_S
                 self.is_answering = snapshot is not None

@@ -27,6 +27,7 @@ log = logging.getLogger(__name__)
 SILENCE_MAX_S = 10.0  # a child reports at least every second
 START_MAX_S = 60.0
 END_MAX_S = 2.0  # after its channel is closed
+_GRACE_S = 2.0
 _RESTART_MIN_S = 0.1
 _RESTART_MAX_S = 10.0
 _BLOCKED_CHECKS = 4
@@ -58,6 +59,18 @@ async def child_process(module: str, files: Sequence[int]) -> AsyncIterator[int]
             process.kill()
             with suppress(subprocess.TimeoutExpired):
                 process.wait(END_MAX_S / 2)  # it ends at once, unless it hangs in the kernel
+
+
+@asynccontextmanager
+async def child_timeout(seconds: float) -> AsyncIterator[None]:
+    """As `asyncio.timeout`. If this process was paused beyond the end, the child still gets time to answer."""
+    loop = asyncio.get_running_loop()
+    async with asyncio.timeout(None) as timeout:
+        timer = loop.call_later(seconds - _GRACE_S, lambda: timeout.reschedule(loop.time() + _GRACE_S))
+        try:
+            yield
+        finally:
+            timer.cancel()
 
 
 async def kill_when_blocked(name: str, pid: int) -> None:

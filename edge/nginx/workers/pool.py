@@ -24,6 +24,7 @@ from edge.net.children import (
     SILENCE_MAX_S,
     START_MAX_S,
     child_process,
+    child_timeout,
     keep_running,
     kill_when_blocked,
 )
@@ -319,12 +320,12 @@ class WorkerPool:
                 )
             )
             self._channels[number] = channel
-            async with asyncio.timeout(START_MAX_S):
+            async with child_timeout(START_MAX_S):
                 self._on_started(number, await channel.receive())
             watch = asyncio.create_task(kill_when_blocked(f"worker process {number}", self.pids[number]))
             stack.callback(watch.cancel)
             while True:
-                async with asyncio.timeout(SILENCE_MAX_S):
+                async with child_timeout(SILENCE_MAX_S):
                     self.reports[number] = await channel.receive()
                 self._reported_at[number] = time.monotonic()
                 self.read_writes()
