@@ -27,6 +27,11 @@ def service_of(order: Durable) -> str:
     return order.key.split("/")[1]
 
 
+def key_id_of(order: Durable) -> str:
+    """The id in `order_key`."""
+    return unquote(order.key.rpartition("/")[2])
+
+
 def why_read_only(path: Path) -> str:
     """Why orders cannot change a file; empty if they can."""
     if is_linked(path):
@@ -50,7 +55,7 @@ def apply_orders(path: Path, orders: Sequence[Durable]) -> str:
         for name in (name for name in by_name if name not in recorded):
             order = by_name[name]
             try:
-                content = with_key(content, str(path), unquote(order.key.rpartition("/")[2]), order.body)
+                content = with_key(content, str(path), key_id_of(order), order.body)
                 applied.add(name)
             except ConfigError as error:
                 problem = str(error)

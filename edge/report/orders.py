@@ -5,6 +5,7 @@ from collections.abc import Callable
 from edge.decide import cdn_changes, origin_changes, override
 from edge.gossip import GossipNode
 from edge.model import PURGE_BATCH_MAX, Durable, EventKind
+from edge.node import signing_key_orders
 from edge.node.events import DurableEvents
 from edge.report.records import Event
 from edge.report.wording import duration
@@ -27,8 +28,8 @@ class OrderWatch:
         self._started_s = events.wall_s()
         self._bodies = BoundedDict[str, str](_KEYS_MAX)  # by key; a renewal has the same body
         self._serial = 0
-        for prefix in (override.KEY_PREFIX, origin_changes.KEY_PREFIX, cdn_changes.KEY_PREFIX):
-            events.subscribe(EventKind.OVERRIDE, prefix, self._on_override)
+        for orders in (override, origin_changes, cdn_changes, signing_key_orders):
+            events.subscribe(EventKind.OVERRIDE, orders.KEY_PREFIX, self._on_override)
 
     def check_purges(self) -> None:
         """Sum up the purges and revocations that this node has accepted since the last call."""
@@ -60,6 +61,8 @@ def _describe(event: Durable) -> str:
         return f"{_DONE[origin.action]} origin {origin.server.name}"
     if cdn := cdn_changes.parse_change(event):
         return f"{_DONE[cdn.action]} CDN {cdn.name}"
+    if event.key.startswith(signing_key_orders.KEY_PREFIX):
+        return f"{'added' if event.body else 'removed'} signing key {signing_key_orders.key_id_of(event)}"
     if forced := override.parse_override(event):
         if forced.level is None:
             return f"ended the forced monsoon level of {forced.target}"

@@ -72,7 +72,10 @@ class Presence:
             for process, following in zip(runs, [*runs[1:], None], strict=False):
                 if self._is_end_unknown(node, process):
                     continue
-                if following or process.has_left or process.last_s < known_until_s - SAMPLE_GAP_S:
+                if process.has_left and following and self._has_started_unseen(following):
+                    text = f"{node} was restarted; no node has recorded its return"
+                    yield Entry(process.last_s, "restarted", text)
+                elif following or process.has_left or process.last_s < known_until_s - SAMPLE_GAP_S:
                     yield from _ending(node, process, following)
         yield from self._partitions()
 
@@ -117,6 +120,12 @@ class Presence:
         ):
             return False
         return not any(self.has_recorded(other, last_s, last_s + _NOTICED_S) for other in self._recorded)
+
+    def _has_started_unseen(self, process: _Process) -> bool:
+        """Whether it had run for some time before any node kept records again, as in a rollback."""
+        return process.first_s - process.generation >= _START_S and not any(
+            self.has_recorded(node, process.first_s - _START_S, process.first_s) for node in self._recorded
+        )
 
     def _may_have_run(self, node: str) -> Times:
         """When a node ran. Behind a partition that lasts, it may still do so."""

@@ -25,6 +25,7 @@ SHOWN_KINDS = frozenset(
             "clock",
             "clock-ok",
             "conflict",
+            "nginx",
             "purges",
             "state",
         ),
@@ -56,7 +57,7 @@ class EventFilter:
                 elif self._level != "0" or before in (Mode.MONSOON.value, Mode.RECOVERING.value):
                     yield replace(event, text="monsoon mode is over")
                 self._level = level
-            elif event.kind in SHOWN_KINDS:
+            elif event.kind in SHOWN_KINDS or (event.kind == "keys" and event.is_fault):
                 yield event
 
 

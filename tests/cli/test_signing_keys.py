@@ -85,6 +85,18 @@ async def test_key_is_removed_only_after_its_sessions_have_ended(start, play, ol
     assert "while in use" not in caplog.text
 
 
+async def test_report_shows_a_forced_removal(start, play, old, new):
+    pune = await start("pune")
+    await edge(pune, "add", new.file)
+    assert await play(pune, old) == 200
+    await edge(pune, "remove", old.key.kid, "--force")
+    await asyncio.sleep(3)
+    result = await run_edge("report", "-o", "json", f"--admin={pune.member.admin}")
+    assert f"an operator added signing key {new.key.kid}" in result.output
+    assert f"an operator removed signing key {old.key.kid}" in result.output
+    assert f"signing key {old.key.kid} was removed while in use" in result.output
+
+
 async def test_node_that_was_away_gets_the_key_and_a_later_edit_stays(start, running, play, old, new, caplog):
     pune = await start("pune")
     await start("delhi")
