@@ -55,7 +55,9 @@ def write_folders(description: Path, out: Path) -> Written:
         }
     except OSError as error:
         problem = f"{error.filename or out} cannot be written: {error.strerror}"
-        raise ConfigError("DIRECTORY", problem, "name another directory") from None
+        # Another directory would get other keys, and the next run calls what was written now unchanged.
+        hint = "make that possible, run this again, and then install the folders of all hosts"
+        raise ConfigError("DIRECTORY", problem, hint) from None
     return Written(
         cluster,
         changes,

@@ -27,6 +27,7 @@ def create_key_file(path: str, content: bytes, field: str) -> None:
     try:
         with os.fdopen(os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as out:
             out.write(content)
+            out.flush()
             os.fsync(out.fileno())
         os.link(part, file)  # atomic, and fails if the file exists
     except OSError as error:

@@ -233,3 +233,14 @@ def test_haproxy_and_prometheus_accept_their_files():
     file.write_text(file.read_text().replace("/etc/", "hosts/lb-1/etc/"))
     subprocess.run(["haproxy", "-c", "-f", file], check=True)
     subprocess.run(["promtool", "check", "config", "hosts/monitoring/edge-prometheus.yaml"], check=True)
+
+
+def test_full_disk_leaves_the_former_file_and_says_how_to_go_on():
+    init()
+    file = Path("hosts/a-2/etc/edge/edge.toml")
+    before = file.read_bytes()
+    file.with_suffix(".new").symlink_to("/dev/full")
+    output = init(FULL.replace("3000", "4000"), exit_code=2)
+    assert "No space left on device" in output
+    assert "install the folders of all hosts" in output
+    assert file.read_bytes() == before
