@@ -68,6 +68,11 @@ def split_number(target: str) -> tuple[str, int]:
     return (_split_number_cached if len(target) <= _CACHED_LENGTH_MAX else _split_number)(target)
 
 
+def split_listed(target: str) -> tuple[str, int]:
+    """As `split_number`, with a larger cache: each version of a live playlist repeats most of its segments."""
+    return (_split_listed_cached if len(target) <= _CACHED_LENGTH_MAX else _split_number)(target)
+
+
 def _split_number(target: str) -> tuple[str, int]:
     before, digits, after = _find_number(target)
     if not digits:
@@ -75,8 +80,8 @@ def _split_number(target: str) -> tuple[str, int]:
     return f"{before}#{after.partition('?')[0]}", int(digits)
 
 
-# Each version of a live playlist repeats most segments of the one before.
-_split_number_cached = lru_cache(2 * PATTERNS_MAX)(_split_number)
+_split_number_cached = lru_cache(1024)(_split_number)
+_split_listed_cached = lru_cache(2 * PATTERNS_MAX)(_split_number)
 
 
 def _find_number(target: str) -> tuple[str, str, str]:

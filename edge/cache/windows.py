@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from enum import Enum
 from typing import NamedTuple
 
-from edge.cache.segment_names import split_number
+from edge.cache.segment_names import split_listed, split_number
 from edge.http.keys import Kind, kind_of, linked_target, path_of, without_directives
 from edge.playlists.hls import MediaPlaylist
 from edge.state.bounded import TrackedDict
@@ -78,7 +78,7 @@ def _live_part(path: str, playlist: MediaPlaylist) -> dict[str, float]:
     for segment in reversed(playlist.segments):
         if left_s <= 0:
             break
-        pattern, number = split_number(linked_target(path, segment.uri))
+        pattern, number = split_listed(linked_target(path, segment.uri))
         live_from[pattern] = min(number, live_from.get(pattern, math.inf))
         left_s -= segment.duration_s
     if left_s > 0 and "?" in path and playlist.target_duration_s:  # others may have a longer window
