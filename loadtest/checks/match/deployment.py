@@ -17,6 +17,7 @@ from edge.http_client import create_client
 from loadtest.checks.comparison.certificate import write_certificate
 from loadtest.checks.comparison.http2 import proxy_config
 from loadtest.checks.match.commands import StepError, retry, run
+from loadtest.checks.match.journal import INSTALLED
 from loadtest.checks.match.machine import SHARED, Machine
 from loadtest.checks.match.topology import (
     BALANCERS,
@@ -128,6 +129,7 @@ class Deployment:
     async def install_wheel(self, host: Host, version: str) -> None:
         """Install a version, also below a node that runs."""
         await self.machines[host].run(f"{_PIP} {SHARED}/{version}/*.whl")
+        await self.machines[host].ask(f"logger {INSTALLED}{version}")
 
     async def install_folder(self, host: Host) -> str:
         """Copy its folder to a host, and run the script in it; returns its output."""

@@ -15,6 +15,7 @@ from loadtest.checks.match.commands import StepError, retry
 from loadtest.checks.match.deployment import Deployment, deploy
 from loadtest.checks.match.health import check_normal, observe
 from loadtest.checks.match.incidents import INCIDENTS, Scene
+from loadtest.checks.match.journal import count_tracebacks
 from loadtest.checks.match.plan import plan
 from loadtest.checks.match.record import Period, Record
 from loadtest.checks.match.topology import NODES
@@ -79,7 +80,7 @@ async def play_match(setting: Setting, say: Callable[[str], None], stop: asyncio
         if not verdict.flat:
             record.add_problem(f"memory or open files of {verdict.node} increase")
     for journal in sorted(setting.out.glob("*.journal")):
-        if "Traceback" in journal.read_text("utf-8"):
+        if count_tracebacks(journal.read_text("utf-8")):
             record.add_problem(f"{journal.name} has a traceback")
     return Result(
         seconds, audience.sessions, audience.watched_s, browser.watched_s, record.periods, memory, report

@@ -78,11 +78,14 @@ def warm_up_s(length_s: float) -> float:
 
 
 def judge(samples: Sequence[Sample], length_s: float) -> list[Verdict]:
-    """A verdict for each node, over the longest time without a restart."""
+    """A verdict for each node, over the longest time without a restart. Each restart has its own warm-up."""
     lives: dict[tuple[str, int], list[Sample]] = {}
-    for one in samples:
-        if one.at_s >= warm_up_s(length_s):
-            lives.setdefault((one.node, one.life), []).append(one)
+    started_s: dict[tuple[str, int], float] = {}
+    for sample in samples:
+        key = (sample.node, sample.life)
+        started_s.setdefault(key, sample.at_s if sample.life else 0.0)
+        if sample.at_s >= started_s[key] + warm_up_s(length_s):
+            lives.setdefault(key, []).append(sample)
     longest: dict[str, list[Sample]] = {}
     for (node, _), life in lives.items():
         if len(life) > len(longest.get(node, ())):

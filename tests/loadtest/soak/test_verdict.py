@@ -71,3 +71,11 @@ def test_longest_time_without_a_restart_is_judged():
 
 def test_warm_up_is_at_most_a_quarter_of_the_run():
     assert [warm_up_s(length_s) for length_s in (600, 24 * HOUR_S)] == [150, WARM_UP_S]
+
+
+@pytest.mark.parametrize(("leak_mb_h", "flat"), [(0, True), (5, False)])
+def test_restarted_node_warms_up_again(leak_mb_h, flat):
+    life = samples(lambda at_s: warm_up(at_s) + leak_mb_h * at_s / HOUR_S, length_s=2200, life=1)
+    [verdict] = judge([replace(sample, at_s=sample.at_s + 1000) for sample in life], HOUR_S)
+    assert verdict.judged
+    assert verdict.flat == flat
