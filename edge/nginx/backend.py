@@ -21,6 +21,7 @@ from edge.http.observer import Observer
 from edge.http.request import Request
 from edge.http.response import Response
 from edge.model import GossipEvent
+from edge.net.heap import keep_heap_trimmed
 from edge.net.tls import PublicTls
 from edge.nginx import headers, protocol
 from edge.nginx.cache_index import EVERYTHING, NginxCacheIndex
@@ -149,6 +150,7 @@ class NginxBackend:
             "nginx-heartbeat": self._heartbeat.run,
             "nginx-errors": self._error_log.run,
             "nginx-revoked": self._revoked.run,
+            "heap": keep_heap_trimmed,
         }
 
     @property
