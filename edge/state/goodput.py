@@ -12,34 +12,49 @@ from edge.state.session_health import BUFFER_SEGMENTS, Segment
 _SLOW_SHARE = 0.4  # of the usual rate; one step down a usual ladder stays above it
 _USUAL_TAU_S = 600.0
 _RESPONSES_MAX = 128  # enough for the parts of a low-latency stream
+_RECENT_MAX = 4  # segments, of video, audio and subtitles
 _KBIT_PER_BYTE = 0.008
 
 
 class Goodput:
     """A window of `BUFFER_SEGMENTS` that ends at the latest request, so a viewer who leaves does not look slow."""
 
-    __slots__ = ("_began_at", "_latest", "_sent", "_usual_at", "_usual_kbps", "network", "requested_at")
+    __slots__ = (
+        "_began_at",
+        "_recent",
+        "_returned_at",
+        "_sent",
+        "_usual_at",
+        "_usual_kbps",
+        "network",
+        "requested_at",
+    )
 
     def __init__(self, network: str, now: float) -> None:
         self.network = network  # see `client_network`
         self.requested_at = now  # set it at each request
         self._sent = deque[tuple[float, int]](maxlen=_RESPONSES_MAX)
-        self._latest: Segment | None = None
+        self._recent = deque[Segment](maxlen=_RECENT_MAX)
+        self._returned_at = -math.inf
         self._began_at = now
         self._usual_kbps = 0.0
         self._usual_at = now
 
     def on_segment(self, segment: Segment | None, size_bytes: int, now: float) -> None:
         """A segment was sent; None if it is not live."""
-        if self._latest is None:
+        if not self._recent:
             self._began_at = now
-        self._latest = self._latest if segment is None else segment
+        if segment:
+            if self._was_elsewhere(segment):
+                self._returned_at = now
+            self._recent.append(segment)
         self._sent.append((now, size_bytes))
 
     def measure(self, now: float) -> float | None:
         """Kilobits per second; None if the session is new, silent or not live. Call it about once a second."""
-        if (segment := self._latest) is None:
+        if not self._recent:
             return None
+        segment = self._recent[-1]
         window_s = BUFFER_SEGMENTS * segment.duration_s
         since = self.requested_at - window_s
         if since < self._began_at or now > self.requested_at + window_s:
@@ -57,5 +72,11 @@ class Goodput:
         return kbps
 
     def is_slow(self, kbps: float) -> bool:
-        """Whether a result of `measure` is far below what this session has had."""
-        return kbps < _SLOW_SHARE * self._usual_kbps
+        """Whether a result of `measure` is far below what this session has had, unless another node has served it."""
+        is_whole = self.requested_at >= self._returned_at + BUFFER_SEGMENTS * self._recent[-1].duration_s
+        return is_whole and kbps < _SLOW_SHARE * self._usual_kbps
+
+    def _was_elsewhere(self, segment: Segment) -> bool:
+        """Whether it has left out most segments of a window, as when a load balancer has moved it for a while."""
+        last = next((known.number for known in reversed(self._recent) if known.track == segment.track), None)
+        return last is not None and (segment.number or 0) - last >= BUFFER_SEGMENTS * segment.step
