@@ -13,6 +13,7 @@ from edge.cache.upstream.sources import Cluster
 from edge.config.checks import is_loopback
 from edge.decide.placement import FillSource, Order, cached_sources, fill_sources, without_failing
 from edge.http_client import ClientTls
+from edge.model import Status
 from edge.state.view import ClusterView
 from edge.wire import peer_auth
 from edge.wire.keys import KeyRing
@@ -157,7 +158,14 @@ class FillSources:
     def as_cluster(self, zone: str, auth: PeerAuth, tls: ClientTls) -> Cluster:
         """What the cache of a node in `zone` needs to ask other nodes."""
         is_shielded = self._shield_zone not in ("", zone)
-        return Cluster(self, auth.header_for, tls, self.is_remote, is_shielded=is_shielded)
+        return Cluster(
+            self, auth.header_for, tls, self.is_remote, is_shielded=is_shielded, is_lost=self.is_lost
+        )
+
+    def is_lost(self, name: str) -> bool:
+        """Whether a node is suspect or unreachable. One that has left still finishes its responses."""
+        node = self._view().node(name)
+        return node is not None and not node.alive and node.member.status is not Status.LEFT
 
     def is_remote(self, name: str) -> bool:
         """Whether a name is that of a node in another zone."""

@@ -1,12 +1,14 @@
 """Which requests are those of other nodes, and from which nodes a missing object is requested."""
 
 import time
+from types import SimpleNamespace
 
 import pytest
 
 from cache.fake_origin import SEGMENT, Clock
 from decide.views import node, view
 from edge.decide.placement import ORIGIN, FillSource, fill_sources
+from edge.model import Status
 from edge.public.peers import FillSources
 from edge.state.view import VIEW_AGE_S
 from edge.wire.keys import KeyRing
@@ -28,6 +30,13 @@ def test_view_is_reused_for_a_few_milliseconds():
     clock.now += VIEW_AGE_S
     for _ in range(10):
         assert list(sources(PATH, ())) == [OWNER, ORIGIN]
+
+
+@pytest.mark.parametrize("status", Status)
+def test_cache_learns_which_nodes_are_lost(status):
+    sources = FillSources(lambda: view(node("me"), node("owner", status=status)))
+    cluster = sources.as_cluster("", SimpleNamespace(header_for=None), None)
+    assert cluster.is_lost("owner") == (status.name in ("SUSPECT", "UNREACHABLE"))
 
 
 def test_failing_nodes_are_asked_last():

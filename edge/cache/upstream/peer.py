@@ -10,6 +10,7 @@ import dataclasses
 import logging
 import math
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import NamedTuple
 from urllib.parse import quote, unquote
 
@@ -30,6 +31,7 @@ from edge.cache.upstream.fetch import (
     UpstreamError,
     UpstreamResponse,
 )
+from edge.cache.upstream.lost_nodes import abort_when_lost, unless_lost
 from edge.cache.upstream.origin import Origins
 from edge.config.services import Service
 from edge.decide.placement import FillSource
@@ -85,6 +87,7 @@ class Peers:
         purges: of the cache; copies that are older are refused.
         header_for: the value of the field that authenticates this node to the node with a name.
         tls: how to verify other nodes.
+        is_lost: whether gossip misses the node with a name.
     """
 
     def __init__(
@@ -94,6 +97,8 @@ class Peers:
         purges: PurgeLog,
         header_for: Callable[[str], str],
         tls: ClientTls,
+        *,
+        is_lost: Callable[[str], bool],
     ) -> None:
         self._client = origins.client
         self._services = origins.services
@@ -103,6 +108,7 @@ class Peers:
         self._purges = purges
         self._header_for = header_for
         self._tls = tls
+        self._is_lost = is_lost
         # URLs for other nodes at which no connection could be opened.
         self._skipped_until = BoundedDict[str, float](_NODES_MAX)
         self._outages = BoundedDict[str, _Outage](_NODES_MAX)  # by name of the node
@@ -132,9 +138,12 @@ class Peers:
         )
         server = source.url if is_skipped else source.peer_url
         asked_at = self._clock()
+        is_lost = partial(self._is_lost, source.node)
         try:
-            response = await self._client.get(fetch, parse_url(server + fetch.key.target), fields, self._tls)
-            response = self._accept(fetch, response, asked_at)
+            request = self._client.get(fetch, parse_url(server + fetch.key.target), fields, self._tls)
+            if fetch.node_hold_s or source.cached_only:  # for other requests, a second source is asked soon
+                request = unless_lost(request, is_lost)
+            response = self._accept(fetch, await request, asked_at)
         except UpstreamError as error:
             if error.failure.is_unconnected and not is_skipped:
                 self._skipped_until.put(server, self._clock() + _SKIP_S)
@@ -148,6 +157,8 @@ class Peers:
         self._counters.peer_fills += 1
         if isinstance(response.body, ArrivingBody):
             response.body.reading.add_done_callback(self._on_body_end)
+            if fetch.expected and response.body.size:  # one without a size may pause with its encoder
+                abort_when_lost(response.body, is_lost)
         if is_stale_copy(response):
             self._counters.fill_failed("peer_stale")
             self._services.counters_of(fetch.key.service).origin_errors += 1

@@ -48,6 +48,7 @@ class Cluster(NamedTuple):
     tls: ClientTls
     is_remote: Callable[[str], bool] = lambda _: False  # whether the node with a name is in another zone
     is_shielded: bool = False  # whether another zone is the shield
+    is_lost: Callable[[str], bool] = lambda _: False  # whether gossip misses the node with a name
 
 
 @dataclass(slots=True, eq=False)
@@ -111,7 +112,9 @@ class Sources:
         self._counters = counters
         self._cluster = cluster
         self._remedies = remedies
-        self._peers = cluster and Peers(origins, counters, purges, cluster.header_for, cluster.tls)
+        self._peers = cluster and Peers(
+            origins, counters, purges, cluster.header_for, cluster.tls, is_lost=cluster.is_lost
+        )
         self._clock = origins.clock
         self._healths: dict[str, SourceHealth] = {}  # by name of the service, as each has its own origins
         self._attempts: dict[str, list[_Attempt]] = {}  # of the fetches in flight, by target
