@@ -20,6 +20,7 @@ async def unless_lost(request: Awaitable[UpstreamResponse], is_lost: Callable[[]
     """
     loop = asyncio.get_running_loop()
     timeout = asyncio.timeout(None)
+    timer: asyncio.TimerHandle
 
     def check() -> None:
         nonlocal timer
@@ -41,6 +42,7 @@ async def unless_lost(request: Awaitable[UpstreamResponse], is_lost: Callable[[]
 def abort_when_lost(body: ArrivingBody, is_lost: Callable[[], bool]) -> None:
     """Watch a body until it ends. After an abort, its fill requests the rest from another source."""
     loop = asyncio.get_running_loop()
+    timer: asyncio.TimerHandle
 
     def check(bytes_before: int) -> None:
         nonlocal timer

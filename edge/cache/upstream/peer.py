@@ -87,7 +87,7 @@ class Peers:
         purges: of the cache; copies that are older are refused.
         header_for: the value of the field that authenticates this node to the node with a name.
         tls: how to verify other nodes.
-        is_lost: whether gossip misses the node with a name.
+        is_lost: whether the node with a name is suspect or unreachable.
     """
 
     def __init__(

@@ -48,7 +48,7 @@ class Cluster(NamedTuple):
     tls: ClientTls
     is_remote: Callable[[str], bool] = lambda _: False  # whether the node with a name is in another zone
     is_shielded: bool = False  # whether another zone is the shield
-    is_lost: Callable[[str], bool] = lambda _: False  # whether gossip misses the node with a name
+    is_lost: Callable[[str], bool] = lambda _: False  # whether the node with a name is suspect or unreachable
 
 
 @dataclass(slots=True, eq=False)
