@@ -5,11 +5,33 @@ Gossip may suspect a node wrongly, so a body is given up only if it has stopped 
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import closing
 
 from edge.cache.upstream.fetch import Failure, UpstreamError, UpstreamResponse
 from edge.http.body import ArrivingBody
 
 CHECK_EVERY_S = 0.5
+
+
+class _Watch:
+    """Calls `give_up` once a condition holds. After `close` it is in no reference cycle, which would keep a body."""
+
+    def __init__(self, condition: Callable[[], bool], give_up: Callable[[], None]) -> None:
+        self._condition = condition
+        self._give_up = give_up
+        self._check_later()
+
+    def close(self) -> None:
+        self._timer.cancel()
+
+    def _check_later(self) -> None:
+        self._timer = asyncio.get_running_loop().call_later(CHECK_EVERY_S, self._check)
+
+    def _check(self) -> None:
+        if self._condition():
+            self._give_up()
+        else:
+            self._check_later()
 
 
 async def unless_lost(request: Awaitable[UpstreamResponse], is_lost: Callable[[], bool]) -> UpstreamResponse:
@@ -18,38 +40,23 @@ async def unless_lost(request: Awaitable[UpstreamResponse], is_lost: Callable[[]
     Raises:
         UpstreamError: the request fails, or its node is lost first.
     """
-    loop = asyncio.get_running_loop()
-    timeout = asyncio.timeout(None)
-    timer: asyncio.TimerHandle
-
-    def check() -> None:
-        nonlocal timer
-        if is_lost():
-            timeout.reschedule(0)
-        else:
-            timer = loop.call_later(CHECK_EVERY_S, check)
-
-    timer = loop.call_later(CHECK_EVERY_S, check)
     try:
-        async with timeout:
-            return await request
+        async with asyncio.timeout(None) as timeout:
+            with closing(_Watch(is_lost, lambda: timeout.reschedule(0))):
+                return await request
     except TimeoutError:
         raise UpstreamError(Failure.TIMEOUT) from None
-    finally:
-        timer.cancel()
 
 
 def abort_when_lost(body: ArrivingBody, is_lost: Callable[[], bool]) -> None:
     """Watch a body until it ends. After an abort, its fill requests the rest from another source."""
-    loop = asyncio.get_running_loop()
-    timer: asyncio.TimerHandle
+    seen_bytes = body.received_bytes
 
-    def check(bytes_before: int) -> None:
-        nonlocal timer
-        if body.received_bytes == bytes_before and not body.was_paused and is_lost():
-            body.abort(UpstreamError(Failure.TIMEOUT))
-        else:
-            timer = loop.call_later(CHECK_EVERY_S, check, body.received_bytes)
+    def has_stopped() -> bool:
+        nonlocal seen_bytes
+        is_silent = body.received_bytes == seen_bytes and not body.was_paused
+        seen_bytes = body.received_bytes
+        return is_silent and is_lost()
 
-    timer = loop.call_later(CHECK_EVERY_S, check, body.received_bytes)
-    body.reading.add_done_callback(lambda _: timer.cancel())
+    watch = _Watch(has_stopped, lambda: body.abort(UpstreamError(Failure.TIMEOUT)))
+    body.reading.add_done_callback(lambda _: watch.close())
