@@ -191,6 +191,10 @@ class SteeringTable:
         """Whether the cluster has nodes in a zone, alive or not."""
         return zone in self._regions
 
+    def is_down(self, zone: str) -> bool:
+        """Whether the cluster has nodes in a zone, but all are lost, draining, unhealthy or a last resort."""
+        return self.has_zone(zone) and not (zone in self._zones and self._zones[zone].nodes)
+
     def steer(self, shard: Shard, previous: SteeringAnswer | None = None) -> SteeringAnswer | None:
         """Return the order of nodes for a shard, or None if no live node has capacity for viewers.
 

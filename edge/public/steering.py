@@ -29,6 +29,7 @@ from edge.playlists.parse import Format
 from edge.playlists.steered_hls import DEFAULT_PATHWAY, Pathway, SteeringInfo, clone_base_id
 from edge.public.cdns import CdnRedirects
 from edge.public.geo import Locator
+from edge.public.redirects import place_in_query
 from edge.public.session_start import SteeringPlan
 from edge.public.shards import QUERY, STORED_S, Shards, is_reload, shard_number
 from edge.public.steering_reports import PATHWAY_PREFIX, RerouteReports
@@ -138,13 +139,9 @@ class SteeringApi:
         """
         if not (self.enabled and request.key.service.steering):
             return None
-        # Routing has chosen a zone address for the viewer, perhaps because the nearest one was full.
-        zone = "" if self._zone_url() else self._locator.place(request).zone
-        zone = later.zone if later else zone
-        shard = Shard(
-            zone if self.shards.table.has_zone(zone) and zone else self._own_zone(),
-            shard_number(request, self.shards.policy.shards, self._rng),
-        )
+        number = shard_number(request, self.shards.policy.shards, self._rng)
+        zone = later.zone if later else self._zone_of_session(request, number)
+        shard = Shard(zone if self.shards.table.has_zone(zone) and zone else self._own_zone(), number)
         if reroute := self._reroute_of(request):
             if later and reroute.used and reroute.bad_zone == self._own_zone():
                 return None  # a redirect is faster than a start on the bad path
@@ -171,6 +168,17 @@ class SteeringApi:
     def cdns(self) -> list[str]:
         """The names of the other CDNs to which players can be steered."""
         return [state.cdn.name for state in self._cdns.selector.states if self.enabled and state.is_fallback]
+
+    def _zone_of_session(self, request: Request, number: int) -> str:
+        """The zone of the viewer's shard; "" for that of this node."""
+        if not (zone_url := self._zone_url()):
+            return self._locator.place(request).zone
+        # Routing has chosen this address, perhaps because the viewer's zone was full. So the session stays, unless
+        # this address only stands in for a zone that is down.
+        given = place_in_query(request.query if request.is_routed else "")
+        zone = self._locator.place(request, given).zone
+        order = self.shards.order(Shard(zone, number)) if self.shards.table.is_down(zone) else None
+        return zone if order and order.pathways[0].url == zone_url else ""
 
     def _reroute_of(self, request: Request) -> Reroute | None:
         if not self._reroutes:

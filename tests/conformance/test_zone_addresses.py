@@ -49,7 +49,7 @@ def origin(origin):
 @pytest.fixture
 async def start(backend, origin, running, http, tmp_path):
     """Starts a zone, and returns its `url` and `nodes`. Without `has_address`, `url` is that of its first node."""
-    everyone = []
+    everyone = {}
 
     async def start(zone, count=1, *, has_address=True, **settings):
         proxy = SpreadingProxy(for_proxies)
@@ -63,11 +63,11 @@ async def start(backend, origin, running, http, tmp_path):
                 "routing__trusted_proxies": "127.0.0.1",
                 **settings,
             }
-            site = Site(tmp_path / own["node__name"], origin.url, http, **own)
+            site = Site(tmp_path / f"{server.port}-{number}", origin.url, http, **own)
             nodes.append(await stack.enter_async_context(started(backend, site, running, http, **own)))
         proxy.node_urls = [one.url for one in nodes]
-        everyone.extend(nodes)
-        await until(lambda: all(nodes_for_viewers(one.node) == len(everyone) for one in everyone))
+        everyone.update({(zone, number): node for number, node in enumerate(nodes)})
+        await until(lambda: all(nodes_for_viewers(each.node) == len(everyone) for each in everyone.values()))
         await asyncio.sleep(0.1)  # routing uses a view of the cluster for 50 ms
         return SimpleNamespace(url=url if has_address else nodes[0].url, nodes=nodes)
 
@@ -370,6 +370,32 @@ async def test_a_viewer_starts_where_they_asked_and_is_steered_later(start, get,
         assert (first["TTL"], first["PATHWAY-PRIORITY"][:2]) == (12, [here, there])
         assert later["PATHWAY-PRIORITY"][:2] == [there, here]
         assert later["RELOAD-URI"].startswith(delhi.url)
+
+
+@pytest.mark.parametrize("path", [MAIN, f"/v1/route{MAIN}", MPD_PATH])
+async def test_a_session_that_begins_while_its_zone_is_down_moves_there_later(
+    start, get, running, path, tmp_path
+):
+    (places := tmp_path / "places").write_text("203.0.113.0/24 delhi\n")
+    settings = {"steering__enabled": "true", "routing__places_file": str(places)}
+    pune = await start("pune", **settings)
+    await start("delhi", **settings)
+
+    async def begin(url, viewer):
+        return re.search(r"http://[\d.:]+/v1/steering/[\w/]+", (await get(url, viewer)).body.decode())[0]
+
+    async def prefers(server, zone):
+        return orjson.loads((await get(server)).body)["PATHWAY-PRIORITY"][0] == address_name(zone.url)
+
+    before = await begin(pune.url + MAIN, "before")
+    await running.stop("delhi-0")
+    await until(lambda: pune.nodes[0].node.serving.steering.shards.table.is_down("delhi"))
+    meanwhile = await begin(pune.url + path, "meanwhile")
+    assert await prefers(meanwhile, pune)
+
+    delhi = await start("delhi", **settings)
+    await until(lambda: prefers(meanwhile, delhi))
+    assert await prefers(before, pune)
 
 
 async def test_starts_of_other_zones_leave_room_and_need_steering(start, get, origin):
