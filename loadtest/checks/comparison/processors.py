@@ -12,7 +12,8 @@ class Ticks(NamedTuple):
     """Time of the processors since the machine started, in clock ticks."""
 
     idle: int
-    total: int  # includes the time that a hypervisor gave to others
+    total: int
+    stolen: int = 0  # the part of the total that a hypervisor gave to others
 
 
 def read_ticks() -> Ticks:
@@ -20,7 +21,7 @@ def read_ticks() -> Ticks:
     names = [f"cpu{number}" for number in sorted(os.sched_getaffinity(0))]
     lines = (line.split() for line in Path("/proc/stat").read_text().splitlines())
     rows = [[int(one) for one in fields[1:9]] for fields in lines if fields[0] in names]
-    return Ticks(sum(row[3] + row[4] for row in rows), sum(map(sum, rows)))
+    return Ticks(sum(row[3] + row[4] for row in rows), sum(map(sum, rows)), sum(row[7] for row in rows))
 
 
 def busiest_share(samples: Sequence[Ticks]) -> float:

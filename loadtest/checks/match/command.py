@@ -83,6 +83,7 @@ def _print_result(result: Result) -> None:
         "failed requests",
         "stalled",
         "cores busy",
+        "steal time",
         "alerts and problems",
         box=SIMPLE,
     )
@@ -108,6 +109,6 @@ def _row(period: Period) -> list[str | Text]:
         *("" if seconds is None else f"{seconds:.0f} s" for seconds in (period.repaired_s, period.normal_s)),
         str(period.failed_requests.total()),
         f"{period.stalled_s:.1f} s",
-        f"{period.busy_share:.0%}" if period.busy_share else "",
+        *(f"{share:.0%}" if period.busy_share else "" for share in (period.busy_share, period.stolen_share)),
         Text("\n").join(notes),
     ]

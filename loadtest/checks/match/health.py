@@ -4,7 +4,7 @@ import asyncio
 import csv
 import json
 
-from loadtest.checks.comparison.processors import busiest_share, read_ticks
+from loadtest.checks.comparison.processors import read_ticks
 from loadtest.checks.match.audience import Audience
 from loadtest.checks.match.commands import StepError
 from loadtest.checks.match.deployment import Deployment
@@ -42,7 +42,7 @@ async def observe(deployment: Deployment, record: Record, sampler: Sampler) -> N
     while True:
         before = read_ticks()
         await asyncio.sleep(_SAMPLE_EVERY_S)
-        record.period.busy_share = max(record.period.busy_share, busiest_share([before, read_ticks()]))
+        record.note_machine(before, read_ticks())
         for host in NODES:
             if pid := deployment.machines[host].main_pid("system.slice/edge.service"):
                 sampler.add(host.name, pid, {})

@@ -5,6 +5,10 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from loadtest.checks.comparison.processors import Ticks, busiest_share
+
+_JUMP_MAX_S = 2.0
+
 
 @dataclass(slots=True)
 class Period:
@@ -16,6 +20,7 @@ class Period:
     normal_s: float | None = None  # after the repair
     stalled_s: float = 0.0  # of all viewers together
     busy_share: float = 0.0  # of the processors, at most; near 1, viewers may stall without a fault
+    stolen_share: float = 0.0  # of the processors by a hypervisor, at most
     failed_requests: Counter[str] = field(default_factory=Counter)  # that players may get over
     alerts: set[str] = field(default_factory=set)
     problems: Counter[str] = field(default_factory=Counter)  # each fails the match
@@ -28,6 +33,7 @@ class Record:
         self.periods = [Period("the first viewers come", 0.0)]
         self._say = say
         self._began = time.monotonic()
+        self._wall_offset_s = time.time() - self._began
 
     @property
     def now_s(self) -> float:
@@ -44,6 +50,17 @@ class Record:
         self.periods.append(Period(name, self.now_s))
         self._say(name)
         return self.period
+
+    def note_machine(self, before: Ticks, after: Ticks) -> None:
+        """Note what may have harmed viewers in an interval, although the cluster is not to blame."""
+        period = self.period
+        period.busy_share = max(period.busy_share, busiest_share([before, after]))
+        stolen_share = (after.stolen - before.stolen) / max(1, after.total - before.total)
+        period.stolen_share = max(period.stolen_share, stolen_share)
+        jump_s = time.time() - time.monotonic() - self._wall_offset_s
+        self._wall_offset_s += jump_s
+        if abs(jump_s) > _JUMP_MAX_S:
+            self.add_problem(f"this machine was paused, or its clock was set by {jump_s:+.0f} s")
 
     def add_problem(self, text: str) -> None:
         """Note something that must not happen."""
