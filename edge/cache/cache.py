@@ -87,7 +87,7 @@ class EdgeCache(NodeCache):
         now = self._clock()
         stored = self.store.get(key.text)
         if request.client is Client.PEER:
-            stored = self._for_peer(request, stored)
+            stored = _if_accepted(request, self._for_peer(request, stored))
         elif key.kind in MEDIA:
             self.live.on_viewer_request(key.path)
         if stored and (stored.varies or stored.digest or request.forwarded):
@@ -126,7 +126,7 @@ class EdgeCache(NodeCache):
         from_disk = stored is None and (stored := await self.store.load(key.text)) is not None
         if stored and (variant := _variant_key(request, key, stored)):
             return await self._find(request, variant)
-        stored = _if_fitting(request, stored)
+        stored = _if_accepted(request, _if_fitting(request, stored))
         now = self._clock()
         policy = self.remedies.stale_policy(key)
         size_min = size_needed(request, stored, self.live, now)
@@ -361,6 +361,12 @@ def _variant_key(request: Request, key: CacheKey, first: StoredResponse) -> Cach
 
 def _if_fitting(request: Request, stored: StoredResponse | None) -> StoredResponse | None:
     return stored if stored and fits(stored, request.forwarded) else None
+
+
+def _if_accepted(request: Request, stored: StoredResponse | None) -> StoredResponse | None:
+    """None if another node has refused this copy as purged. A 304 would not do for a hard purge."""
+    is_refused = request.client is Client.PEER and request.headers.get("Cache-Control") == "no-cache"
+    return None if is_refused else stored
 
 
 def _sent_range(request: Request, response: Response) -> ByteSpan | None:

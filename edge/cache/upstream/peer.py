@@ -113,8 +113,10 @@ class Peers:
         self._skipped_until = BoundedDict[str, float](_NODES_MAX)
         self._outages = BoundedDict[str, _Outage](_NODES_MAX)  # by name of the node
 
-    async def fetch(self, fetch: Fetch, source: FillSource) -> UpstreamResponse:
+    async def fetch(self, fetch: Fetch, source: FillSource, *, no_cache: bool = False) -> UpstreamResponse:
         """Ask one node, at its URL for other nodes. Without a connection there, use the public one for a while.
+
+        If its copy may be older than a purge, ask for a new one. That node may be the only way to the origin.
 
         Raises:
             UpstreamError: the request failed, or the response cannot be used.
@@ -133,6 +135,8 @@ class Peers:
             fields[SIZE_MIN_HEADER] = str(fetch.size_min)
         if source.cached_only:
             fields["Cache-Control"] = "only-if-cached"
+        elif no_cache:
+            fields["Cache-Control"] = "no-cache"
         is_skipped = not source.peer_url or self._clock() < self._skipped_until.get(
             source.peer_url, -math.inf
         )
@@ -147,11 +151,13 @@ class Peers:
         except UpstreamError as error:
             if error.failure.is_unconnected and not is_skipped:
                 self._skipped_until.put(server, self._clock() + _SKIP_S)
-                return await self.fetch(fetch, dataclasses.replace(source, peer_url=""))
+                return await self.fetch(fetch, dataclasses.replace(source, peer_url=""), no_cache=no_cache)
             if error.failure.is_unconnected:
                 self._on_outage(source, error.failure)
             if not source.cached_only:
                 self._counters.peer_failed(error.failure.value)
+                if error.failure is Failure.PURGED and not no_cache:
+                    return await self.fetch(fetch, source, no_cache=True)
             raise
         self._outages.pop(source.node, None)
         self._counters.peer_fills += 1
