@@ -23,6 +23,7 @@ from edge.decide.circuit_breaker import CircuitBreaker
 from edge.decide.rendezvous import score
 
 _PROBE_EVERY_S = 5.0  # while they succeed
+_UNTRIED_S = 5.0
 _PROBED_MAX = 3  # streams
 _MEAN_SHARE = 0.1  # of the latest value in moving means
 
@@ -62,6 +63,10 @@ class OriginState(CircuitBreaker):
     def is_drained(self) -> bool:
         """Whether it gets no requests as long as there is another one."""
         return self.server.weight == 0
+
+    def is_untried(self, now: float) -> bool:
+        """Whether no fill has tried it since its pause ended a while ago, as with a backup that is not needed."""
+        return self.paused_until is not None and not self.is_drained and self.may_try(now - _UNTRIED_S)
 
     def on_response(self, delay_s: float) -> None:
         """A response to a fill has begun after `delay_s`."""

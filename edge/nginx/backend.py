@@ -198,6 +198,7 @@ class NginxBackend:
         await self.status.check_prefixes()
         self._vouching.renew()
         self.files.update()  # so that an nginx that starts after this process needs no reload
+        await self._cache.origins.client.start()  # for probes
         self._had_objects = await self.workers.start(self._coordinator)
         self._stored_headers.update()
         if missed_purges:
@@ -220,6 +221,7 @@ class NginxBackend:
     async def close(self) -> None:
         """Stop. Without `stop_vouching`, nginx continues to serve what it has stored for some time."""
         await self.workers.close()
+        await self._cache.origins.close()
         await self._purger.close()
         self._scanner.close()
         if self._lock_fd >= 0:

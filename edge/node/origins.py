@@ -48,8 +48,7 @@ class OriginMonitor:
         """Check and report until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._report())
-            if self._config.check_path:
-                group.create_task(self._check_all())
+            group.create_task(self._check_all() if self._config.check_path else self._probe_untried())
 
     def status(self) -> list[dict[str, Any]]:
         """State and counters of each origin."""
@@ -71,6 +70,13 @@ class OriginMonitor:
                     event_type = GossipEvent if is_up else UrgentEvent
                     self._on_event(event_type("origin", state.server.name, text, now))
             await asyncio.sleep(REPORT_EVERY_S)
+
+    async def _probe_untried(self) -> None:
+        while True:
+            await asyncio.sleep(REPORT_EVERY_S)
+            for state, (service, _) in self._upstreams.states.items():
+                if state.is_untried(time.monotonic()):
+                    self._upstreams.by_service[service].probe_if_due(state)
 
     async def _check_all(self) -> None:
         timeout = aiohttp.ClientTimeout(total=self._config.check_timeout_s)

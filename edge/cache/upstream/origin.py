@@ -143,6 +143,12 @@ class Origin:
             fetch.within(self._shared.settings.failover_after_s), state, has_other=False
         )
 
+    def probe_if_due(self, state: OriginState) -> None:
+        """Begin to find out whether an origin that has failed works."""
+        if self.pool.begin_probe(state, self.clock()):
+            self._shared.probes.add(task := asyncio.create_task(self._probe(state)))
+            task.add_done_callback(self._shared.probes.discard)
+
     def look_up_again(self, name: str) -> None:
         """An origin answers, but not as it should. Its name may lead to another machine by now."""
         if state := self.pool.named(name):
@@ -315,9 +321,7 @@ class Origin:
             if fetch.is_probe:
                 return
             self.pool.on_failure(state, failure.value, self.clock(), is_confirmed=failure.is_unconnected)
-            if self.pool.begin_probe(state, self.clock()):
-                self._shared.probes.add(task := asyncio.create_task(self._probe(state)))
-                task.add_done_callback(self._shared.probes.discard)
+            self.probe_if_due(state)
         else:
             self.pool.on_success(state, self.clock())
 
