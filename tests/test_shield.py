@@ -285,7 +285,9 @@ async def test_purged_object_does_not_return_from_the_shield(
         assert (await get(http, node, SEGMENT)).body == b"corrected"
     if not shield_is_late:
         assert origin.counts[SEGMENT] == 2
-    assert (owner_of(zones.shield, SEGMENT).cache.store.peek(SEGMENT).body == b"wrong") is shield_is_late
+    shield = owner_of(zones.shield, SEGMENT).cache
+    assert (shield.counters.purges == 0) is shield_is_late
+    assert shield.store.peek(SEGMENT).body == b"corrected"
 
 
 async def test_copy_from_just_before_a_purge_does_not_seem_newer_after_a_long_way(zones, origin, http):
