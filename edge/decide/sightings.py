@@ -100,6 +100,11 @@ class Served:
         )
         return self.problem if is_late or self.problem is not Reason.FROZEN else None
 
+    @property
+    def late_at(self) -> float:
+        """From when its next segment or part is late."""
+        return self.advanced_at + self.timeline.late_s if self.timeline else math.inf
+
     def is_due(self, now: float) -> bool:
         """Whether it is live, and should have a new segment by now."""
         live = self.timeline

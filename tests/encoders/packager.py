@@ -187,6 +187,7 @@ class Viewer:
     has_ended: bool = False
     advanced_at: float = field(default_factory=time.time)
     longest_wait_s: float = 0.0  # for something new
+    slowest_s: float = 0.0  # of its reloads, each with the new segments
     went_back: int = 0
     sources: list = field(default_factory=list)  # origin of each segment or part
     errors: list = field(default_factory=list)  # of segments and parts
@@ -213,7 +214,9 @@ class Viewer:
         if not self.stream.startswith("dash"):
             await self.get(f"/{self.stream}/main.m3u8?{self.query}".rstrip("?"))
         while not (self.has_ended or self._has_left):
+            began = time.time()
             is_blocking = await self.reload()
+            self.slowest_s = max(self.slowest_s, time.time() - began)
             await asyncio.sleep(0.01 if is_blocking else self.every_s)
 
     async def reload(self):

@@ -30,6 +30,8 @@ from edge.playlists.dash import Mpd
 from edge.playlists.timeline import timeline_of
 
 _WAIT_MAX_S = 0.5  # for a check; viewers then get what the current origin has
+_HEDGE_MIN_S = 0.5  # without an answer; players may have only 1.5 s of buffer at a reload
+_HEDGE_LATENCIES = 3  # the same, in usual response times of the origin
 _POLL_MIN_S = 0.05
 _POLL_MAX_S = 0.25  # a blocking reload notices so soon that another node has moved its stream
 _CONFIRM_EVERY_S = 2.0
@@ -175,7 +177,7 @@ class PlaylistFetcher:
     async def _ask_while_chosen(self, run: "_Run", name: str) -> UpstreamResponse | None:
         """The response; None if the origin holds a blocking reload, and another one is chosen meanwhile."""
         if not run.fetch.key.is_blocking_reload:
-            return await run.ask(name)
+            return await (run.ask_with_hedge(name) if run.watch.may_hedge(name) else run.ask(name))
         request = asyncio.create_task(run.ask(name))
         try:
             while True:
@@ -266,6 +268,20 @@ class _Run:
             self._on_response(response)
         return response
 
+    async def ask_with_hedge(self, name: str) -> UpstreamResponse:
+        """As `ask`. If a segment is late and the origin is silent, an aligned one that has more answers instead."""
+        request = asyncio.create_task(self.ask(name))
+        search = asyncio.create_task(self._find_newer(name))
+        try:
+            await asyncio.wait((request, search), return_when=asyncio.FIRST_COMPLETED)
+            if request.done() or not search.result():
+                return await request
+        finally:
+            request.cancel()
+            search.cancel()
+        self.failed.append(name)
+        return await self.ask(search.result())
+
     async def confirm(self, name: str) -> None:
         """See `OwnRequests.confirm`."""
         await self._own.confirm(self._origin, name, self.watch)
@@ -300,6 +316,19 @@ class _Run:
 
     def _is_near_end(self) -> bool:
         return self.watch.is_near_end(wanted_segment(self.fetch.key.target))
+
+    async def _find_newer(self, name: str) -> str:
+        """Give an origin its time. Then return the first other one that has more for viewers; empty if none has."""
+        state = self._origin.pool.named(name)
+        latency_s = (state and state.latency_s) or 0.0
+        late_in_s = self.watch.served.late_at - self.clock()
+        await asyncio.sleep(max(_HEDGE_MIN_S, _HEDGE_LATENCIES * latency_s, late_in_s))
+        for other in self.origins:
+            if other != name:
+                await self.check(other)
+                if self.watch.has_more(other):
+                    return other
+        return ""
 
     async def _on_failure(self, name: str, *, is_asked: bool) -> None:
         self.failed.append(name)
