@@ -48,7 +48,8 @@ async def test_stream_plays_on_without_a_node_and_cached_segments_without_the_or
     origin.kill()
     cached = await fetch(http, pune.public + played[-1])
     assert (cached.body, cached.cache.partition(";")[0]) == (body, "hit")
-    assert (await fetch(http, f"{pune.public}/live/v240/init.mp4")).status in {502, 504}
+    unplayed = played[0].replace("/v240/", "/v720/")
+    assert (await fetch(http, pune.public + unplayed)).status in {502, 504}
     assert await cluster.metric("pune", "edge_cache_fill_errors_total") > 0
     assert (await fetch(http, f"{pune.admin}/healthz")).status == 200
     assert "Traceback" not in pune.output

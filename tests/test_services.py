@@ -202,5 +202,6 @@ async def test_a_changed_file_fails_no_request(site, http):
     await asyncio.gather(*viewers)
     assert {status for _, status, _ in answers} == {200}
     assert took_s < 5
-    await until(lambda: all(one.transport is None for one in site.live.seen))  # connections are closed
+    # Idle connections are kept for 55 s, and the pool looks for older ones just as often.
+    await until(lambda: all(one.transport is None for one in site.live.seen), 2 * 55)
     await new.stop()
