@@ -163,11 +163,6 @@ class PlaylistWatch:
         """Whether the playlist was live and on time at the latest answer of an origin."""
         return origin in self._sightings and self._sightings[origin].is_live
 
-    def may_hedge(self, origin: str) -> bool:
-        """Whether others may stand in before an origin has answered. A viewer's own URL may be slow by itself."""
-        is_live = (self.served.timeline or _UNKNOWN).is_live
-        return is_live and origin == self.current and not (self.is_of_viewer or self.is_auxiliary)
-
     def has_more(self, origin: str) -> bool:
         """Whether the latest answer of an origin was aligned, and had a segment that viewers lack."""
         seen = self._sightings.get(origin)

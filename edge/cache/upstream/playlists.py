@@ -177,7 +177,7 @@ class PlaylistFetcher:
     async def _ask_while_chosen(self, run: "_Run", name: str) -> UpstreamResponse | None:
         """The response; None if the origin holds a blocking reload, and another one is chosen meanwhile."""
         if not run.fetch.key.is_blocking_reload:
-            return await (run.ask_with_hedge(name) if run.watch.may_hedge(name) else run.ask(name))
+            return await (run.ask_with_hedge(name) if run.may_hedge(name) else run.ask(name))
         request = asyncio.create_task(run.ask(name))
         try:
             while True:
@@ -245,6 +245,14 @@ class _Run:
 
     def begin_check(self) -> list[str]:
         return self.watch.begin_check(self.origins, self._streams.move_of(self._stream), self.clock())
+
+    def may_hedge(self, name: str) -> bool:
+        """Whether others may stand in before an origin has answered. A viewer's own request may be slow by itself."""
+        key = self.fetch.key
+        if key.target != key.path or self.fetch.forwarded or self.watch.is_auxiliary:
+            return False
+        served = self.watch.served.timeline
+        return served is not None and served.is_live and name == self.watch.current
 
     async def ask(self, name: str) -> UpstreamResponse:
         """Send the request of the fill to an origin, and to others if that fails."""
