@@ -26,13 +26,17 @@ async def test_reloads_take_less_than_a_second(start_zones, packagers, watch, zo
     assert all(list(moves_of(node).values()) == [backup.url] for node in nodes)
 
 
-@pytest.mark.parametrize(("prefix", "lag_s"), [("", 0), ("other-", 0), ("", 5)])
-async def test_one_slow_answer_moves_no_stream(start_zones, packagers, watch, prefix, lag_s):
+@pytest.mark.parametrize(
+    ("prefix", "lag_s", "query"),
+    [("", 0, ""), ("other-", 0, ""), ("", 5, ""), ("", 0, "session=1")],
+    ids=["aligned", "not-aligned", "lagging", "own-url"],
+)
+async def test_one_slow_answer_moves_no_stream(start_zones, packagers, watch, prefix, lag_s, query):
     primary, backup, _ = packagers
     backup.encoders["hls"].prefix = prefix
     backup.encoders["hls"].lag_s = lag_s
     [node] = await start_zones(["west"], origins_of(primary, backup))
-    viewer = watch(node, "hls", every_s=SEGMENT_S)
+    viewer = watch(node, "hls", every_s=SEGMENT_S, query=query)
     await asyncio.sleep(7.5)
     primary.round_trip_s = 1.2
     await asyncio.sleep(1.5)
@@ -40,7 +44,7 @@ async def test_one_slow_answer_moves_no_stream(start_zones, packagers, watch, pr
     await asyncio.sleep(10)
     viewer.assert_undisturbed(2 * SEGMENT_S)
     assert (moves_of(node), viewer.sources[-1]) == ({}, "a")
-    assert ("b" in viewer.sources) == (not prefix and not lag_s)
+    assert ("b" in viewer.sources) == (not (prefix or lag_s or query))
 
 
 async def test_an_origin_that_is_always_slow_keeps_its_stream(start_zones, packagers, watch):
