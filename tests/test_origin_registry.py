@@ -81,8 +81,9 @@ async def test_origin_is_added_drained_and_removed(origins, running, http, tmp_p
 
     added = await command(nodes[0], "add", second.url, "--weight=3", *options)
     assert added.stdout == f"add {second.url}: applied by 2 of 2 members\n"
-    await viewer.watch(40)
-    assert min(requests()) > 40
+    await viewer.watch(120)  # so many, because the ports decide which paths each origin gets
+    at_first, at_second = requests()
+    assert 0 < at_first - 40 < at_second
     await until(lambda: second.counts[HEALTH] > 4)
 
     watching = asyncio.gather(*(viewer.watch(30) for _ in range(4)))
