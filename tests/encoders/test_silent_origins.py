@@ -11,17 +11,17 @@ from encoders.test_moves import WAIT_MAX_S, moves_of
 
 
 @pytest.mark.parametrize("zones", [["west"], ["west", "west", "south", "south"]], ids=["node", "cluster"])
-@pytest.mark.parametrize("phase_s", [0.3, 1.5])
-async def test_reloads_take_less_than_a_second(start_zones, packagers, watch, zones, phase_s):
+@pytest.mark.parametrize(("stream", "phase_s"), [("hls", 0.3), ("hls", 1.5), ("dash", 0.3)])
+async def test_reloads_take_less_than_a_second(start_zones, packagers, watch, zones, stream, phase_s):
     primary, backup, _ = packagers
     nodes = await start_zones(zones, origins_of(primary, backup))
-    await asyncio.sleep((primary.encoders["hls"].started_at + phase_s - time.time()) % SEGMENT_S)
-    viewers = [watch(node, "hls", name, every_s=SEGMENT_S) for node in nodes for name in RENDITIONS]
+    await asyncio.sleep((primary.encoders[stream].started_at + phase_s - time.time()) % SEGMENT_S)
+    viewers = [watch(node, stream, name, every_s=SEGMENT_S) for node in nodes for name in RENDITIONS]
     await asyncio.sleep(7)
     primary.links = dict.fromkeys(zones, "silent")
     await asyncio.sleep(15)
     for viewer in viewers:
-        viewer.assert_undisturbed(WAIT_MAX_S["hls"])
+        viewer.assert_undisturbed(WAIT_MAX_S[stream])
         assert viewer.slowest_s < 1
     assert all(list(moves_of(node).values()) == [backup.url] for node in nodes)
 
