@@ -149,13 +149,14 @@ class PlaylistFetcher:
             run.watch.current = run.origins[0]
             return await run.ask(run.origins[0])
         response = await self._ask_chosen(run)
-        if response.origin != run.watch.current and not run.watch.has_verdict(run.watch.current):
+        is_in_doubt = response.origin != run.watch.current and not run.watch.has_verdict(run.watch.current)
+        if is_in_doubt and not run.is_hedged:
             with suppress(TimeoutError):
                 async with asyncio.timeout(_WAIT_MAX_S):
                     await run.confirm(run.watch.current)
         self._streams.decide(run.watch, run.origins)
         may_find_better = response.origin == run.watch.current or run.watch.would_confuse(response.origin)
-        if may_find_better and run.watch.is_overdue(run.clock()):
+        if may_find_better and run.watch.is_overdue(run.clock()) and not run.is_hedged:
             await self._check_soon(run)
         else:
             self._start_check(run)
@@ -234,6 +235,7 @@ class _Run:
         self.clock = origin.clock
         self.watch = streams.watch(fetch.key)
         self.failed: list[str] = []
+        self.is_hedged = False  # its viewers have waited for a silent origin, so they wait for no check
         self._streams = streams
         self._own = own
         self._origin = origin
@@ -288,6 +290,7 @@ class _Run:
             request.cancel()
             search.cancel()
         self.failed.append(name)
+        self.is_hedged = True
         return await self.ask(search.result())
 
     async def confirm(self, name: str) -> None:
