@@ -258,7 +258,8 @@ class PlaylistWatch:
             return Move(self.current, usual, reason, self.path, since, reason is not Reason.RESTARTED)
         if not (move and is_own and move.playlist == self.path):
             return None
-        sound_s = home.seen_at - self._bad_at.get(usual, -math.inf)
+        # Another process of the node may have seen the trouble, and this watch not yet.
+        sound_s = min(home.seen_at - self._bad_at.get(usual, -math.inf), wall - move.since)
         if sound_s >= RETURN_S and home.level_checks >= _LEVEL_CHECKS:
             return replace(move, to="", left=move.to, aligned=True)
         return None if move.aligned else replace(move, aligned=True)

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from encoders import test_moves, test_silent_origins
+from encoders import test_kinds_of_streams, test_moves, test_silent_origins
 from encoders.conftest import origins_of
 from encoders.test_random_faults import scene, test_no_request_fails_while_one_origin_has_no_fault  # noqa: F401
 from wait import until
@@ -25,6 +25,12 @@ async def test_viewers_go_on_from_the_backup(start_zones, packagers, watch, http
 async def test_one_failing_stream_does_not_pause_the_origin_in_its_worker(start_zones, packagers, watch):
     await test_moves.test_a_stream_that_stops_everywhere_stays(
         start_zones, packagers, watch, "hls", "failing", 0
+    )
+
+
+async def test_a_stream_stays_away_if_another_worker_has_missed_its_segments(start_zones, packagers, watch):
+    await test_kinds_of_streams.test_viewers_go_on_from_an_aligned_backup_and_return(
+        start_zones, packagers, watch, "dash-template"
     )
 
 
