@@ -21,6 +21,9 @@ SHARED = "/mnt/operator"  # where hosts see the operator's folder
 _PATH = "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 # No package index can be reached, so the libraries are those of this process.
 _PROVISION = """
+# A Python from pyenv looks for its libpython in a home folder, which services cannot read.
+find /mnt/python/lib -maxdepth 1 -name "libpython{version}.so.*" -exec ln -sft /usr/local/lib {{}} +
+ldconfig
 /mnt/python/bin/python{version} -m venv --without-pip /opt/edge
 echo /mnt/libraries > /opt/edge/lib/python{version}/site-packages/libraries.pth
 ln -sf /opt/edge/bin/edge /usr/local/bin/edge
