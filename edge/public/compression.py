@@ -2,9 +2,10 @@
 
 import asyncio
 import gzip
+import time
 from collections import OrderedDict
 from collections.abc import Callable
-from typing import NamedTuple
+from dataclasses import dataclass
 
 import zstandard
 
@@ -13,16 +14,20 @@ from edge.http.response import Response
 _SIZE_MIN_BYTES = 1024  # a smaller playlist fits into one packet anyway
 _IN_LOOP_BYTES = 32 * 1024  # compressing more would delay other requests by a millisecond
 _KEPT_MAX_BYTES = 32 * 1024 * 1024
+_UNUSED_MAX_S = 60.0  # or old versions of live playlists would pile up for hours
 _LEVEL = 6  # of gzip
 _ENCODINGS: dict[str, Callable[[bytes], bytes]] = {  # the preferred one first
-    "zstd": lambda body: zstandard.ZstdCompressor().compress(body),
+    # The library's result takes as much memory as the original; a copy does not.
+    "zstd": lambda body: memoryview(zstandard.ZstdCompressor().compress(body)).tobytes(),
     "gzip": lambda body: gzip.compress(body, _LEVEL, mtime=0),
 }
 
 
-class _Compressed(NamedTuple):
+@dataclass(slots=True)
+class _Compressed:
     original: bytes
     result: asyncio.Future[bytes]
+    used_at: float
 
 
 class PlaylistCompressor:
@@ -57,15 +62,23 @@ class PlaylistCompressor:
 
     def _kept_result(self, encoding: str, body: bytes) -> asyncio.Future[bytes]:
         key = (id(body), encoding)
+        now = time.monotonic()
         if kept := self._kept.get(key):
             self._kept.move_to_end(key)
+            kept.used_at = now
             return kept.result
-        kept = self._kept[key] = _Compressed(body, _start(encoding, body))
+        kept = self._kept[key] = _Compressed(body, _start(encoding, body), now)
         self._kept_bytes += len(body)
-        while self._kept_bytes > _KEPT_MAX_BYTES:
-            _, oldest = self._kept.popitem(last=False)
-            self._kept_bytes -= len(oldest.original)
+        self._evict(now)
         return kept.result
+
+    def _evict(self, now: float) -> None:
+        while self._kept:
+            oldest = next(iter(self._kept.values()))
+            if self._kept_bytes <= _KEPT_MAX_BYTES and now - oldest.used_at <= _UNUSED_MAX_S:
+                break
+            self._kept.popitem(last=False)
+            self._kept_bytes -= len(oldest.original)
 
 
 async def compressed(encoding: str, body: bytes) -> bytes | None:

@@ -66,3 +66,15 @@ async def test_a_failure_holds_for_a_moment_and_a_restart_does_not(collapser, re
     for _ in range(5):
         assert await collapser.get(transaction(), lambda _: asyncio.sleep(0, result)) is result
     assert collapser._counts.leaders == leaders
+
+
+async def test_only_objects_that_differ_between_viewers_are_remembered(collapser):
+    async def without_lease(_):
+        return Reply(Response(200, {}))
+
+    await collapser.get(transaction("/live/7.ts"), forward)
+    assert len(collapser._varies) == 0
+    await collapser.get(transaction("/live/main.m3u8"), without_lease)
+    assert len(collapser._varies) == 1
+    await collapser.get(transaction("/live/main.m3u8"), forward)
+    assert len(collapser._varies) == 0

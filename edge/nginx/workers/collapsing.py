@@ -126,12 +126,18 @@ class Collapser:
                 leader.key = (
                     key if lease.vary == vary else transaction.collapse_key(lease.vary, self._locator)
                 )
-            self._varies.put(transaction.subject, self._offer(leader, reply))
+            self._remember(transaction.subject, self._offer(leader, reply))
         elif reply is NoReply.FAILED and key and len(self._leaders) < LEADERS_MAX:
             leader.followers_left = math.inf
             leader.until = time.monotonic() + MOMENT_S
             self._leaders[key] = leader
         return reply
+
+    def _remember(self, subject: Hashable, vary: Vary | None) -> None:
+        if vary is Vary.NOTHING:  # which is assumed anyway, so segments take no room
+            self._varies.pop(subject, None)
+        else:
+            self._varies.put(subject, vary)
 
     def _offer(self, leader: _Leader, reply: Reply) -> Vary | None:
         """Let others follow, if there is a lease and memory for the body. Return what they need to have in common."""
