@@ -195,9 +195,10 @@ class Viewers:
 
     They start at the client Service, or at the nodes of their zone if one is given. `image` is that of the release by
     default, and `group` names one of several pods. They arrive one after another in `arrive_s`.
+    `cpu` is what the pod requests.
     """
 
-    def __init__(self, release, count, zone="", *, group="", image="", arrive_s=5):
+    def __init__(self, release, count, zone="", *, group="", image="", arrive_s=5, cpu=""):
         """Start the pod, and wait until all viewers are watching."""
         self._release, self.pod = release, "-".join(filter(None, ("viewers", zone, group)))
         starts = [f"--node=any=http://{release.fullname}:80"]
@@ -208,6 +209,8 @@ class Viewers:
         pod = pod_next_to(
             release, self.pod, "viewers", {"command": command} | ({"image": image} if image else {})
         )
+        if cpu:
+            pod["spec"]["containers"][0]["resources"]["requests"]["cpu"] = cpu
         if zone:
             pod["spec"].pop("affinity", None)
             pod["spec"]["nodeSelector"] = {"topology.kubernetes.io/zone": zone}

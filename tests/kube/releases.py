@@ -13,6 +13,7 @@ from helm.render import CHART, merged
 from kube.commands import get, kubectl, run, until
 
 READY_S = 180.0  # for a change to a release, also on a slow machine
+REPLACE_S = 60.0  # for each pod of a rolling update, likewise
 # For releases of a single test: quick to start and to stop, with few resources.
 SMALL = {
     "minReadySeconds": 0,
@@ -92,9 +93,9 @@ class Release:
         """Selects its nodes."""
         return f"app.kubernetes.io/instance={self.name},app.kubernetes.io/component=node"
 
-    def helm(self, verb, *words, stdin=None):
+    def helm(self, verb, *words, stdin=None, timeout_s=READY_S + 60):
         return run(
-            self.program, verb, self.name, *words, "-n", self.namespace, stdin=stdin, timeout_s=READY_S + 60
+            self.program, verb, self.name, *words, "-n", self.namespace, stdin=stdin, timeout_s=timeout_s
         )
 
     def install(self, values=None, chart=CHART, *, wait=True):
@@ -116,8 +117,9 @@ class Release:
             if chart == CHART
             else merged({"nginx": images()["nginx"]}, self.values)
         )
-        options = ["--wait", "--timeout", f"{READY_S + 30:.0f}s"] if wait else []
-        self.helm(verb, str(chart), "-f", "-", *options, stdin=yaml.safe_dump(values))
+        wait_s = max(READY_S, REPLACE_S * len(self.pods())) + 30
+        options = ["--wait", "--timeout", f"{wait_s:.0f}s"] if wait else []
+        self.helm(verb, str(chart), "-f", "-", *options, stdin=yaml.safe_dump(values), timeout_s=wait_s + 30)
 
     def _wait_until_ready(self):
         return until(self.all_ready, READY_S, f"all pods of {self.name} are ready")

@@ -4,6 +4,8 @@ import base64
 import secrets
 import time
 
+import pytest
+
 from edge.wire.keys import KEY_BYTES
 from helm.render import CHART, merged
 from kube.clients import Observer
@@ -29,9 +31,10 @@ def test_an_upgrade_keeps_the_key(live):
     assert not pods_before & pods_after, "the upgrade restarted nothing, so this shows nothing"
 
 
+@pytest.mark.timeout(720)
 def test_a_rolling_restart_fails_no_request(live, viewers, note):
     live.scale(6)
-    audience = viewers(VIEWERS)
+    audience = viewers(VIEWERS, cpu="500m")  # or a pod that starts beside them takes their processor time
     uids = {pod.uid for pod in live.release.pods()}
     began, before = time.time(), audience.totals()
     live.release.upgrade({"podAnnotations": {"e2e.example.com/restarted": "yes"}, "minReadySeconds": None})
