@@ -14,6 +14,9 @@ INSIDE = Path(__file__).with_name("inside")
 REPEAT_S = 2.0  # views and totals are logged at least this often
 START_S = 90.0
 ORIGIN_URL = "http://stream:7790"
+VIEWER_MILLICORES = (
+    5  # with less, a pod that starts on a busy machine takes the processor time of the viewers
+)
 
 
 def pod_next_to(release, name, component, container):
@@ -195,10 +198,9 @@ class Viewers:
 
     They start at the client Service, or at the nodes of their zone if one is given. `image` is that of the release by
     default, and `group` names one of several pods. They arrive one after another in `arrive_s`.
-    `cpu` is what the pod requests.
     """
 
-    def __init__(self, release, count, zone="", *, group="", image="", arrive_s=5, cpu=""):
+    def __init__(self, release, count, zone="", *, group="", image="", arrive_s=5):
         """Start the pod, and wait until all viewers are watching."""
         self._release, self.pod = release, "-".join(filter(None, ("viewers", zone, group)))
         starts = [f"--node=any=http://{release.fullname}:80"]
@@ -206,11 +208,9 @@ class Viewers:
             pods = [pod for pod in release.pods() if release.zone(pod) == zone]
             starts = [f"--node={zone}=http://{pod.ip}:7780" for pod in pods]
         command = ["edge", "demo-viewers", f"--viewers={count}", *starts, f"--arrive-s={arrive_s}"]
-        pod = pod_next_to(
-            release, self.pod, "viewers", {"command": command} | ({"image": image} if image else {})
-        )
-        if cpu:
-            pod["spec"]["containers"][0]["resources"]["requests"]["cpu"] = cpu
+        requests = {"cpu": f"{VIEWER_MILLICORES * count}m", "memory": "64Mi"}
+        container = {"command": command, "resources": {"requests": requests}}
+        pod = pod_next_to(release, self.pod, "viewers", container | ({"image": image} if image else {}))
         if zone:
             pod["spec"].pop("affinity", None)
             pod["spec"]["nodeSelector"] = {"topology.kubernetes.io/zone": zone}

@@ -4,9 +4,9 @@ import time
 
 import pytest
 
-from helm.render import merged
-from kube.clients import Observer, Viewers
-from kube.commands import get, kubectl, until
+from helm.render import merged, render
+from kube.clients import ORIGIN_URL, Observer, Viewers, origin_of
+from kube.commands import apply, get, kubectl, until
 from kube.releases import SMALL, Release
 
 MIN, MAX = 2, 5
@@ -16,9 +16,9 @@ UP_S, DOWN_S, PEAK_S = 240.0, 300.0, 15.0
 AUTOSCALED = merged(
     SMALL,
     {
-        "demo": {"origin": {"enabled": True}},
+        "origin": {"url": ORIGIN_URL},  # with the chart's demo origin, all viewers would run on its machine
         "config": {"node": {"drain_s": 5}},  # the default, in which viewers move to other pods
-        "resources": {"requests": {"cpu": "300m"}},
+        "resources": {"requests": {"cpu": "500m"}},  # so that few viewers stay below the target
         "nginx": {"resources": {"requests": {"cpu": "40m"}}},  # so that few viewers need more pods
         "autoscaling": {
             "enabled": True,
@@ -38,6 +38,7 @@ def test_pods_follow_the_viewers(new_namespace, note):
     """Viewers arrive until they need all pods. How many that takes depends on the speed of the machine."""
     release = Release(new_namespace("load"))
     release.install(AUTOSCALED)
+    apply(*origin_of(release, render().edge["image"]))
     until(lambda: len(release.all_ready()) == MIN, UP_S, "the least number of pods is ready")
     observer, began = Observer(release), time.time()
     first = Viewers(release, FIRST, group="0")

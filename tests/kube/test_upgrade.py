@@ -34,7 +34,7 @@ def test_an_upgrade_keeps_the_key(live):
 @pytest.mark.timeout(720)
 def test_a_rolling_restart_fails_no_request(live, viewers, note):
     live.scale(6)
-    audience = viewers(VIEWERS, cpu="500m")  # or a pod that starts beside them takes their processor time
+    audience = viewers(VIEWERS)
     uids = {pod.uid for pod in live.release.pods()}
     began, before = time.time(), audience.totals()
     live.release.upgrade({"podAnnotations": {"e2e.example.com/restarted": "yes"}, "minReadySeconds": None})
