@@ -145,6 +145,8 @@ class Production:
             statuses, (plain, low) = self.traefik.statuses() - before, [report() for report in reports]
             note(f"in {took_s:.0f} s: Traefik {dict(statuses)}, ffmpeg played {ffmpeg_s:.0f} s")
             note(f"viewers: {stalls_in(plain)}; with low latency: {stalls_in(low)}")
+            for line in self.traefik.slow_requests(time.time() - began):
+                note(line)
             check_control()
         assert_no_stall(plain)
         assert_no_stall(low)

@@ -1,5 +1,6 @@
 """Traefik as the controller of Ingresses and of a Gateway."""
 
+import re
 from collections import Counter
 
 from kube.commands import apply, get, kubectl
@@ -7,6 +8,7 @@ from kube.releases import READY_S
 
 NAMES = ["live.example.com", *(f"edge-{number}.edge.example.com" for number in range(24))]
 ROUTES = {"ingress": 8443, "gateway": 9443}  # the port of each
+_SLOW_S = 3
 _GATEWAY_API = "gateway.networking.k8s.io"
 _READS = {
     "": ["services", "secrets", "nodes", "namespaces", "configmaps"],
@@ -46,6 +48,13 @@ class Traefik:
             if line.startswith("traefik_entrypoint_requests_total") and f'entrypoint="{route}"' in line:
                 found[int(line.split('"')[1])] += int(float(line.rpartition(" ")[2]))
         return found
+
+    def slow_requests(self, since_s):
+        """The access log's lines of the slowest requests in the last seconds; they name the pod."""
+        text = kubectl("logs", "traefik", "-n", self._namespace, f"--since={since_s:.0f}s")
+        found = re.findall(r"^(.*) (\d+)ms$", text, re.MULTILINE)
+        slow = sorted(((int(ms), line) for line, ms in found if int(ms) >= 1000 * _SLOW_S), reverse=True)
+        return [f"{ms} ms: {line}" for ms, line in slow[:10]]
 
 
 def _gateway(namespace):
@@ -115,6 +124,7 @@ def _workload(namespace, image, machine):
             f"--providers.kubernetesIngress.namespaces={namespace}",
             "--metrics.prometheus=true",
             "--accessLog.filters.statusCodes=400-599",
+            f"--accessLog.filters.minDuration={_SLOW_S}s",
             "--ping=true",
         ],
         "readinessProbe": {"httpGet": {"path": "/ping", "port": 8080}, "periodSeconds": 1},
