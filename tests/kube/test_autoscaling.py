@@ -10,7 +10,7 @@ from kube.commands import apply, get, kubectl, until
 from kube.releases import SMALL, Release
 
 MIN, MAX = 2, 5
-FIRST, MORE, GROUPS = 10, 70, 5  # viewers
+FIRST, MORE, GROUPS = 10, 70, 6  # viewers
 ARRIVE_S, MEASURED_S = 15, 30  # for one group
 UP_S, DOWN_S, PEAK_S = 240.0, 300.0, 15.0
 AUTOSCALED = merged(
@@ -19,7 +19,8 @@ AUTOSCALED = merged(
         "origin": {"url": ORIGIN_URL},  # with the chart's demo origin, all viewers would run on its machine
         "config": {"node": {"drain_s": 5}},  # the default, in which viewers move to other pods
         "resources": {"requests": {"cpu": "500m"}},  # so that few viewers stay below the target
-        "nginx": {"resources": {"requests": {"cpu": "40m"}}},  # so that few viewers need more pods
+        # So that few viewers need more pods. An idle nginx must stay below two thirds of the target, or three pods remain.
+        "nginx": {"resources": {"requests": {"cpu": "55m"}}},
         "autoscaling": {
             "enabled": True,
             "minReplicas": MIN,
