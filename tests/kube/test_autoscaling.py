@@ -19,7 +19,7 @@ AUTOSCALED = merged(
         "origin": {"url": ORIGIN_URL},  # with the chart's demo origin, all viewers would run on its machine
         "config": {"node": {"drain_s": 5}},  # the default, in which viewers move to other pods
         "resources": {"requests": {"cpu": "500m"}},  # so that few viewers stay below the target
-        # So that few viewers need more pods. An idle nginx must stay below two thirds of the target, or three pods remain.
+        # So that few viewers need more pods. An idle nginx must stay below 2/3 of the target, or three pods remain.
         "nginx": {"resources": {"requests": {"cpu": "55m"}}},
         "autoscaling": {
             "enabled": True,
