@@ -148,7 +148,7 @@ class Publisher:
                 newer.append(row)
                 if row.keys:
                     core.keys.on_load_row(row.node, row.keys, row.version)
-                if _has_stopped(row.load, before):
+                if before is not None and _has_stopped(row.load, before):
                     stopped.append(row)
                 if are_summed and is_next_detail(row.node, before.version if before else 0, row.version):
                     detail.append(row)
@@ -236,14 +236,14 @@ class Publisher:
         return core.retransmit_limit()
 
     def _broadcast_stopped(self, rows: list[LoadRow], now: float) -> None:
-        """Send at once the loads of nodes that accept no viewers, because they start or have stopped."""
+        """Send at once the loads of nodes that have stopped to accept viewers."""
         for row in rows:
             self._core.broadcast_urgent(f"{row.node} stops", encode(Loads([row])), None, now)
 
 
 def _has_stopped(load: Load, before: Report[Load] | None) -> bool:
-    """Whether it is news that a node accepts no viewers. While its load is unknown, others send it viewers."""
-    return load.health == 0 and (before is None or before.value.health > 0)
+    """Whether a node has just stopped to accept viewers."""
+    return load.health == 0 and before is not None and before.value.health > 0
 
 
 def _fitting_top(row: TopRow) -> TopRow:

@@ -14,9 +14,8 @@ INSIDE = Path(__file__).with_name("inside")
 REPEAT_S = 2.0  # views and totals are logged at least this often
 START_S = 90.0
 ORIGIN_URL = "http://stream:7790"
-VIEWER_MILLICORES = (
-    5  # with less, a pod that starts on a busy machine takes the processor time of the viewers
-)
+# With less, a pod that starts on a busy machine takes the processor time of the viewers.
+VIEWER_MILLICORES = 5
 
 
 def pod_next_to(release, name, component, container):
