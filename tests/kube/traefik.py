@@ -50,7 +50,7 @@ class Traefik:
         return found
 
     def slow_requests(self, since_s):
-        """The access log's lines of the slowest requests in the last seconds; they name the pod."""
+        """The access log's lines of the slowest requests in the last seconds, each with its backend."""
         text = kubectl("logs", "traefik", "-n", self._namespace, f"--since={since_s:.0f}s")
         found = re.findall(r"^(.*) (\d+)ms$", text, re.MULTILINE)
         slow = sorted(((int(ms), line) for line, ms in found if int(ms) >= 1000 * _SLOW_S), reverse=True)
