@@ -136,24 +136,24 @@ class Publisher:
         put = self._core.loads.put
         are_summed = core.regions.are_summed
         newer = list[LoadRow]()
-        stopped = list[LoadRow]()
+        urgent = list[LoadRow]()
         detail = list[LoadRow]()
         republished = 0
         for row in core.loads.newer(message.rows):
             if row.node == name:
                 republished += self.on_known_version(row.version, now)
                 continue
-            before = core.loads.get(row.node) if are_summed or row.load.health == 0 else None
+            before = core.loads.get(row.node)
             if put(row.node, Report(row.version, row.load, now, row.applied, row.purges)):
                 newer.append(row)
                 if row.keys:
                     core.keys.on_load_row(row.node, row.keys, row.version)
-                if before is not None and _has_stopped(row.load, before):
-                    stopped.append(row)
+                if _changes_readiness(row.load, before):
+                    urgent.append(row)
                 if are_summed and is_next_detail(row.node, before.version if before else 0, row.version):
                     detail.append(row)
         if newer:
-            self._broadcast_stopped(stopped, now)
+            self._broadcast_readiness(urgent, now)
             self.events.on_acknowledgements(newer, now)
             self._purge_sync.on_rows(newer, now)
             self._propagation.on_loads(newer, now)
@@ -220,8 +220,8 @@ class Publisher:
         core.broadcasts.regular.put(core.name, encoded, self._load_sends(now))
         if core.regions.are_summed and is_next_detail(core.name, last.version if last else 0, row.version):
             core.broadcasts.detail.put(core.name, encoded, core.config.retransmit)
-        if _has_stopped(load, last):
-            self._broadcast_stopped([row], now)
+        if _changes_readiness(load, last):
+            self._broadcast_readiness([row], now)
         core.interval.on_own_change(now)
 
     def _load_sends(self, now: float) -> int:
@@ -235,15 +235,16 @@ class Publisher:
             return _SENDS_IF_OFTEN
         return core.retransmit_limit()
 
-    def _broadcast_stopped(self, rows: list[LoadRow], now: float) -> None:
-        """Send at once the loads of nodes that have stopped to accept viewers."""
+    def _broadcast_readiness(self, rows: list[LoadRow], now: float) -> None:
+        """Send at once the loads of nodes that have stopped or begun to accept viewers."""
         for row in rows:
-            self._core.broadcast_urgent(f"{row.node} stops", encode(Loads([row])), None, now)
+            self._core.broadcast_urgent(f"{row.node} readiness", encode(Loads([row])), None, now)
 
 
-def _has_stopped(load: Load, before: Report[Load] | None) -> bool:
-    """Whether a node has just stopped to accept viewers."""
-    return load.health == 0 and before is not None and before.value.health > 0
+def _changes_readiness(load: Load, before: Report[Load] | None) -> bool:
+    """Whether a load changes if its node gets viewers. A node whose load is unknown gets them."""
+    was_ready = before is None or before.value.health > 0
+    return (load.health > 0) != was_ready
 
 
 def _fitting_top(row: TopRow) -> TopRow:
