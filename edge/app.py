@@ -410,7 +410,6 @@ class Node:
             "quality": self.serving.audience.quality.run,
             "health": partial(self.serving.health.run, lambda: self._server.draining),
             "census": self.serving.census.run,
-            "usage": self.serving.census.run_usage,
             "unknown-tracks": self.serving.unknown_tracks.run,
             "load-visits": LoadVisitor(self.gossip, self.serving.routes.last_paths, self._peer_tls).run,
             "places-file": self.serving.routes.locator.places.files.run,

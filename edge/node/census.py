@@ -36,7 +36,6 @@ from edge.state.traffic import Traffic
 from edge.state.usage import Usage
 from edge.state.viewers import LEFT_AFTER_S, VIEWER_TTL_S
 
-USAGE_EVERY_S = 1.0
 _RESULT = "census"
 _COUNTS = "counts"
 _CLOCK_ERROR_S = 0.2  # between nodes; with more, a node gets the result of the interval before
@@ -110,13 +109,14 @@ class CensusTaker:
             await asyncio.sleep(every_s - self._wall_s() % every_s + offset_s)
             await self._update(every_s)
 
-    async def run_usage(self) -> None:
-        """Call `on_usage` every `USAGE_EVERY_S` until cancelled, and then once more."""
-        while True:
-            try:
-                await asyncio.sleep(USAGE_EVERY_S)
-            finally:
-                self._report_usage()
+    def report_usage(self) -> None:
+        """Give `on_usage` what viewers have watched since the last call."""
+        now = time.monotonic()
+        start_s = self._gossip.wall_s(self._reported_at)
+        self._reported_at = now
+        self.on_usage(
+            Usage(start_s, self._gossip.wall_s(now), self.own.watching, self._traffic.take_sent_bytes())
+        )
 
     async def _update(self, every_s: float) -> None:
         result = await self._ask(every_s + 1)
@@ -148,7 +148,7 @@ class CensusTaker:
 
     def _set_own(self, own: Part) -> None:
         """Also take back the time for which viewers have counted after they left."""
-        self._report_usage()
+        self.report_usage()
         now = time.monotonic()
         if self.own.left:
             # A count finds only those who are in their last seconds.
@@ -157,14 +157,6 @@ class CensusTaker:
             self.on_usage(Usage(self._wall_s() - _AFTER_LEAVING_S, self._wall_s(), viewers, {}))
         self.own = own
         self._own_at = now
-
-    def _report_usage(self) -> None:
-        now = time.monotonic()
-        start_s = self._gossip.wall_s(self._reported_at)
-        self._reported_at = now
-        self.on_usage(
-            Usage(start_s, self._gossip.wall_s(now), self.own.watching, self._traffic.take_sent_bytes())
-        )
 
     async def _result_for(self, node: str) -> _Result:
         interval = int(self._wall_s() // interval_s(self._gossip.view()))

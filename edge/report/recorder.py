@@ -26,7 +26,6 @@ from edge.report.store import RecordStore, Sample
 from edge.state.usage import Usage
 
 SAMPLE_EVERY_S = 1.0
-WRITE_EVERY_S = 1.0
 IDLE_WRITE_EVERY_S = 10.0  # while there is only to note that the node still runs
 DISK_TIMEOUT_S = 2.0  # at the start and the end of the process
 SAMPLES_WAITING_MAX = 256
@@ -46,11 +45,13 @@ class Recorder:
         file = ReportFile(Path(config.state_folder), config.node.cluster) if config.state_folder else None
         self.store = RecordStore(config.node.name, file, serving.cache.streams.name_of)
         self._gossip = gossip
+        self._census = serving.census
         self._sampler = Sampler(gossip, serving, schedule)
         self._orders = OrderWatch(gossip, events, self._queue_event)
         self._thread = Workers("edge-records", 1, _JOBS_MAX)
         self._samples = deque[Sample]()  # the thread takes them
         self._events = deque[Event]()
+        self._has_sampled = asyncio.Event()
         self._write_at = 0.0
         self._is_open = False
 
@@ -92,6 +93,7 @@ class Recorder:
             tasks.create_task(self._keep_writing())
             while True:
                 self._sample()
+                self._has_sampled.set()
                 await asyncio.sleep(SAMPLE_EVERY_S)
 
     async def read(self, reader: Callable[[RecordStore], Result]) -> Result | None:
@@ -116,14 +118,17 @@ class Recorder:
         self._thread.close()
 
     async def _keep_writing(self) -> None:
+        """Write right after each sample, so that a power loss takes little. A slow disk delays no sample."""
         while True:
-            await asyncio.sleep(WRITE_EVERY_S)
+            await self._has_sampled.wait()
+            self._has_sampled.clear()
             if self._events or time.monotonic() >= self._write_at:
                 self._write_at = time.monotonic() + IDLE_WRITE_EVERY_S
                 with suppress(BusyError):  # each waiting job writes too
                     await self._thread.run(self._write)
 
     def _sample(self) -> None:
+        self._census.report_usage()
         self._queue_sample(self._sampler.take())
         self._orders.check_purges()
 

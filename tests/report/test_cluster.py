@@ -100,6 +100,18 @@ async def test_match_with_a_power_loss_and_a_rolling_restart(running, start, rep
     ]
 
 
+@pytest.mark.parametrize("tenths", [52, 55, 58])
+async def test_a_power_loss_takes_at_most_a_second_of_figures(running, start, report, tenths):
+    node = await start("edge-1")
+    since = await next_step()
+    for _ in range(tenths):
+        node.serving.traffic.add_bytes(1000, time.monotonic(), "192.0.2.1", MAIN)
+        await asyncio.sleep(0.1)
+    await kill(running, "edge-1")
+    found = await report(await start("edge-1"), since=since)
+    assert 1000 * (tenths - 10) <= found.total.sent_bytes <= 1000 * tenths
+
+
 async def test_corrections_and_names_are_merged_across_nodes(running, report):
     pune, agra = await running.start_nodes("pune", "agra")
     since = int(time.time() // 600 * 600 - 610)  # the two steps are in two blocks
