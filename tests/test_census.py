@@ -157,6 +157,19 @@ async def test_node_that_sees_no_playlist_learns_the_streams_from_others(scene):
     assert "" not in {stream for usage in scene.usages[-8:] for stream in usage.sent_bytes}
 
 
+async def test_bytes_count_for_a_stream_that_the_node_learns_only_later(scene):
+    await scene.start("a", "b", cache__peer_fill="false", prewarm__enabled="false")
+    scene.choose = lambda path: "b" if path.endswith(".ts") else "a"
+    await scene.watch(with_session)
+    await asyncio.sleep(4 - time.time() % SEGMENT_S)  # no request is in flight then
+    await scene.leave()
+    await asyncio.sleep(2)
+    sent = Counter()
+    for usage in scene.usages:
+        sent.update(usage.sent_bytes)
+    assert sent == scene.received
+
+
 @pytest.mark.parametrize(("named", "expected"), [(50, (7, 3, 1)), (1, (7, 0, 4)), (0, (0, 0, 11))])
 async def test_metrics_name_only_the_largest_streams(scene, named, expected):
     await scene.start("a", "b", admin__metrics_streams_max=str(named))

@@ -237,8 +237,7 @@ class PublicServer:
         now = time.monotonic()
         if request.client is Client.VIEWER:
             track = self._counter.tracks.find(request.key.target, now).track
-            stream = track.stream or self._traffic.viewers.stream_of(request.viewer)
-            self._traffic.add_bytes(size_bytes, now, request.address, stream)
+            self._traffic.add_bytes(size_bytes, now, request.address, track.stream, request.viewer)
         elif request.client is Client.PEER:
             self._traffic.add_bytes(size_bytes, now)
 

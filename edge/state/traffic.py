@@ -160,7 +160,7 @@ class Traffic:
         """
         viewers = self._guests if is_guest else self.viewers
         viewers.record(viewer, now, address, size_bytes, sent, is_copy=is_copy)
-        self._sent_bytes[sent.track.stream or viewers.stream_of(viewer)] += size_bytes
+        viewers.add_to_stream(self._sent_bytes, viewer, sent.track.stream, size_bytes)
         self._requests.add(1, now)
         self._bits.add(8 * size_bytes, now)
         self.requests_total += 1
@@ -189,25 +189,28 @@ class Traffic:
         for viewer in arrived:
             self.viewers.remove(viewer)
 
-    def add_bytes(self, size_bytes: int, now: float, address: str = "", stream: str = "") -> None:
+    def add_bytes(
+        self, size_bytes: int, now: float, address: str = "", stream: str = "", viewer: str = ""
+    ) -> None:
         """Count bytes that `record` does not: sent to another node, or a part of a body that is still streaming.
 
         Args:
             size_bytes: how many.
             now: the time.
             address: of the viewer who received them; empty for a node.
-            stream: that the viewer watches.
+            stream: of the object, if it is known.
+            viewer: the viewer's name.
         """
         if address:
             self.viewers.add_bytes(address, size_bytes, now)
-            self._sent_bytes[stream] += size_bytes
+            self.viewers.add_to_stream(self._sent_bytes, viewer, stream, size_bytes)
         self._bits.add(8 * size_bytes, now)
         self.bytes_total += size_bytes
 
     def take_sent_bytes(self) -> Counter[str]:
         """What viewers have got since the last call, by stream."""
         sent_bytes, self._sent_bytes = self._sent_bytes, Counter()
-        return +sent_bytes
+        return sent_bytes
 
     def load(self, vitals: Vitals, now: float) -> Load:
         """Return the load report. Its numbers are rounded, so that noise causes no gossip."""

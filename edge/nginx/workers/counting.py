@@ -76,8 +76,7 @@ class ReportedTraffic:
             self._guests.record(viewer, now, address, size_bytes)
         elif self.viewers.record(viewer, now, address, size_bytes, sent, is_copy=is_copy):
             self._arrived.append(viewer)
-        stream = sent.track.stream or self.viewers.stream_of(viewer)
-        batch.sent_bytes[stream] = batch.sent_bytes.get(stream, 0) + size_bytes
+        self.viewers.add_to_stream(batch.sent_bytes, viewer, sent.track.stream, size_bytes)
         if segment:
             batch.segments[segment] = batch.segments.get(segment, 0) + 1
             if client and len(clients := batch.clients.setdefault(segment, set())) < CLIENTS_MIN:
