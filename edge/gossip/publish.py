@@ -242,7 +242,7 @@ class Publisher:
 
 
 def _changes_readiness(load: Load, before: Report[Load] | None) -> bool:
-    """Whether a load changes if its node gets viewers. A node whose load is unknown gets them."""
+    """Whether a node has stopped or begun to accept viewers. With no load before, it counted as ready."""
     was_ready = before is None or before.value.health > 0
     return (load.health > 0) != was_ready
 

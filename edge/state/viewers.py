@@ -147,7 +147,7 @@ class Viewers:
         """Add bytes that a viewer has received to `sent_bytes`, for the object's stream or else the viewer's.
 
         A node may serve segments before it has seen their playlist. These bytes move from `OTHER` to the viewer's
-        stream once that is known, so a sum can be negative.
+        stream once that is known, so the entry of `OTHER` can be negative.
         """
         viewer = self._viewers.get(name)
         stream = stream or (viewer.stream if viewer else OTHER)
