@@ -355,6 +355,7 @@ class Node:
         has_objects = self.backend.has_earlier_objects
         self._purges.start(restored, has_objects=has_objects, expects_others=self._expects_others)
         stack.push_async_callback(self._bulk.close)
+        stack.push_async_callback(self.serving.queries.close)
         if self._tracing:
             stack.push_async_callback(self._tracing.close)
         self._transport.start()

@@ -27,6 +27,8 @@ log = logging.getLogger(__name__)
 _AT_ONCE = 32
 _SILENT_MAX = 1024
 _CONNECT_S = 1.0
+_IDLE_S = 5.0  # of a connection; longer than from one census to the next
+_KEEP_ALIVE_MEMBERS_MAX = 64  # a larger cluster would have too many idle connections, and is counted seldom
 _ANSWER_MAX_BYTES = 64 * 1024 * 1024
 
 Answer = TypeVar("Answer")
@@ -49,6 +51,12 @@ class MemberQueries:
         self.handlers: dict[str, Handler] = {}  # by name of the question
         self.failures = 0
         self._silent = BoundedDict[str, None](_SILENT_MAX)  # members whose last failure is logged
+        self._http: aiohttp.ClientSession | None = None
+
+    async def close(self) -> None:
+        """Close all connections."""
+        if self._http:
+            await self._http.close()
 
     def others(self) -> list[NodeView]:
         """The other members that run: healthy ones first, and of these the oldest."""
@@ -62,13 +70,12 @@ class MemberQueries:
         """The answers that arrive in time, by name of the member. Earlier versions are not asked."""
         answers: dict[str, Answer] = {}
         members = [node.member for node in nodes if node.member.public and PROTOCOL_TAG in node.member.tags]
+        slots = asyncio.Semaphore(_AT_ONCE)
 
-        async def ask_one(http: aiohttp.ClientSession, member: Member) -> None:
+        async def ask_one(member: Member) -> None:
             try:
-                async with asyncio.timeout(timeout_s):
-                    body = await self._ask_at_either_url(
-                        http, member, f"{QUESTION_PREFIX}{question}?{argument}"
-                    )
+                async with asyncio.timeout(timeout_s), slots:
+                    body = await self._ask_at_either_url(member, f"{QUESTION_PREFIX}{question}?{argument}")
                 answers[member.name] = msgspec.json.decode(body, type=kind)
             except (aiohttp.ClientError, TimeoutError, ValueError, msgspec.DecodeError) as error:
                 self.failures += 1
@@ -83,10 +90,7 @@ class MemberQueries:
             else:
                 self._silent.pop(member.name, None)
 
-        if members:
-            timeout = aiohttp.ClientTimeout(sock_connect=_CONNECT_S)
-            async with create_client(timeout=timeout, connector=aiohttp.TCPConnector(limit=_AT_ONCE)) as http:
-                await asyncio.gather(*(ask_one(http, member) for member in members))
+        await asyncio.gather(*map(ask_one, members))
         return answers
 
     async def answer(self, request: Request) -> Response:
@@ -97,19 +101,22 @@ class MemberQueries:
         proof = self._auth.sign_answer(request.headers[HEADER], f"{request.raw_path}?{request.query}", body)
         return Response(200, {"Content-Type": "application/json", HEADER: proof, **NO_STORE}, body)
 
-    async def _ask_at_either_url(self, http: aiohttp.ClientSession, member: Member, target: str) -> bytes:
+    async def _ask_at_either_url(self, member: Member, target: str) -> bytes:
         if member.peer_url:
             with suppress(aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError):
-                return await self._get(http, member.name, member.peer_url, target)
-        return await self._get(http, member.name, member.public, target)
+                return await self._get(member.name, member.peer_url, target)
+        return await self._get(member.name, member.public, target)
 
-    async def _get(self, http: aiohttp.ClientSession, name: str, server: str, target: str) -> bytes:
+    async def _get(self, name: str, server: str, target: str) -> bytes:
         credential = self._auth.header_for(name)
         url = URL(server + target, encoded=True)
+        headers = {HEADER: credential}
+        if len(self._view().nodes) > _KEEP_ALIVE_MEMBERS_MAX:
+            headers["Connection"] = "close"
         body = bytearray()
-        async with http.get(
+        async with self._client().get(
             url,
-            headers={HEADER: credential},
+            headers=headers,
             allow_redirects=False,
             ssl=self._tls.context,
             server_hostname=self._tls.name if url.scheme == "https" else None,
@@ -123,6 +130,15 @@ class MemberQueries:
         if not self._auth.is_answer(response.headers.get(HEADER, ""), credential, target, bytes(body)):
             raise ValueError("the answer is not signed with a key of this cluster")
         return bytes(body)
+
+    def _client(self) -> aiohttp.ClientSession:
+        """One client for all questions, because a TLS handshake costs more than most answers."""
+        if self._http is None:
+            self._http = create_client(
+                timeout=aiohttp.ClientTimeout(sock_connect=_CONNECT_S),
+                connector=aiohttp.TCPConnector(limit=0, keepalive_timeout=_IDLE_S),
+            )
+        return self._http
 
 
 def is_serving(node: NodeView) -> bool:
