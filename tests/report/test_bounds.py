@@ -34,8 +34,10 @@ STREAMS = [f"/live/{random.Random(number).getrandbits(128):x}/main.m3u8" for num
 
 
 async def test_10000_streams_take_bounded_memory_and_all_count(running):
-    pune = await running.start("pune")
     since = int(time.time() // BLOCK_S - 1) * BLOCK_S
+    # No block may end meanwhile: the node would close that of `since`, and begin a second record for it.
+    running.ahead_s["pune"] = since + 1.5 * BLOCK_S - time.time()
+    pune = await running.start("pune")
     tracemalloc.start()
     try:
         for step in range(10):
