@@ -15,7 +15,14 @@ from loadtest.checks.bench.records import compression_ratio, record_size
 from loadtest.checks.bench.rows import Row, format_row
 from loadtest.checks.bench.servers import run_server
 from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
-from loadtest.checks.bench.sizing import COLUMNS, SIZING_IDS, scaled_limit, scaled_viewers, with_sizing
+from loadtest.checks.bench.sizing import (
+    COLUMNS,
+    SIZING_IDS,
+    scaled_limit,
+    scaled_viewers,
+    sizing_machines,
+    with_sizing,
+)
 from loadtest.checks.bench.summary import summary_ids
 from loadtest.checks.bench.viewers.players import Players
 from loadtest.simulations.match.measured import measured
@@ -144,8 +151,20 @@ async def test_scrape_of_a_busy_node_in_a_large_cluster_is_small():
 @pytest.mark.parametrize("name", ["README.md", "docs/sizing.md"])
 def test_capacity_in_the_manual_is_that_of_the_stored_figures(name):
     page = (ROOT / name).read_text("utf-8")
-    assert with_sizing(page, VALUES) == page
-    assert with_sizing(page, VALUES | {"serve.tls.http2.core": 0.1}) != page
+    machines = sizing_machines(ENTRIES)
+    assert with_sizing(page, VALUES, machines) == page
+    assert with_sizing(page, VALUES | {"serve.tls.http2.core": 0.1}, machines) != page
+    assert with_sizing(page, VALUES, "another machine") != page
+
+
+def test_sizing_names_each_machine_that_its_costs_are_from():
+    entries = [
+        {"id": SIZING_IDS[0], "machine": "2 cores of A, Python 3.11.7"},
+        {"id": SIZING_IDS[1], "machine": "2 cores of A, Python 3.13.1"},
+        {"id": SIZING_IDS[2], "machine": "8 cores of B, Python 3.11.7"},
+        {"id": "gossip.ratio", "machine": "4 cores of C, Python 3.11.7"},
+    ]
+    assert sizing_machines(entries) == "2 cores of A and 8 cores of B"
 
 
 def test_benchmarks_page_is_that_of_the_stored_figures():
@@ -164,7 +183,7 @@ def test_sizing_adds_the_time_for_requests_and_for_bytes():
     page = "".join(
         f"<!-- make bench: {name} -->\nold\n<!-- end -->\n" for name in ("viewers", "limits", "example")
     )
-    page = with_sizing(page, values)
+    page = with_sizing(page, values, "2 cores")
     assert "| 2 Mb/s | 48,000 | 16,000 | 32 Gb/s | 12,000 | 6,000 |" in page  # of 9.6 cores
     assert "about 16,000 live viewers at 2 Mb/s with TLS,\nand 48,000 without" in page
     assert "| watched renditions for each worker process | 1,500 |" in page

@@ -37,7 +37,7 @@ from loadtest.checks.bench import (
 )
 from loadtest.checks.bench.page import benchmarks_page
 from loadtest.checks.bench.rows import NotMeasuredError, Row, format_row
-from loadtest.checks.bench.sizing import COLUMNS, SIZING_IDS, with_sizing
+from loadtest.checks.bench.sizing import COLUMNS, SIZING_IDS, sizing_machines, with_sizing
 from loadtest.checks.bench.summary import SUMMARY, summary_ids
 from loadtest.checks.bench.viewers import count, kinds, most, overload, paid
 from loadtest.simulations.match.measured import MEASURED_FILE, measured
@@ -149,7 +149,7 @@ def _save(name: str, rows: list[Row], out: Path) -> None:
     if out.resolve() == _ROOT / "docs":
         values = {one["id"]: one["value"] for one in entries}
         for page in (_ROOT / "README.md", out / "sizing.md"):
-            page.write_text(with_sizing(page.read_text("utf-8"), values), "utf-8")
+            page.write_text(with_sizing(page.read_text("utf-8"), values, sizing_machines(entries)), "utf-8")
         MEASURED_FILE.write_text(json.dumps({id_: values[id_] for id_ in measured()}, indent=2) + "\n")
 
 

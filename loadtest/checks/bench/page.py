@@ -39,7 +39,9 @@ def benchmarks_page(entries: Entries) -> str:
         "and `apt-get install varnish wrk nghttp2-client`. Nodes and players share the machine and use loopback,",
         "unless nodes are simulated (sim).",
         "Rates and processor times of two runs on one virtual machine can differ by half.",
-        "Measuring all rows takes hours, and `gossip.urgent` needs about 10 GB of memory.",
+        "The time for each viewer or session is on top of that for four viewers; 0 means that no more was measured.",
+        "Measuring all rows takes hours. It also needs root, `dnsperf` and `coredns`, and about 10 GB of memory",
+        "for `gossip.urgent`.",
         "",
         "## All figures",
     ]

@@ -3,8 +3,9 @@
 import json
 import math
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
+from typing import Any
 
 from loadtest.simulations.match.capacity import plain_kbps, two_digits, viewers_of_node
 
@@ -46,10 +47,20 @@ def stored_values() -> Values:
     return {entry["id"]: entry["value"] for entry in json.loads(_STORE.read_text("utf-8"))}
 
 
-def with_sizing(page: str, values: Values) -> str:
+def sizing_machines(entries: Iterable[Mapping[str, Any]]) -> str:
+    """The processors on which the costs were measured, from the entries of benchmarks.json."""
+    machines = {one["machine"].partition(", Python")[0] for one in entries if one["id"] in SIZING_IDS}
+    return " and ".join(sorted(machines))
+
+
+def with_sizing(page: str, values: Values, machines: str) -> str:
     """A page with new text between each `<!-- make bench: NAME -->` and `<!-- end -->`; `values` are by id."""
-    blocks: dict[str, Callable[[Values], str]] = {"viewers": _viewers, "limits": _limits, "example": _example}
-    return _BLOCK.sub(lambda match: f"{match[1]}{blocks[match[2]](values)}\n{match[3]}", page)
+    blocks = {
+        "viewers": _viewers(values, machines),
+        "limits": _limits(values),
+        "example": _example(values, machines),
+    }
+    return _BLOCK.sub(lambda match: f"{match[1]}{blocks[match[2]]}\n{match[3]}", page)
 
 
 def scaled_limit(values: Values, name: str, cores: float) -> int:
@@ -73,7 +84,7 @@ def _columns(values: Values, kbps: int) -> list[int]:
     ]
 
 
-def _viewers(values: Values) -> str:
+def _viewers(values: Values, machines: str) -> str:
     lines = [
         f"Live viewers of a node with nginx and {_CORES} cores:",
         "",
@@ -85,7 +96,7 @@ def _viewers(values: Values) -> str:
         network = f"{two_digits(tls * kbps / 1e6)} Gb/s"
         lines.append(f"| {kbps // 1000} Mb/s | {plain:,} | {tls:,} | {network} | {paid:,} | {parts:,} |")
     most = f"The largest real run had {values[_MOST]:,.0f} viewers at 64 kb/s, on cores that also ran their players."
-    return "\n".join([*lines, "", f"These figures are extrapolated. {most}"])
+    return "\n".join([*lines, "", f"These figures are extrapolated from {machines}. {most}"])
 
 
 def _limits(values: Values) -> str:
@@ -93,9 +104,9 @@ def _limits(values: Values) -> str:
     return "\n".join(["| limit | reached at about |", "| --- | ---: |", *rows])
 
 
-def _example(values: Values) -> str:
+def _example(values: Values, machines: str) -> str:
     plain, tls, *_ = _columns(values, _README_KBPS)
     return (
-        f"Extrapolated from runs on two cores, a node with nginx and {_CORES} cores serves about {tls:,} live viewers "
+        f"Extrapolated from runs on {machines}, a node with nginx and {_CORES} cores serves about {tls:,} live viewers "
         f"at {_README_KBPS // 1000} Mb/s with TLS,\nand {plain:,} without."
     )
