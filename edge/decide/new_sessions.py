@@ -51,7 +51,9 @@ class SessionRate:
         self._work += (work - self._work) * weight
         self._processor += (strain.processor - self._processor) * weight
         spare = self._work * PROCESSOR_MAX / self._processor - running if self._processor else math.inf
-        if strain.queue_s >= self._queue_max_s or self._processor >= PROCESSOR_MAX:
+        # In a rush, one busy second counts. Sessions whose requests still wait would pass for work that was done.
+        processor = max(self._processor, strain.processor if arrivals.turned_away else 0.0)
+        if strain.queue_s >= self._queue_max_s or processor >= PROCESSOR_MAX:
             spare = 0.0
         self.per_s = max(0.0, spare / START_VIEWERS, FEW_VIEWERS - running)
         self.is_behind = arrivals.turned_away > 0 or not self.per_s

@@ -61,6 +61,20 @@ def test_a_node_with_time_turns_nobody_away(running, arriving, others):
     assert not any(second.is_behind for second in seconds)
 
 
+@pytest.mark.parametrize(
+    ("processor", "turned_away", "stops"),
+    [(1.0, 500, True), (1.0, 0, False), (0.8, 500, False)],
+    ids=["a busy second in a rush", "a busy second without a rush", "a rush that leaves time"],
+)
+def test_a_rush_stops_after_its_first_busy_second(processor, turned_away, stops):
+    """Requests that wait for a worker to accept them are in no `queue_s`, so only the processor shows the overload."""
+    rate = SessionRate(queue_max_s=0.25)
+    for now in range(10):
+        rate.update(Strain(0.3, 0.0), 1000, Arrivals(), now)
+    rate.update(Strain(processor, 0.0), 1400, Arrivals(400, turned_away), 10)
+    assert (rate.per_s == 0) == stops
+
+
 def test_sessions_begin_again_within_seconds_after_a_rush():
     after = rush(20_000, 5000, [6000] * 3 + [50] * 8)[3 + 4 :]
     assert {(second.arrivals, second.is_behind) for second in after} == {((50, 0), False)}
