@@ -107,6 +107,6 @@ def _limits(values: Values) -> str:
 def _example(values: Values, machines: str) -> str:
     plain, tls, *_ = _columns(values, _README_KBPS)
     return (
-        f"Extrapolated from runs on {machines}, a node with nginx and {_CORES} cores serves about {tls:,} live viewers "
+        f"Extrapolated from {machines}, a node with nginx and {_CORES} cores serves about {tls:,} live viewers "
         f"at {_README_KBPS // 1000} Mb/s with TLS,\nand {plain:,} without."
     )
