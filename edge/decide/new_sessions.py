@@ -51,7 +51,7 @@ class SessionRate:
         self._work += (work - self._work) * weight
         self._processor += (strain.processor - self._processor) * weight
         spare = self._work * PROCESSOR_MAX / self._processor - running if self._processor else math.inf
-        # In a rush, one busy second counts. Sessions whose requests still wait would pass for work that was done.
+        # In a rush, do not wait for the smoothed value: `work` includes queued sessions, so `spare` is too high.
         processor = max(self._processor, strain.processor if arrivals.turned_away else 0.0)
         if strain.queue_s >= self._queue_max_s or processor >= PROCESSOR_MAX:
             spare = 0.0

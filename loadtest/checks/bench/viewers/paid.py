@@ -68,7 +68,7 @@ def revocation() -> Iterator[Row]:
         _revoke_many(nodes[0].admin_url, Path(folder))
         slowest_s = max(uvloop.run(_refused_after_s(nodes, signed_url)) for _ in range(_TRIALS))
     subject = f"three nodes with nginx and {_REVOKED:,} revocations"
-    text = f"{subject}: time until all refuse the hits of a viewer who is then revoked; slowest of {_TRIALS}"
+    text = f"{subject}: time from a revocation until all refuse that viewer; slowest of {_TRIALS}"
     yield Row("serve.revocation.refused", text, slowest_s, "s")
 
 
