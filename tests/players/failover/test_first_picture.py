@@ -23,7 +23,7 @@ from wait import until
 pytestmark = [
     pytest.mark.nightly,
     needs("curl", "npm", "nginx", CHROMIUM, *PROGRAMS),
-    pytest.mark.timeout(240),
+    pytest.mark.timeout(360),
 ]
 
 RUNS = 7
@@ -97,13 +97,23 @@ async def first_picture_ms(viewer, url):
     return round(1000 * await until(first_picture_s, every_s=0.25))
 
 
+async def wait_for_moment(fraction):
+    """Wait until a fraction of the last segment in a cycle of four has passed, so that all systems get the same starts.
+
+    During a cycle, audio segments begin 0, 5, 11 and 16 ms after those of video. With the last two, hls.js often
+    loads the audio segment before as well, from any server. From this moment, it starts with one of the first two.
+    """
+    await asyncio.sleep(((3 + fraction) * SEGMENT_S - time.time()) % (4 * SEGMENT_S))
+
+
 async def test_first_picture_comes_sooner_than_with_plain_nginx(tmp_path):
     times_ms = {name: [] for name in URLS}
     async with run_systems(tmp_path) as open_viewer:
         # The first round warms the caches. The origin has no delay, so newer segments cost no round trip either.
-        for _ in range(1 + RUNS):
+        for run in range(1 + RUNS):
             for name, url in URLS.items():
                 viewer = await open_viewer("hls.js")
+                await wait_for_moment(run / RUNS)
                 times_ms[name].append(await first_picture_ms(viewer, url + "main.m3u8"))
                 assert {request.protocol for request in viewer.requests if request.status} == {"h2"}
                 await viewer.page.context.close()
