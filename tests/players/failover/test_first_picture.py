@@ -98,10 +98,10 @@ async def first_picture_ms(viewer, url):
 
 
 async def wait_for_moment(fraction):
-    """Wait until a fraction of the last segment in a cycle of four has passed, so that all systems get the same starts.
+    """Wait until `fraction` of every fourth segment has passed. Then all systems start with the same kind of segment.
 
-    During a cycle, audio segments begin 0, 5, 11 and 16 ms after those of video. With the last two, hls.js often
-    loads the audio segment before as well, from any server. From this moment, it starts with one of the first two.
+    Audio segments begin 0, 5, 11 and 16 ms after those of video, in turn. At 11 and 16 ms, hls.js often loads the
+    previous audio segment too, from any server. A player that starts now gets a segment with 0 or 5 ms.
     """
     await asyncio.sleep(((3 + fraction) * SEGMENT_S - time.time()) % (4 * SEGMENT_S))
 
