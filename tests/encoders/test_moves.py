@@ -174,6 +174,25 @@ async def test_all_zones_serve_such_a_backup_within_three_target_durations(
     assert max(abs(west - south) for west, south in by_stream) < 0.5  # one zone follows the other's move
 
 
+@pytest.mark.nightly(but="dash-10-0.7")
+@pytest.mark.parametrize("lag_s", [0.3, 0.7, 1.3])
+@pytest.mark.parametrize("offset", [0, 10])
+@pytest.mark.parametrize("stream", ["hls", "dash"])
+async def test_checks_go_on_without_further_requests(start_zones, packagers, watch, stream, offset, lag_s):
+    """A cache in front may keep the next request away for seconds."""
+    primary, backup, _ = packagers
+    backup.encoders[stream].started_at -= offset * SEGMENT_S
+    backup.encoders[stream].lag_s = lag_s
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer = watch(node, stream)
+    await asyncio.sleep(7.3)
+    primary.encoders[stream].freeze()
+    await until(backup.requests)
+    viewer.leave()
+    await asyncio.sleep(2 * SEGMENT_S)
+    assert list(moves_of(node).values()) == [backup.url]
+
+
 @pytest.mark.parametrize("status", [404, 503])
 @pytest.mark.parametrize("offset", [-40, 40])
 async def test_one_failed_request_does_not_change_the_numbers(start_zones, packagers, watch, offset, status):

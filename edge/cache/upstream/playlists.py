@@ -221,8 +221,7 @@ class PlaylistFetcher:
                 if not run.watch.is_undecided(run.origins, run.clock()):
                     return
                 await asyncio.sleep(max(_POLL_MIN_S, run.watch.check_in_s(run.clock())))
-                if not (names := run.begin_check()):
-                    return
+                names = run.begin_check()  # empty if the pause has grown meanwhile, or the timer was early
         finally:
             del self._checks[run.watch], self._checked[run.watch]
 
