@@ -247,7 +247,7 @@ class PlaylistWatch:
         seen = self._sightings.get(self.current)
         usual = origins[0]
         if seen and (reason := seen.trouble):
-            return self._leave(seen, reason, origins, now, wall)
+            return self._leave(reason, origins, move, now, wall)
         home = self._sightings.get(usual)
         if not (seen and seen.is_live and home) or self.current == usual:
             return None
@@ -275,14 +275,17 @@ class PlaylistWatch:
         return now - self._bad_at.get(wanted, -math.inf) >= RETURN_S / 2
 
     def _leave(
-        self, seen: Sighting, reason: Reason, origins: Sequence[str], now: float, wall: float
+        self, reason: Reason, origins: Sequence[str], move: Move | None, now: float, wall: float
     ) -> Move | None:
         """Leave the current origin, if it is dead and one of those that disturb viewers least advances."""
+        seen = self._sightings[self.current]
         live = [pair for pair in self._others(origins, now) if pair[1].is_live]
         fitting = [pair for pair in live if self._is_aligned(pair[1], seen)]
         best = [pair for pair in fitting if pair[1].level_checks] or fitting or live
         # After an outage of both, the other may only have been asked first.
         proven = [pair for pair in best if pair[1].proven_at <= seen.seen_at + _JUST_SEEN_S]
+        if move and move.playlist == self.path:  # the node that has moved it has seen it advance there
+            proven += [pair for pair in best if pair[0] == move.to]
         if not proven or not self._is_dead(seen):
             return None
         name, other = proven[0]

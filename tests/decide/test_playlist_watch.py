@@ -3,7 +3,7 @@
 import pytest
 
 from edge.decide.playlist_watch import PlaylistWatch
-from edge.decide.stream_moves import Reason
+from edge.decide.stream_moves import Move, Reason
 from edge.decide.timelines import Timeline
 
 ORIGINS = ("a", "b", "c")
@@ -79,3 +79,23 @@ def test_a_node_that_has_served_nothing_compares_the_origins(watch, end, aligned
     answer(watch, 2.5, a=100, b=end)
     answer(watch, 4.5, a=100, b=end + 1)
     assert decide(watch, 4.5) == ("b", aligned)
+
+
+@pytest.mark.parametrize(
+    ("playlist", "now", "ends", "chosen"),
+    [
+        pytest.param("/live/index.m3u8", 3.5, {"a": 100, "b": 105}, "b", id="dead"),
+        pytest.param("/live/index.m3u8", 2.9, {"a": 100, "b": 105}, "a", id="only late"),
+        pytest.param("/live/index.m3u8", 3.5, {"a": 101, "b": 105}, "a", id="recovered"),
+        pytest.param("/live/index.m3u8", 5.0, {"a": 100, "b": 105}, "a", id="both stand still"),
+        pytest.param("/live/audio.m3u8", 3.5, {"a": 100, "b": 105}, "a", id="another rendition"),
+    ],
+)
+def test_the_move_of_another_node_proves_that_an_origin_advances(watch, playlist, now, ends, chosen):
+    """The other node has looked a moment earlier, when the numbers were just near enough to count as aligned."""
+    serve(watch, 0.0, "a", 100)
+    answer(watch, 2.5, a=100, b=105)
+    move = Move("b", "a", Reason.FROZEN, playlist, 0.0, aligned=True)
+    answer(watch, now, **ends)
+    watch.decide(ORIGINS, move, now, now, is_own=False)
+    assert watch.choose(ORIGINS, move, now) == chosen
