@@ -22,6 +22,7 @@ from loadtest.load.drive.counters import Counters
 ZONES = ("delhi", "mumbai", "pune")
 STREAM = "/live/main.m3u8"
 SCRAPE_S = 5
+_SEGMENT_S = 2
 
 
 class Scrape(NamedTuple):
@@ -46,6 +47,8 @@ class Match:
         self._zones = {}  # of all viewers so far
 
     async def start(self, **settings):
+        """Begin with a segment, so that players have the same buffers in each run."""
+        await asyncio.sleep(-time.time() % _SEGMENT_S)
         app = Origin(media.load()).app()
         app.middlewares.append(self._change_response)
         origin = await self._stack.enter_async_context(TestServer(app, port=reserve_port()))

@@ -228,6 +228,7 @@ async def test_a_lost_machine_whose_viewers_move_is_calm(match, check_calm):
     await match.arrive(VIEWERS, has_fallback=True)
     await asyncio.sleep(12)
     assert (await check_calm(40, match.cluster.nodes["pune"].crash()))[-1] == VIEWERS
+    assert not any(viewer.playback.stalls for viewer in match.viewers)  # not between two scrapes either
 
 
 @pytest.mark.nightly
