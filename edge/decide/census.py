@@ -150,10 +150,12 @@ def _distinct(counts: Mapping[str, Count], share: float) -> tuple[dict[str, Amou
         clients = [client for _, client in seen]
         players = _players(clients)
         has_left = all(client.has_left for client in clients)
+        # A node that has only begun to serve an address has sent too little data to believe in all its viewers.
+        weight = max(client.weight for client in clients)
         sizes = [sum(client.players.values()) or 1 for client in clients]
         for (node, client), size in zip(seen, sizes, strict=True):
             fraction = size / sum(sizes)
-            own = [(label, count * fraction * client.weight) for label, count in players.items()]
+            own = [(label, count * fraction * weight) for label, count in players.items()]
             present[node] += own
             left[node] += own if has_left else []
             first_player = sum(players.values()) * fraction - (size - 1)

@@ -76,6 +76,23 @@ def test_invented_sessions_neither_count_nor_enlarge_the_answer():
     assert census_of(nodes).by_stream == {"": UNPROVEN_MAX}
 
 
+def test_invented_sessions_at_several_nodes_stay_within_the_sum_of_their_limits():
+    nodes = [Viewers(), Viewers()]
+    for viewers, sessions in zip(nodes, (400, UNPROVEN_MAX), strict=True):
+        for number in range(sessions):
+            viewers.record(f"invented {number}", 0.0, "10.0.0.1")
+    assert census_of(nodes).watching <= len(nodes) * UNPROVEN_MAX
+
+
+def test_viewers_of_one_address_still_count_when_a_new_node_has_sent_them_little():
+    old, new = Viewers(), Viewers()
+    for number in range(46):
+        old.record(f"viewer {number}", 0.0, "10.0.0.1", 200_000, segment("/final"))
+        new.record(f"viewer {number}", 0.5, "10.0.0.1", 500, segment("/final"))
+    assert new.count(1.0) < 20
+    assert census_of([old, new]).by_stream == {"/final": 46}
+
+
 def test_of_10000_streams_the_largest_are_named_and_all_count():
     nodes = [Viewers(), Viewers()]
     audience = {f"/channel-{number}/main.m3u8": 20 if number % 500 == 0 else 1 for number in range(10_000)}
