@@ -37,6 +37,8 @@ add chain ip edge loss {{ type filter hook input priority 0; policy accept; }}
 flush chain ip edge loss
 add rule ip edge loss iifname eth0 numgen random mod 1000000 < {millionths} counter drop
 """
+# An automatic IPv6 address becomes valid a second or two later. Chromium then aborts all its requests.
+_NO_LINK_LOCAL = ("link set eth0 addrgenmode none",)
 _QUEUE_MS = 100  # of a limited link; packets that would wait longer are dropped
 _BURST_S, _BURST_MIN_BYTES = 0.01, 3028  # at least two packets
 _DELAY_DEVICE, _DELAY_QUEUE_PACKETS = "delay-", 10_000
@@ -321,6 +323,7 @@ class Network:
         for host in hosts:
             commands = [
                 "link set lo up",
+                *(_NO_LINK_LOCAL if Path("/proc/sys/net/ipv6").exists() else ()),
                 "link set eth0 up",
                 f"address add {host.address}/32 dev eth0",
                 f"route add default via {_ROUTER} dev eth0 onlink congctl cubic",  # whatever the machine uses

@@ -92,7 +92,9 @@ async def first_picture_ms(viewer, url):
     await viewer.play(url)
 
     async def first_picture_s():
-        return (await viewer.state())["first_picture_s"]
+        state = await viewer.state()
+        assert not state["fatal"], viewer.requests
+        return state["first_picture_s"]
 
     return round(1000 * await until(first_picture_s, every_s=0.25))
 
