@@ -188,7 +188,7 @@ export class Player {
   }
 }
 
-/** The options of docs/players.md. Without content steering there is no other zone, and waiting is the better choice. */
+/** The timeouts of docs/players.md. Without content steering there is no other zone, and waiting is the better choice. */
 function leaveLostZones(player) {
   player.on(window.Hls.Events.MANIFEST_PARSED, () => {
     if (player.pathways.length < 2) return;

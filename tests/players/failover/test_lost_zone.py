@@ -3,7 +3,9 @@
 Each fault is aimed at a request of one player, and hits the others wherever they are. `-s` shows the figures.
 """
 
+import asyncio
 import re
+import time
 
 import pytest
 
@@ -11,6 +13,7 @@ from loadtest.load.nodes.network import PROGRAMS
 from needs import CHROMIUM, needs
 from players.failover import watching
 from players.failover.machines import VIEWERS, host, run_data_centre, zone_url
+from players.failover.origin import SEGMENT_S
 from players.failover.viewers import run_browser
 from wait import until
 
@@ -27,12 +30,12 @@ AIMS = {
 }
 
 
+async def pune():
+    return PUNE
+
+
 async def lose_pune(folder, report, aim, *, with_options):
     """Let viewers watch in Pune, and cut its power; returns them and their states."""
-
-    async def pune():
-        return PUNE
-
     async with run_data_centre(folder, ZONES) as centre:
         centre.start_nodes(ZONES, steering_enabled="true")
         await centre.wait_for_nodes()
@@ -53,6 +56,37 @@ async def test_players_go_on_in_another_zone_without_a_stall(tmp_path, aim):
     viewers, _ = await lose_pune(tmp_path, report, aim, with_options=True)
     report.assert_no_stall()
     assert {viewer.latest_node for viewer in viewers} == {MUMBAI.name}
+
+
+async def publish_just_after_reloads(origin, viewer):
+    """Delay the stream so that a reload finds no new segment. hls.js then gets all segments later, for good."""
+
+    def reloads():
+        return [one for one in viewer.requests if re.search(r"/video-\w+/playlist", one.url) and one.outcome]
+
+    before = len(reloads())
+    await until(lambda: len(reloads()) > before)
+    now_s = time.time()
+    reloaded_s = now_s - time.monotonic() + reloads()[-1].began_at
+    delay_s = reloaded_s % SEGMENT_S + 0.3
+    origin.stream_time = lambda _: max(now_s, time.time() - delay_s)
+    await asyncio.sleep(2 * SEGMENT_S)
+
+
+@pytest.mark.nightly
+async def test_hls_js_goes_on_without_a_stall_also_after_a_reload_without_news(tmp_path):
+    async with run_data_centre(tmp_path, ZONES) as centre, run_browser(centre, NAMES) as open_viewer:
+        centre.start_nodes(ZONES, steering_enabled="true")
+        await centre.wait_for_nodes()
+        (viewer,) = await watching.start_viewers(
+            open_viewer, zone_url("pune"), [("hls.js", "hls")], with_options=True
+        )
+        await publish_just_after_reloads(centre.origin, viewer)
+        await watching.cut_power_during_segment(centre, viewer, pune, in_the_middle=True)
+        report = watching.Report()
+        await report.watch("After a reload without news, pune lost power", [viewer])
+    report.assert_no_stall()
+    assert viewer.latest_node == MUMBAI.name
 
 
 @pytest.mark.nightly
