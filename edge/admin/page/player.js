@@ -188,10 +188,11 @@ export class Player {
   }
 }
 
-/** The timeouts of docs/players.md. Without content steering there is no other zone, and waiting is the better choice. */
+/** The options of docs/players.md. Without content steering there is no other zone, and waiting is the better choice. */
 function leaveLostZones(player) {
   player.on(window.Hls.Events.MANIFEST_PARSED, () => {
     if (player.pathways.length < 2) return;
+    player.config.liveSyncDurationCount = 4;
     for (const { default: policy } of [player.config.playlistLoadPolicy, player.config.fragLoadPolicy]) {
       policy.maxTimeToFirstByteMs = 1500;
     }
