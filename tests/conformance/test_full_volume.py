@@ -15,7 +15,8 @@ from wait import until
 
 pytestmark = [pytest.mark.integration, needs("mount", "umount")]
 
-VOLUME_MIB = 24
+VOLUME_MIB = 24  # for objects
+ACCESS_LOGS_MIB = 12  # that the node reserves on the same volume
 ROOMY_MIB = 96  # so that the least share of one worker holds all that a test stores
 BODY_BYTES = 100_000
 VIEWERS = 8
@@ -24,7 +25,7 @@ RECOVERY_MAX_S = 15.0  # the embedded cache does not write for ten seconds after
 
 @pytest.fixture
 def volume(request, tmp_path):
-    with small_volume(tmp_path / "volume", getattr(request, "param", VOLUME_MIB)) as folder:
+    with small_volume(tmp_path / "volume", getattr(request, "param", VOLUME_MIB) + ACCESS_LOGS_MIB) as folder:
         yield folder
 
 
