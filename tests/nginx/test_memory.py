@@ -6,6 +6,7 @@ import psutil
 import pytest
 from aiohttp import web
 
+from edge.net.children import _MALLOC
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import Site
@@ -48,7 +49,9 @@ async def play(site, origin, versions):
 
 
 @pytest.mark.timeout(600)
-async def test_more_segments_take_no_more_memory(origin, http, tmp_path):
+async def test_more_segments_take_no_more_memory(origin, http, tmp_path, monkeypatch):
+    # With huge pages, the heap grows by 2 MiB or not at all, which is too coarse for the limit.
+    monkeypatch.setenv("GLIBC_TUNABLES", f"{_MALLOC}:glibc.malloc.hugetlb=0")
     origin.otherwise = segment
     site = Site(tmp_path / "shared", origin.url, http, node__workers="1", **SMALL_CACHES)
     await site.start_nginx()
