@@ -269,10 +269,13 @@ def _begin_trial(reroute: Reroute, seen: Situation, offered: tuple[int, ...]) ->
     reroute = replace(reroute, targets=judged)
     failed = sum(not target.has_helped for target in judged)
     wanted = min(math.ceil(_TRIAL_VIEWERS / seen.group_size(reroute)), len(reroute.staying) // 2)
-    # A zone with room for only a part of the trial may get too few viewers for a verdict.
+    # The nearest zone where most of the trial fits. A small part may have too few viewers for a verdict.
     sources = sorted(
         seen.choices,
-        key=lambda source: (source.startswith(CDN_PREFIX), seen.room(reroute, source, _FILL_LOAD) < wanted),
+        key=lambda source: (
+            source.startswith(CDN_PREFIX),
+            -min(wanted, seen.room(reroute, source, _FILL_LOAD)),
+        ),
     )
     for source in sources if len(judged) < _TARGETS_MAX else ():
         is_open = not reroute.target_at(source) and (

@@ -94,6 +94,17 @@ def test_a_cdn_takes_them_if_no_zone_has_room_and_gives_them_back():
     assert world.share_at("mumbai") == 1
 
 
+@pytest.mark.parametrize(
+    ("rooms", "trial"),
+    [((1, 6), {"delhi": 6}), ((6, 1), {"pune": 6}), ((6, 6), {"pune": 6}), ((8, 16), {"pune": 8})],
+)
+def test_a_trial_goes_to_the_nearest_zone_where_most_of_it_fits(rooms, trial):
+    paths = {NetworkPath(JIO, "mumbai"): PathStats(16)}  # a group is one viewer, and a trial takes eight
+    loads = {zone: ZoneLoad(80 - room, 100) for zone, room in zip(("pune", "delhi"), rooms, strict=True)}
+    seen = Situation(paths, {(JIO, "mumbai")}, loads, list(loads), {}, 0)
+    assert groups_by_zone(next_step(Reroute(JIO, "mumbai", 16, 0, 0, 100), seen)) == trial
+
+
 def test_zones_take_only_what_fits_also_of_two_places_at_once():
     world = with_thin_link(with_thin_link(World(), 50), 50, AIRTEL)
     world.add(("delhi", "jio"), 200)
