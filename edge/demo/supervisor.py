@@ -164,6 +164,8 @@ class Demo:
             "routing-trusted-proxies": HOST,
             "steering-enabled": "true",
             "steering-ttl-s": "10",
+            # Nodes differ only in their port, which a clone keeps. So a player reaches only those in its playlist.
+            "steering-pathways": str(len(self.nodes)),
             "admin-bind": f"{HOST}:{ports.admin}",
             "admin-page-origins": ",".join(other.admin for other in self.nodes),
             "cache-origins": ",".join(f"{url};priority={rank}" for rank, url in enumerate(origins, 1)),
