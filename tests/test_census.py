@@ -157,10 +157,11 @@ async def test_node_that_sees_no_playlist_learns_the_streams_from_others(scene):
     assert "" not in {stream for usage in scene.usages[-8:] for stream in usage.sent_bytes}
 
 
-async def test_bytes_count_for_a_stream_that_the_node_learns_only_later(scene):
+@pytest.mark.parametrize("headers_of", [with_session, lambda _: {}], ids=["sessions", "one name for all"])
+async def test_bytes_count_for_a_stream_that_the_node_learns_only_later(scene, headers_of):
     await scene.start("a", "b", cache__peer_fill="false", prewarm__enabled="false")
     scene.choose = lambda path: "b" if path.endswith(".ts") else "a"
-    await scene.watch(with_session)
+    await scene.watch(headers_of)
     await asyncio.sleep(4 - time.time() % SEGMENT_S)  # no request is in flight then
     await scene.leave()
     await asyncio.sleep(2)

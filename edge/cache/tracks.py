@@ -95,6 +95,10 @@ class Tracks:
             found = self._found[target] = self._look_up(target)
         return found
 
+    def find_stream(self, target: str, now: float) -> str:
+        """The stream of an object; empty if it is not known."""
+        return self.find(target, now).track.stream
+
     def links_to(self, paths: Iterable[str]) -> dict[str, Link]:
         """What another node needs to find some objects."""
         keys = [key for path in paths if (key := self._key_of(path)) is not None]

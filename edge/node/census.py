@@ -114,9 +114,7 @@ class CensusTaker:
         now = time.monotonic()
         start_s = self._gossip.wall_s(self._reported_at)
         self._reported_at = now
-        self.on_usage(
-            Usage(start_s, self._gossip.wall_s(now), self.own.watching, self._traffic.take_sent_bytes())
-        )
+        self.on_usage(Usage(start_s, self._gossip.wall_s(now), self.own.watching, self._traffic.sent.take()))
 
     async def _update(self, every_s: float) -> None:
         result = await self._ask(every_s + 1)

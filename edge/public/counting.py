@@ -10,7 +10,9 @@ from edge.http.response import Response
 from edge.public.finished import Finished
 from edge.public.health import HealthMeter
 from edge.state.players import UNKNOWN_OBJECT, StreamObject
+from edge.state.sent_bytes import SentBytes
 from edge.state.token_use import TokenUse
+from edge.state.viewers import Viewers
 
 _FAILED_FROM = 400
 
@@ -18,7 +20,9 @@ _FAILED_FROM = 400
 class TrafficSink(Protocol):
     """`Traffic`, or the next report of a worker process."""
 
+    viewers: Viewers
     tokens: TokenUse
+    sent: SentBytes
 
     def record(
         self,
@@ -64,11 +68,24 @@ class RequestCounter:
                 sent=sent,
                 is_copy=not done.session and sent.track.segment_s > 0 and done.is_whole,
             )
+            if done.status < _FAILED_FROM:
+                self.count_for_stream(viewer, done.target, done.size_bytes, now)
+            else:
+                self.traffic.sent.add(self.traffic.viewers.stream_of(viewer), done.size_bytes)
             if done.token_id:
                 self.traffic.tokens.record(done.token_id, done.address, now, done.key_reference)
         if self.health and self.health.on_request(viewer, done, now):
             self.health.on_segment(viewer, done, now)
         return segment is not None
+
+    def count_for_stream(self, viewer: str, target: str, size_bytes: int, now: float) -> None:
+        """Count bytes for the stream of their object. While that is unknown, they count for the viewer's."""
+        sent = self.traffic.sent
+        sent.correct(self.tracks.find_stream, now)
+        if stream := self.tracks.find_stream(target, now):
+            sent.add(stream, size_bytes)
+        else:
+            sent.add_guess(target, self.traffic.viewers.stream_of(viewer), size_bytes, now)
 
     def count_response(self, request: Request, response: Response, size_bytes: int) -> bool:
         """As `count`, for a response of this process to a viewer or a node."""

@@ -236,8 +236,8 @@ class PublicServer:
             self._objects.count(request, size_bytes, requests=0)
         now = time.monotonic()
         if request.client is Client.VIEWER:
-            track = self._counter.tracks.find(request.key.target, now).track
-            self._traffic.add_bytes(size_bytes, now, request.address, track.stream, request.viewer)
+            self._traffic.add_bytes(size_bytes, now, request.address)
+            self._counter.count_for_stream(request.viewer, request.key.target, size_bytes, now)
         elif request.client is Client.PEER:
             self._traffic.add_bytes(size_bytes, now)
 

@@ -1,7 +1,6 @@
 """Traffic of this node: viewers, request rates and the most requested segments."""
 
 import heapq
-from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from itertools import islice
@@ -10,6 +9,7 @@ from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, Demand, HotSegment, Load, T
 from edge.state.bounded import BoundedDict
 from edge.state.decaying_sum import RATE_TAU_S, DecayingSum
 from edge.state.players import UNKNOWN_OBJECT, StreamObject
+from edge.state.sent_bytes import SentBytes
 from edge.state.token_use import TokenUse
 from edge.state.viewers import Sampling, Viewers, ViewerSample
 
@@ -127,7 +127,7 @@ class Traffic:
         self._starts = HotSegments()
         self.is_rewind: Callable[[str], bool] = lambda _: False  # see `LiveStreams.is_rewind`
         self._known_rewinds = BoundedDict[str, bool](SEGMENTS_MAX)  # its answers since the last `demand`
-        self._sent_bytes = Counter[str]()  # to viewers, by stream
+        self.sent = SentBytes()
         self.requests_total = 0
         self.bytes_total = 0
         self.tokens = TokenUse()  # of the requests that this process answers to viewers
@@ -160,7 +160,6 @@ class Traffic:
         """
         viewers = self._guests if is_guest else self.viewers
         viewers.record(viewer, now, address, size_bytes, sent, is_copy=is_copy)
-        viewers.add_to_stream(self._sent_bytes, viewer, sent.track.stream, size_bytes)
         self._requests.add(1, now)
         self._bits.add(8 * size_bytes, now)
         self.requests_total += 1
@@ -174,7 +173,7 @@ class Traffic:
         self._bits.add(8 * batch.size_bytes, now)
         self.requests_total += batch.requests
         self.bytes_total += batch.size_bytes
-        self._sent_bytes.update(batch.sent_bytes)
+        self.sent.add_all(batch.sent_bytes)
         for segment, count in batch.segments.items():
             self._add_segment(segment, now, count, batch.clients.get(segment, ()))
 
@@ -189,28 +188,18 @@ class Traffic:
         for viewer in arrived:
             self.viewers.remove(viewer)
 
-    def add_bytes(
-        self, size_bytes: int, now: float, address: str = "", stream: str = "", viewer: str = ""
-    ) -> None:
+    def add_bytes(self, size_bytes: int, now: float, address: str = "") -> None:
         """Count bytes that `record` does not: sent to another node, or a part of a body that is still streaming.
 
         Args:
             size_bytes: how many.
             now: the time.
             address: of the viewer who received them; empty for a node.
-            stream: of the object, if it is known.
-            viewer: the viewer's name.
         """
         if address:
             self.viewers.add_bytes(address, size_bytes, now)
-            self.viewers.add_to_stream(self._sent_bytes, viewer, stream, size_bytes)
         self._bits.add(8 * size_bytes, now)
         self.bytes_total += size_bytes
-
-    def take_sent_bytes(self) -> Counter[str]:
-        """What viewers have got since the last call, by stream."""
-        sent_bytes, self._sent_bytes = self._sent_bytes, Counter()
-        return sent_bytes
 
     def load(self, vitals: Vitals, now: float) -> Load:
         """Return the load report. Its numbers are rounded, so that noise causes no gossip."""

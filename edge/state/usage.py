@@ -10,7 +10,7 @@ class Usage(NamedTuple):
     """The figures of some seconds. Those of all nodes and all times add up.
 
     A node learns only after a silence that viewers have left. It then takes that time back with negative `viewers`.
-    Likewise, it takes bytes back from `OTHER` when it learns their stream.
+    Likewise, it takes bytes back from a stream that it has guessed: see `SentBytes`.
     """
 
     start_s: float  # since 1970, by the cluster's clock

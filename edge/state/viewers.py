@@ -53,7 +53,6 @@ class _Viewer(Struct, gc=False):
     address: str
     requested_at: float = -math.inf
     stream: str = OTHER
-    other_bytes: int = 0  # what it has received while its stream is unknown
     every_s: float = math.inf  # see `StreamObject`
     has_played: bool = False
     copies: SegmentCopies | None = None
@@ -143,21 +142,9 @@ class Viewers:
         """Whether a viewer is known, and has got a live segment."""
         return name in self._viewers and self._viewers[name].has_played
 
-    def add_to_stream(self, sent_bytes: dict[str, int], name: str, stream: str, size_bytes: int) -> None:
-        """Add bytes that a viewer has received to `sent_bytes`, for the object's stream or else the viewer's.
-
-        A node may serve segments before it has seen their playlist. These bytes move from `OTHER` to the viewer's
-        stream once that is known, so the entry of `OTHER` can be negative.
-        """
-        viewer = self._viewers.get(name)
-        stream = stream or (viewer.stream if viewer else OTHER)
-        if viewer and stream == OTHER:
-            viewer.other_bytes += size_bytes
-        elif viewer and viewer.other_bytes:
-            sent_bytes[OTHER] = sent_bytes.get(OTHER, 0) - viewer.other_bytes
-            size_bytes += viewer.other_bytes
-            viewer.other_bytes = 0
-        sent_bytes[stream] = sent_bytes.get(stream, 0) + size_bytes
+    def stream_of(self, name: str) -> str:
+        """What a viewer has requested last. If players share its name, that may be the stream of any of them."""
+        return viewer.stream if (viewer := self._viewers.get(name)) else OTHER
 
     def count(self, now: float) -> int:
         """Return the number of active viewers that count."""

@@ -105,7 +105,7 @@ async def test_a_power_loss_takes_at_most_a_second_of_figures(running, start, re
     node = await start("edge-1")
     since = await next_step()
     for _ in range(tenths):
-        node.serving.traffic.add_bytes(1000, time.monotonic(), "192.0.2.1", MAIN)
+        node.serving.traffic.sent.add(MAIN, 1000)
         await asyncio.sleep(0.1)
     await kill(running, "edge-1")
     found = await report(await start("edge-1"), since=since)

@@ -24,6 +24,7 @@ from edge.public.health import SURVEY_EVERY_S, HealthMeter, Survey
 from edge.public.quality import Sampler, sample_of
 from edge.public.request_log import RequestLog
 from edge.state.players import StreamObject
+from edge.state.sent_bytes import SentBytes
 from edge.state.token_use import TokenUse
 from edge.state.traffic import CLIENTS_MIN, Batch
 from edge.state.viewers import Sampling, Viewers, ViewerSample
@@ -41,6 +42,7 @@ class ReportedTraffic:
     def __init__(self) -> None:
         self.viewers = Viewers()
         self.tokens = TokenUse()
+        self.sent = SentBytes()
         self._guests = Viewers()  # get only their playlists here, and count where they get their media
         self._arrived: list[str] = []
         self._batch = Batch()
@@ -76,7 +78,6 @@ class ReportedTraffic:
             self._guests.record(viewer, now, address, size_bytes)
         elif self.viewers.record(viewer, now, address, size_bytes, sent, is_copy=is_copy):
             self._arrived.append(viewer)
-        self.viewers.add_to_stream(batch.sent_bytes, viewer, sent.track.stream, size_bytes)
         if segment:
             batch.segments[segment] = batch.segments.get(segment, 0) + 1
             if client and len(clients := batch.clients.setdefault(segment, set())) < CLIENTS_MIN:
@@ -89,6 +90,7 @@ class ReportedTraffic:
     def add_to(self, report: Report, now: float) -> None:
         """Enter what has happened since the last report."""
         batch, self._batch = self._batch, Batch()
+        batch.sent_bytes = dict(self.sent.take())
         report.arrived = self._arrived[:ARRIVED_MAX]
         self._arrived = []
         report.counts.overflowed_tokens, self.tokens.overflowed = self.tokens.overflowed, 0

@@ -1,0 +1,56 @@
+"""The bytes that viewers have got, by stream.
+
+A node may serve segments before it has seen their playlist. It then guesses their stream, and moves the bytes when it
+has learned the right one. So the entry of a stream can be negative.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Callable, Mapping
+
+from edge.state.bounded import BoundedDict
+
+GUESSES_MAX = 1024  # older ones stay as they are
+GUESS_TTL_S = 30.0  # other nodes have told the stream by then, if the object has one
+CORRECT_EVERY_S = 1.0
+
+
+class SentBytes:
+    """Those of one process, since the last `take`."""
+
+    def __init__(self) -> None:
+        self._by_stream = Counter[str]()
+        # The bytes and the time of the first ones, by target and guessed stream
+        self._guesses = BoundedDict[tuple[str, str], tuple[int, float]](GUESSES_MAX)
+        self._correct_at = -math.inf
+
+    def add(self, stream: str, size_bytes: int) -> None:
+        """Count bytes of a stream."""
+        self._by_stream[stream] += size_bytes
+
+    def add_all(self, by_stream: Mapping[str, int]) -> None:
+        """Count what another process has taken."""
+        self._by_stream.update(by_stream)
+
+    def add_guess(self, target: str, stream: str, size_bytes: int, now: float) -> None:
+        """Count bytes of an object for a stream that may be the wrong one."""
+        self.add(stream, size_bytes)
+        earlier_bytes, since = self._guesses.get((target, stream), (0, now))
+        self._guesses.put((target, stream), (earlier_bytes + size_bytes, since))
+
+    def correct(self, stream_of: Callable[[str, float], str], now: float) -> None:
+        """Check the guesses, if that is due. `stream_of` gets a target and the time; empty means unknown."""
+        if now < self._correct_at:
+            return
+        self._correct_at = now + CORRECT_EVERY_S
+        for (target, guessed), (size_bytes, since) in list(self._guesses.items()):
+            if stream := stream_of(target, now):
+                self.add(guessed, -size_bytes)
+                self.add(stream, size_bytes)
+            if stream or now >= since + GUESS_TTL_S:
+                del self._guesses[target, guessed]
+
+    def take(self) -> Counter[str]:
+        """Return the sums, and begin new ones."""
+        by_stream, self._by_stream = self._by_stream, Counter()
+        return by_stream
