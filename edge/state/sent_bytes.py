@@ -10,17 +10,17 @@ from collections.abc import Callable, Mapping
 
 from edge.state.bounded import BoundedDict
 
-GUESSES_MAX = 1024  # older ones stay as they are
-GUESS_TTL_S = 30.0  # other nodes have told the stream by then, if the object has one
+GUESSES_MAX = 1024  # beyond that, the oldest guess is no longer corrected
+GUESS_TTL_S = 30.0  # long enough to look up an object's stream at other nodes
 CORRECT_EVERY_S = 1.0
 
 
 class SentBytes:
-    """Those of one process, since the last `take`."""
+    """The bytes that one process has sent to viewers since the last `take`."""
 
     def __init__(self) -> None:
         self._by_stream = Counter[str]()
-        # The bytes and the time of the first ones, by target and guessed stream
+        # By target and guessed stream: the bytes, and the time of the first guess
         self._guesses = BoundedDict[tuple[str, str], tuple[int, float]](GUESSES_MAX)
         self._correct_at = -math.inf
 
@@ -29,7 +29,7 @@ class SentBytes:
         self._by_stream[stream] += size_bytes
 
     def add_all(self, by_stream: Mapping[str, int]) -> None:
-        """Count what another process has taken."""
+        """Count the bytes that a worker process has reported."""
         self._by_stream.update(by_stream)
 
     def add_guess(self, target: str, stream: str, size_bytes: int, now: float) -> None:

@@ -143,7 +143,7 @@ class Viewers:
         return name in self._viewers and self._viewers[name].has_played
 
     def stream_of(self, name: str) -> str:
-        """What a viewer has requested last. If players share its name, that may be the stream of any of them."""
+        """The stream of a viewer's last request. If players share its name, it may belong to any of them."""
         return viewer.stream if (viewer := self._viewers.get(name)) else OTHER
 
     def count(self, now: float) -> int:
