@@ -164,6 +164,8 @@ class EdgeCache(NodeCache):
             return await self._find(request, variant)
         if outcome.response.playlist:
             await self.fills.wait_for_newest(key.target)
+        if outcome.is_stale_copy:  # or else the next node would conclude that the origin works
+            status += f"; detail={peer.STALE_COPY}"
         status += f"; fwd-status={outcome.origin_status}"
         status += ("; stored" if outcome.stored else "") + ("; collapsed" if collapsed else "")
         status = f"{outcome.via}, {status}" if outcome.via else status

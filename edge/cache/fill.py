@@ -17,6 +17,7 @@ from edge.cache.shared_limit import Claim, SharedLimit
 from edge.cache.storing import NewResponse, ResponseBuilder, conditions
 from edge.cache.tiers import TieredStore
 from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, UpstreamResponse
+from edge.cache.upstream.peer import is_stale_copy
 from edge.cache.upstream.sources import Sources
 from edge.cache.versions import Versions
 from edge.http.body import LARGE_BYTES, ArrivingBody, LargeBody
@@ -53,6 +54,7 @@ class FillResult(NamedTuple):
     origin_status: int
     stored: bool  # or will be, once the body is complete
     via: str = ""  # Cache-Status of the caches that it came through, to which this cache adds (RFC 9211 §2)
+    is_stale_copy: bool = False  # from a node whose own fill has failed
 
 
 Outcome = FillResult | Failure
@@ -245,7 +247,7 @@ class Filler:
             new, storable = self._create(replace(fetch, stale=None), response)
             fill.state = State.RECEIVING
             fill.tags = new.tags
-            fill.streamed = FillResult(new, response.status, storable and fill.is_current, _via(response))
+            fill.streamed = _result(response, new, stored=storable and fill.is_current)
             fill.answered.set()
             await body.wait_until(lambda: body.reading.done() or not body.is_kept)
             while not body.reading.done():
@@ -320,13 +322,13 @@ class Filler:
         is_overtaken = self._versions.is_overtaken(fill.as_listed(fill.fetch), response, fill.stale)
         if is_overtaken or not fill.is_current:  # a newer response may be stored already
             self._counters.fills_overtaken += 1
-            return FillResult(response, received.status, stored=False, via=_via(received))
+            return _result(received, response, stored=False)
         storable = storable and (fill.is_shared or response.status == 200)
         stored = storable and not self.large.is_passed_on(response.body) and self._store.put(response)
         self._counters.not_stored += not stored
         if not stored and fill.is_shared and response.status != 429:  # a 429 says nothing about the object
             self._store.drop(key.text)
-        return FillResult(response, received.status, stored, _via(received))
+        return _result(received, response, stored=stored)
 
     def learn(self, key: CacheKey, playlist: StoredResponse) -> None:
         """Take over a version of a playlist, and end the waits for segments that it lists."""
@@ -336,7 +338,8 @@ class Filler:
                 fill.on_listed(self._versions.describe(Fetch(fill.fetch.key)))
 
 
-def _via(response: UpstreamResponse) -> str:
-    """The Cache-Status of the caches that a response came through; "" if it is very long."""
-    status = joined_field(response.headers, "Cache-Status")
-    return status if len(status) <= _CACHE_STATUS_MAX else ""
+def _result(received: UpstreamResponse, response: StoredResponse, *, stored: bool) -> FillResult:
+    """What the waiting requests get. A very long Cache-Status is not passed on."""
+    status = joined_field(received.headers, "Cache-Status")
+    via = status if len(status) <= _CACHE_STATUS_MAX else ""
+    return FillResult(response, received.status, stored, via, is_stale_copy(received))

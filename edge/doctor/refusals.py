@@ -38,6 +38,7 @@ _FAILURES = {
     "timeout": "it does not answer within cache.fill_timeout_s",
     "slow": "it answers too slowly",
     "broken": "its response breaks off",
+    "peer_stale": "another node gets no newer copy from it",
 }
 _ORIGIN_REMEDY = (
     "`edge origins` shows each origin. Check that it runs, and cache.origins or origins of the service."

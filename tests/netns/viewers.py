@@ -78,7 +78,7 @@ class Request(NamedTuple):
     @property
     def is_stale(self):
         """Whether the response is stale because the origin failed."""
-        return "fwd=stale; detail=" in self.cache_status
+        return "; detail=" in self.cache_status.rpartition(", ")[2]
 
 
 class Viewers(Process):

@@ -62,6 +62,8 @@ SERVICE_HEADER = "Edge-Service"  # nodes may not know a new service yet, and wou
 
 _HIDDEN_AS = {name: f"Edge-{name}" for name in ("Cache-Control", "CDN-Cache-Control")}
 
+STALE_COPY = "peer_stale"  # in metrics, and as the detail in Cache-Status
+
 WARN_AFTER_S = 30.0  # without a connection to a node
 _WARN_AGAIN_S = 600.0
 _PAUSE_MAX_S = 120.0  # without any attempt; then the next failure begins anew
@@ -166,7 +168,7 @@ class Peers:
             if fetch.expected and response.body.size:  # one without a size may pause with its encoder
                 abort_when_lost(response.body, is_lost)
         if is_stale_copy(response):
-            self._counters.fill_failed("peer_stale")
+            self._counters.fill_failed(STALE_COPY)
             self._services.counters_of(fetch.key.service).origin_errors += 1
         return response
 
@@ -223,7 +225,7 @@ class Peers:
 
 
 def is_stale_copy(response: UpstreamResponse) -> bool:
-    """Whether a node's own fill has failed. Then its entry in Cache-Status, the last one, has a detail."""
+    """Whether a node's fill has failed or got a stale copy. Then its entry in Cache-Status, the last, has a detail."""
     is_of_node = response.age_s is not None
     return is_of_node and "; detail=" in response.headers.get("Cache-Status", "").rpartition(",")[2]
 
