@@ -13,6 +13,7 @@ from edge.state.bounded import BoundedDict
 GUESSES_MAX = 1024  # beyond that, the oldest guess is no longer corrected
 GUESS_TTL_S = 30.0  # long enough to look up an object's stream at other nodes
 CORRECT_EVERY_S = 1.0
+CHECKS_MAX = 32  # in one call, for which a request waits
 
 
 class SentBytes:
@@ -22,6 +23,7 @@ class SentBytes:
         self._by_stream = Counter[str]()
         # By target and guessed stream: the bytes, and the time of the first guess
         self._guesses = BoundedDict[tuple[str, str], tuple[int, float]](GUESSES_MAX)
+        self._unchecked: list[tuple[str, str]] = []  # in this round
         self._correct_at = -math.inf
 
     def add(self, stream: str, size_bytes: int) -> None:
@@ -39,11 +41,15 @@ class SentBytes:
         self._guesses.put((target, stream), (earlier_bytes + size_bytes, since))
 
     def correct(self, stream_of: Callable[[str, float], str], now: float) -> None:
-        """Check the guesses, if that is due. `stream_of` gets a target and the time; empty means unknown."""
-        if now < self._correct_at:
-            return
-        self._correct_at = now + CORRECT_EVERY_S
-        for (target, guessed), (size_bytes, since) in list(self._guesses.items()):
+        """Check the next guesses, if that is due. `stream_of` gets a target and the time; empty means unknown."""
+        if not self._unchecked:
+            if now < self._correct_at:
+                return
+            self._correct_at = now + CORRECT_EVERY_S
+            self._unchecked = list(self._guesses)
+        due, self._unchecked = self._unchecked[:CHECKS_MAX], self._unchecked[CHECKS_MAX:]
+        for target, guessed in filter(self._guesses.__contains__, due):
+            size_bytes, since = self._guesses[target, guessed]
             if stream := stream_of(target, now):
                 self.add(guessed, -size_bytes)
                 self.add(stream, size_bytes)

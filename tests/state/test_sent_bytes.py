@@ -1,4 +1,4 @@
-from edge.state.sent_bytes import CORRECT_EVERY_S, GUESS_TTL_S, GUESSES_MAX, SentBytes
+from edge.state.sent_bytes import CHECKS_MAX, CORRECT_EVERY_S, GUESS_TTL_S, GUESSES_MAX, SentBytes
 from edge.state.usage import OTHER
 
 
@@ -30,5 +30,18 @@ def test_guesses_beyond_the_bound_keep_their_bytes():
     sent = SentBytes()
     for number in range(GUESSES_MAX + 7):
         sent.add_guess(f"/news/{number}.ts", "final", 1, 0.0)
-    sent.correct(lambda *_: "news", 0.0)
+    for _ in range(GUESSES_MAX // CHECKS_MAX):
+        sent.correct(lambda *_: "news", 0.0)
     assert sent.take() == {"final": 7, "news": GUESSES_MAX}
+
+
+def test_one_request_checks_few_guesses_and_skips_those_that_were_evicted_meanwhile():
+    sent = SentBytes()
+    for number in range(GUESSES_MAX):
+        sent.add_guess(f"/news/{number}.ts", "final", 1, 0.0)
+    sent.correct(lambda *_: "news", 0.0)
+    assert sent.take()["news"] == CHECKS_MAX
+    for number in range(CHECKS_MAX + 5):
+        sent.add_guess(f"/other/{number}.ts", "final", 1, 0.0)
+    sent.correct(lambda *_: "news", 0.0)
+    assert sent.take()["news"] == CHECKS_MAX - 5
