@@ -32,7 +32,7 @@ RUN export SOURCE_DATE_EPOCH="${FILE_TIME_S}" \
  && /opt/edge/bin/python3 /src/.ci/image_trim.py /opt/edge
 
 FROM ${BASE}
-ARG VERSION=0.5.0
+ARG VERSION=0.6.0
 LABEL org.opencontainers.image.title="edge" \
       org.opencontainers.image.description="Coordinates CDN edge caches that serve live video" \
       org.opencontainers.image.licenses="Apache-2.0" \

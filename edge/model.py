@@ -22,13 +22,13 @@ CDN_OUTCOME = "cdn:"  # see `PurgeRecord`
 REVOCATION = "revoke:"  # see `PurgeRecord`
 TOP_SEGMENTS = 5  # segments that a node reports
 TAGS_MAX = 16
-# The tag with `Member.peer_url`. As a tag, older nodes forward it, and the signature covers it.
+# The tag with `Member.peer_url`. As a tag, the signature covers it.
 PEER_URL_TAG = "edge/url"
 ZONE_URL_TAG = "edge/zone-url"  # with `Member.zone_url`
 ZONE_IPS_TAG = "edge/zone-ips"  # with `Member.zone_ips`
 NODE_IPS_TAG = "edge/node-ips"  # with `Member.node_ips`
-PROTOCOL_TAG = "edge/protocol"  # of nodes that know purge streams, and the marks in paths (`edge.http.marks`)
-PROTOCOL = "2"  # its value; from 2 on, nodes know `Demand`, reroutes, and starts before a move
+PROTOCOL_TAG = "edge/protocol"  # the last release sends purges and questions only to members with it
+PROTOCOL = "2"  # its value
 
 _HOST = re.compile(r"[\w.-]+|[0-9A-Fa-f:.]+(?:%[\w.-]+)?")
 _HTTP_URL = re.compile(
@@ -241,11 +241,6 @@ class Member(Struct, frozen=True, array_like=True):
         return _ip_addresses(self.tags.get(NODE_IPS_TAG, "")) or self.zone_ips
 
     @property
-    def knows_starts(self) -> bool:
-        """Whether it has `PROTOCOL` 2 or later."""
-        return self.tags.get(PROTOCOL_TAG, "1") != "1"
-
-    @property
     def viewer_url(self) -> str:
         """Where new viewers of this node are sent, without a slash at the end."""
         return self.zone_url or self.public.rstrip("/")
@@ -328,10 +323,6 @@ class PlaceQuality(Struct, frozen=True, array_like=True, gc=False):
     cap_kbps: Count = 0  # bitrate cap that this node proposes for the place; 0: none
     elsewhere: Annotated[int, Meta(ge=0, le=1000)] = 0  # per mille of `sessions` that count at other nodes
 
-    def __repr__(self) -> str:
-        """Without an `elsewhere` of 0, so that programs of earlier releases print the same."""
-        return super().__repr__().replace(", elsewhere=0)", ")")
-
 
 PLACES_TOLD = 8
 Quality = Annotated[tuple[PlaceQuality, ...], Meta(max_length=PLACES_TOLD)]
@@ -390,12 +381,8 @@ class ViewerHealth(Struct, frozen=True, array_like=True):
     paths: Annotated[tuple[PathQuality, ...], Meta(max_length=PATHS_TOLD)] = ()
     capped: Annotated[tuple[CappedViewers, ...], Meta(max_length=PLACES_TOLD)] = ()
 
-    def __repr__(self) -> str:
-        """Without empty `paths` and `capped`, so that programs of earlier releases print the same."""
-        return super().__repr__().replace(", capped=())", ")").replace(", paths=())", ")")
 
-
-NO_HEALTH = ViewerHealth()  # of a node without viewers, or of an earlier version
+NO_HEALTH = ViewerHealth()  # of a node without viewers
 
 
 class EventKind(IntEnum):

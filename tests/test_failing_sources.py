@@ -116,7 +116,7 @@ async def test_a_node_whose_fills_fail_gets_no_new_viewers(running, http):
 
 
 async def test_an_invalid_url_of_a_node_does_not_break_others(running, origin, http, monkeypatch):
-    """Nodes of earlier versions start with a typing error in `public.advertise`."""
+    """A member's record can have any text as its URL."""
     nodes = [await running.start(name, node__zone="west") for name in "ab"]
     monkeypatch.setattr("edge.config.checks._check_urls", lambda _: None)
     await running.start("c", node__zone="west", public__advertise="http://[2001:db8::1:8080")

@@ -1,7 +1,7 @@
 """Examples of `viewers` in /v1/view, for the live page and `edge top`."""
 
 _NONE = {"viewers": 0, "share": 0.0, "level": "ok", "reasons": []}
-_STREAMS = {"level": "ok", "advancing": ["/live/a.m3u8"], "stuck": []}
+_STREAMS = {"level": "ok", "advancing": ["/live/a.m3u8"], "stuck": [], "moved": []}
 _STREAMS |= {"command": "edge origins", "runbook": "EdgeStreamStuck"}
 WELL = {
     "level": "ok",

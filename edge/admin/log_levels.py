@@ -17,40 +17,6 @@ EDGE = "edge"  # parent of all loggers of this program
 ROOT = "root"  # parent of all loggers, including those of libraries
 FOR_S = 900
 FOR_MAX_S = 86_400
-RELEASED_NAMES = {  # loggers of earlier releases, and those that write their messages today
-    "edge.cache.base": "edge.cache.versions",
-    "edge.cache.cache": "edge.cache.versions",
-    "edge.cache.disk.opening": "edge.cache.disk.open",
-    "edge.cache.disk.recorder": "edge.cache.disk.purge_recorder",
-    "edge.cache.fills": "edge.cache",
-    "edge.cache.fills.fill": "edge.cache.fill",
-    "edge.cache.fills.unreachable_nodes": "edge.cache.upstream.peer",
-    "edge.nginx.workers.part": "edge.nginx.workers.cache",
-    "edge.nginx.workers.server": "edge.nginx.workers.connections",
-    "edge.public.server": "edge.public.objects",
-    "edge.shell": EDGE,
-    "edge.shell.admin": "edge.admin.app",
-    "edge.shell.announcements": "edge.node.announcements",
-    "edge.shell.bulk": "edge.net.bulk",
-    "edge.shell.discovery": "edge.net.discovery",
-    "edge.shell.doors": "edge.net.connections",
-    "edge.shell.events": "edge.node.events",
-    "edge.shell.keykeeper": "edge.node.keyring",
-    "edge.shell.kube": "edge.kubernetes",
-    "edge.shell.kube.events": "edge.kubernetes.events",
-    "edge.shell.kube.platform": "edge.kubernetes.platform",
-    "edge.shell.kube.watch": "edge.kubernetes.watch",
-    "edge.shell.loglevels": "edge.admin.log_levels",
-    "edge.shell.monsoon": "edge.node.monsoon",
-    "edge.shell.prewarm": "edge.node.prewarm",
-    "edge.shell.public": "edge.public.objects",
-    "edge.shell.quality": "edge.public",
-    "edge.shell.reread": "edge.net.file_watcher",
-    "edge.shell.schedule": "edge.node.schedule",
-    "edge.shell.signing": "edge.net.file_watcher",
-    "edge.shell.signing.guard": "edge.net.file_watcher",
-    "edge.shell.warden": "edge.admin.auth",
-}
 
 
 @dataclass(slots=True)
@@ -125,8 +91,7 @@ class LogLevels:
 
 
 def _existing_logger(name: str) -> str:
-    """The current name of a logger. `logging` would create an unknown one and never remove it."""
-    name = RELEASED_NAMES.get(name, name)
+    """The name, if a logger has it. `logging` would create an unknown one and never remove it."""
     names = sorted({ROOT, *logging.root.manager.loggerDict})
     if name in names:
         return name

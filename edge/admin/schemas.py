@@ -8,7 +8,7 @@ Schema = dict[str, Any]
 
 
 def schema_of(kind: Any) -> Schema:
-    """The JSON Schema of a type. Nested types are inlined, as in the released OpenAPI document."""
+    """The JSON Schema of a type. Nested types are inlined."""
     [reference], components = msgspec.json.schema_components([kind])
     schema: Schema = _inline(reference, components)
     if one_of := getattr(kind, "one_of", ()):

@@ -106,7 +106,7 @@ class SigningKeysApi:
         view = self._view()
         silent: dict[str, NodeKeys] = {
             node.name: _NoAnswer(
-                doubt="it gives no answer, or runs an earlier version"
+                doubt="it gives no answer"
                 if node.member.status is Status.ALIVE
                 else f"it is {node.member.status.name.lower()}"
             )

@@ -71,7 +71,7 @@ def viewers_json(
     ]
     level = max((str(part["level"]) for part in (*parts.values(), *places)), key=LEVELS.index)
     unknown = _unknown_json(health.other_side) if health.other_side.nodes else None
-    if unknown and level == OK:  # earlier versions of `edge top` know no fourth level
+    if unknown and level == OK:  # the other side of the partition may be in trouble
         level = WARNING
     return {"level": level, "watching": watching, **parts, "places": places, "unknown": unknown}
 

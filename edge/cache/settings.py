@@ -42,7 +42,7 @@ class CacheSettings(CacheConfig):
     disk_stream_bytes: int = 4 * 1024 * 1024  # larger bodies are sent from disk and not read into memory
     disk_timeout_s: float = 1.0  # a read that takes longer pauses reading for disk_pause_s
     disk_pause_s: float = 10.0  # after an error, before the next attempt
-    disk_away_max_s: float = 82_800.0  # then a disk is emptied: earlier versions repeat purges for a day
+    disk_away_max_s: float = 82_800.0  # then a disk is emptied: purges in the event log last a day
     disk_start_s: float = 1.0  # the start waits so long for the scan, which then continues in the background
 
     @classmethod

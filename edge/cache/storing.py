@@ -168,7 +168,7 @@ def conditions(stale: StoredResponse | None) -> dict[str, str]:
     if stale is None or stale.status != 200:
         return {}
     if "Content-Encoding" in stale.headers and is_playlist(stale.key, stale.headers):
-        return {}  # from the disk of an earlier version; only a new copy can be edited
+        return {}  # it was stored compressed, and only a new copy can be edited
     # It may have changed again within the second of its Last-Modified (RFC 9110 §8.8.2.2).
     age_s = unmodified_s(stale.headers)
     modified = stale.last_modified if age_s is None or age_s >= 1 else ""

@@ -45,7 +45,7 @@ def _state(item: dict[str, Any]) -> str:
         return "drained"
     if not item["up"]:
         return "down"
-    return "slow" if item.get("slow") else "up"
+    return "slow" if item["slow"] else "up"
 
 
 @cdns.command()

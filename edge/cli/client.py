@@ -48,10 +48,6 @@ class NoAnswerError(ConfigError):
         super().__init__("--admin", problem, hint)
 
 
-class UnknownRouteError(ConfigError):
-    """The node does not know the path of a request, as earlier versions may."""
-
-
 class RateLimitError(ConfigError):
     """The node has refused a request because the caller sends too many."""
 
@@ -335,7 +331,7 @@ def error_from_response(url: str, status: int, content: bytes) -> ConfigError:
     if status == 403 and hint:
         return ConfigError("--admin", f"{url} answered 403: {problem}", hint)
     if status != 400:
-        kind = {404: UnknownRouteError, 429: RateLimitError}.get(status, ConfigError)
+        kind = RateLimitError if status == 429 else ConfigError
         return kind("--admin", f"{url} answered {status}: {text}", _HINTS.get(status, _HINT))
     field, _, detail = problem.partition(" ")
     if parameter := _parameter_name(field.removesuffix(":")):

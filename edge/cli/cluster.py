@@ -79,7 +79,7 @@ def _members_table(data: list[dict[str, Any]]) -> Table:
 
     `--output json` has all fields.
     """
-    show_trust = any(item.get("reputation", 100) < 100 for item in data)
+    show_trust = any(item["reputation"] < 100 for item in data)
     figures = (*(("TRUST",) if show_trust else ()), "VIEWERS", "LOAD", "MBIT/S", "HEALTH", "RTT")
     table = plain_table(("NAME", "STATUS", "ZONE"), figures)
     table.add_column("GOSSIP", no_wrap=True)

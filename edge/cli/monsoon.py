@@ -87,9 +87,9 @@ def status(admin: str, token_file: str | None, output: str) -> None:
         return
     out = make_console(markup=False)
     out.print(printable(f"{data['self']} is {data['mode']}, level {data['level']}: {data['reason']}"))
-    if data.get("shortages") == []:  # earlier versions do not say
+    if not data["shortages"]:
         out.print("monsoon mode applies no remedy here")
-    for shortage in data.get("shortages", ()):
+    for shortage in data["shortages"]:
         out.print(shortage_details(shortage))
     for item in data["overrides"]:
         out.print(

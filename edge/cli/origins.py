@@ -1,6 +1,5 @@
 """`edge origins`: the origins as one node sees them, and their changes while the cluster runs."""
 
-from contextlib import suppress
 from typing import Any
 from urllib.parse import urlencode
 
@@ -10,7 +9,7 @@ from rich.markup import escape
 from rich.table import Table
 from rich.text import Text
 
-from edge.cli.client import TIMEOUT_S, UnknownRouteError, majority_option, node_options, request
+from edge.cli.client import TIMEOUT_S, majority_option, node_options, request
 from edge.cli.examples import examples
 from edge.cli.listing import ListingGroup, has_subcommand, send_change
 from edge.cli.output import date_and_clock, make_console, plain_table, print_json
@@ -50,7 +49,7 @@ def origins(admin: str, token_file: str | None, output: str) -> None:
     if output == "json":
         print_json({name: data[name] for name in ("self", "origins", "streams") if name in data})
         return
-    with_services = any(item.get("service") for item in data["origins"])
+    with_services = any(item["service"] for item in data["origins"])
     names = ("SERVICE", "ORIGIN", "STATE") if with_services else ("ORIGIN", "STATE")
     figures = ("PRIORITY", "WEIGHT", "REQUESTS", "FAILED", "LATENCY", "CHECKS", "FAILED")
     table = plain_table(names, figures, ("REASON",))
@@ -59,19 +58,18 @@ def origins(admin: str, token_file: str | None, output: str) -> None:
         if with_services:
             cells.insert(0, item["service"] or "-")
         cells += [str(item[name]) for name in ("priority", "weight", "requests", "failures")]
-        latency_ms = item.get("latency_ms")
+        latency_ms = item["latency_ms"]
         cells.append("-" if latency_ms is None else f"{latency_ms:.0f} ms")
         cells += [str(item["checks"]), str(item["checks_failed"])]
-        changed_at = item.get("changed_at")
+        changed_at = item["changed_at"]
         table.add_row(*cells, escape(item["reason"] or (f"changed at {changed_at}" if changed_at else "")))
     make_console().print(table)
-    if streams := data.get("streams"):  # earlier versions have none
+    if streams := data["streams"]:
         click.echo()
         make_console(markup=False).print(_stream_table(streams))
-    with suppress(UnknownRouteError):
-        if (checks := _request_checks(admin, token_file)).streams:
-            click.echo()
-            _print_checks(checks)
+    if (checks := _request_checks(admin, token_file)).streams:
+        click.echo()
+        _print_checks(checks)
 
 
 @origins.command()

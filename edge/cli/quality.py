@@ -39,14 +39,14 @@ def quality(admin: str, token_file: str | None, output: str) -> None:
         f"(limited by {capacity['binding']}); "
         f"refused {capacity['refused']['full']}, redirected {capacity['sent_on']}"
     )
-    if capacity.get("capacity_max", 0) > capacity["capacity"]:
+    if capacity["capacity_max"] > capacity["capacity"]:
         out.print(
             f"{capacity['capacity_max']} fit at the lowest bitrate (limited by {capacity['binding_max']})"
         )
-    if paths := data.get("paths"):
+    if paths := data["paths"]:
         out.print()
         out.print(_paths_table(paths))
-    for reroute in data.get("reroutes", ()):
+    for reroute in data["reroutes"]:
         out.print(f"Reroute since {clock(reroute['since'])}: {printable(reroute['text'])}", emoji=False)
 
 

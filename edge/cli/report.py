@@ -11,7 +11,7 @@ import click
 import msgspec
 from rich.text import Text
 
-from edge.cli.client import UnknownRouteError, node_options, request
+from edge.cli.client import node_options, request
 from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json
 from edge.config.quantities import read_number, unit_of
@@ -81,10 +81,8 @@ def report(
     try:
         data = request(admin, f"{PATH}?{query}", token_file, timeout_s=TIMEOUT_S)
         found = msgspec.convert(data, Report)
-    except (UnknownRouteError, msgspec.ValidationError):
-        raise ConfigError(
-            "--admin", f"{admin} gave no report", "use the admin port of a node of this version"
-        ) from None
+    except msgspec.ValidationError:
+        raise ConfigError("--admin", f"{admin} gave no report", "use the admin port of a node") from None
     if page:
         try:
             page.write_text(create_page(found), "utf-8")

@@ -167,7 +167,7 @@ def _print_capacity(event: dict[str, Any]) -> None:
             f"{check['share']:.0%}, {format_count(check['needed'])} of {format_count(check['safe'])} safe"
         )
         click.echo(f"  {zone or '-'}: {numbers}: {check['text']}")
-    if bitrate := event.get("bitrate"):  # earlier releases lack it
+    if bitrate := event["bitrate"]:
         click.echo(f"  {bitrate['text']}")
 
 

@@ -7,10 +7,9 @@ from typing import Any
 
 import click
 
-from edge.cli.client import UnknownRouteError, node_options, request
+from edge.cli.client import node_options, request
 from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json, shorten_names
-from edge.model import ConfigError
 from edge.net.text import printable
 from edge.public.signing.key_edits import public_keys
 from edge.public.signing.keys import read_keys_file
@@ -37,7 +36,7 @@ def signing_keys() -> None:
 @node_options
 def list_keys(admin: str, token_file: str | None, output: str) -> None:
     """List the keys, how many nodes have each, and how many sessions have used it in the last minute."""
-    _print_keys(_request(admin, token_file), output)
+    _print_keys(request(admin, _PATH, token_file), output)
 
 
 @signing_keys.command()
@@ -48,7 +47,7 @@ def add(file: str, service: str, admin: str, token_file: str | None, output: str
     """Add the public keys in the JWKS FILE to all nodes. Exit status 1: a member may not have them yet."""
     keys = public_keys(read_keys_file(file, "FILE"), file, "FILE")
     for _, jwk in keys:
-        _request(admin, token_file, {"add": jwk, "service": service})
+        request(admin, _PATH, token_file, {"add": jwk, "service": service})
 
     def is_done(data: dict[str, Any]) -> bool:
         everywhere = {(key["service"], key["id"]) for key in data["keys"] if not key["missing"]}
@@ -67,7 +66,7 @@ def add(file: str, service: str, admin: str, token_file: str | None, output: str
 @node_options
 def remove(admin: str, token_file: str | None, output: str, **fields: Any) -> None:
     """Remove key KID from all nodes, unless sessions use it. Exit status 1: a member may still have it."""
-    _request(admin, token_file, fields)
+    request(admin, _PATH, token_file, fields)
 
     def is_done(data: dict[str, Any]) -> bool:
         held = {(key["service"], key["id"]) for key in data["keys"]}
@@ -77,24 +76,16 @@ def remove(admin: str, token_file: str | None, output: str, **fields: Any) -> No
     _confirm(is_done, problem, admin, token_file, output)
 
 
-def _request(admin: str, token_file: str | None, body: dict[str, Any] | None = None) -> Any:
-    try:
-        return request(admin, _PATH, token_file, body)
-    except UnknownRouteError:
-        hint = "upgrade it, or change the keys file on each node"
-        raise ConfigError("--admin", f"the node at {admin} does not know this command", hint) from None
-
-
 def _confirm(
     is_done: Callable[[dict[str, Any]], bool], problem: str, admin: str, token_file: str | None, output: str
 ) -> None:
     """Print the keys once an order is applied. If it is not in time, end with `problem`."""
     deadline = time.monotonic() + WAIT_S
-    while not is_done(data := _request(admin, token_file)) and time.monotonic() < deadline:
+    while not is_done(data := request(admin, _PATH, token_file)) and time.monotonic() < deadline:
         time.sleep(_POLL_S)
     _print_keys(data, output)
     if not is_done(data):
-        click.echo(f"edge: {problem}. Nodes apply the order when they return, or are upgraded.", err=True)
+        click.echo(f"edge: {problem}. Nodes apply the order when they return.", err=True)
         sys.exit(1)
 
 

@@ -60,9 +60,9 @@ class NodeMonitor:
             reason = error.reason if isinstance(error, NoAnswerError) else error.problem
             self.outage = Outage(self._admin, self._last_answer, reason)
             raise
-        served = view.get("served")  # missing in earlier versions
-        ratio = self._hit_ratio.update(served["requests"], served["hits"]) if served else None
-        services = self._services.update(view["uptime_s"], view.get("services", []))
+        served = view["served"]
+        ratio = self._hit_ratio.update(served["requests"], served["hits"])
+        services = self._services.update(view["uptime_s"], view["services"])
         self.snapshot = replace(build_snapshot(view, monsoon, ratio), services=services)
         self._last_answer = time.time()
         self.outage = None

@@ -74,8 +74,8 @@ class Snapshot:
     rows: tuple[NodeRow, ...]
     hot: tuple[dict[str, Any], ...]  # most requested segments of the cluster
     events: tuple[dict[str, Any], ...]  # newest last
+    viewers: dict[str, Any]  # as in /v1/view
     services: tuple[ServiceRow, ...] = ()  # most requests first
-    viewers: dict[str, Any] | None = None  # as in /v1/view; None from earlier versions
 
 
 def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: float | None) -> Snapshot:
@@ -102,7 +102,7 @@ def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: flo
         mode=monsoon["mode"],
         level=monsoon["level"],
         reason=monsoon["reason"],
-        shortages=tuple(monsoon.get("shortages", ())),  # missing in earlier versions
+        shortages=tuple(monsoon["shortages"]),
         cut=cut,
     )
     return Snapshot(
@@ -110,7 +110,7 @@ def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: flo
         rows=rows,
         hot=tuple(view["hot"]),
         events=tuple(view["events"][-EVENTS_MAX:]),
-        viewers=view.get("viewers"),
+        viewers=view["viewers"],
     )
 
 
@@ -131,8 +131,8 @@ def _row(member: dict[str, Any], *, asked: bool, cut: bool) -> NodeRow:
         hot=member["top"][0]["path"] if member["top"] else "",
         asked=asked,
         cut=cut,
-        trust=member.get("reputation", 100),  # missing in earlier versions
-        shunned=member.get("quarantined", False),
+        trust=member["reputation"],
+        shunned=member["quarantined"],
     )
 
 

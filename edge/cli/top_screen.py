@@ -89,7 +89,7 @@ def render(snapshot: Snapshot, sort: str, size: TerminalSize, outage: Outage | N
 def _stream_lines(snapshot: Snapshot, size: TerminalSize, head: int) -> list[Text]:
     """Streams get up to a sixth of the screen, as far as the answers leave room."""
     free = None if size.height is None else min(size.height // 6, size.height - head - _BODY_LEAST)
-    return [*map(_line, stream_lines((snapshot.viewers or {}).get("by_stream", []), size.width, free))]
+    return [*map(_line, stream_lines(snapshot.viewers["by_stream"], size.width, free))]
 
 
 def _line_counts(height: int | None, head: int, rows: int, events: int) -> tuple[int, int]:

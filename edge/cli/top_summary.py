@@ -19,23 +19,17 @@ class _Answer(NamedTuple):
     cause: dict[str, Any] | None = None  # has `command`, and perhaps `runbook`
 
 
-def summary_lines(viewers: dict[str, Any] | None, width: int, text_lines: int) -> list[Text]:
+def summary_lines(viewers: dict[str, Any], width: int, text_lines: int) -> list[Text]:
     """Each answer in at most `text_lines` lines, and its next step unless it is ok or that step is shown above."""
-    if viewers is None:
-        return [
-            Text.assemble(
-                "In trouble".ljust(NAME_WIDTH), ("unknown: this node's version does not say", "dim")
-            )
-        ]
     answers = {
         "In trouble": _affected(viewers["trouble"]),
         "Refused": _affected(viewers["refused"]),
         "Live streams": _streams(viewers["streams"]),
         "Where": _places(viewers["places"], viewers["trouble"]["reasons"]),
     }
-    if (capped := viewers.get("capped")) and capped["viewers"]:
+    if (capped := viewers["capped"])["viewers"]:
         answers["Capped"] = _capped(capped)
-    if unknown := viewers.get("unknown"):
+    if unknown := viewers["unknown"]:
         answers = {name: _on_this_side(answer) for name, answer in answers.items()}
         answers["Other side"] = _other_side(unknown)
     lines = []
@@ -101,7 +95,7 @@ def _affected(part: dict[str, Any]) -> _Answer:
 def _streams(streams: dict[str, Any]) -> _Answer:
     advancing = streams["advancing"]
     stuck = streams["stuck"]
-    moved = streams.get("moved", ())
+    moved = streams["moved"]
     if not (stuck or moved):
         text = f"{len(advancing)} advancing; {', '.join(advancing)}" if advancing else "none is watched"
         return _Answer(streams["level"], text, streams)

@@ -13,7 +13,6 @@ import click
 from edge.cli.client import (
     TIMEOUT_S,
     NoAnswerError,
-    UnknownRouteError,
     connection_options,
     fetch_json,
     open_session,
@@ -87,25 +86,11 @@ async def wait_for_node(admin: str, token_file: str | None, timeout_s: float) ->
 async def _check(http: aiohttp.ClientSession, admin: str) -> Outcome:
     try:
         text = _describe(await fetch_json(http, f"{admin}/v1/members"))
-        try:
-            readiness = await fetch_json(http, f"{admin}/v1/readiness")
-        except UnknownRouteError:
-            reason = await _probe(http, f"{admin}/readyz")
-            return Outcome(not reason, reason or f"{text}; its version cannot check the rules of nginx")
+        readiness = await fetch_json(http, f"{admin}/v1/readiness")
     except NoAnswerError as error:
         return Outcome(False, f"{admin} gives no answer ({error.reason})")
     missing = "; ".join(readiness["missing"])
     return Outcome(not missing, missing or text, readiness["is_confirmed"])
-
-
-async def _probe(http: aiohttp.ClientSession, url: str) -> str:
-    """Why a readiness probe fails; empty if it does not."""
-    try:
-        async with http.get(url) as response:
-            reason = (await response.text(errors="replace"))[:300].strip()
-            return "" if response.status == 200 else reason or f"status {response.status}"
-    except (aiohttp.ClientError, TimeoutError) as error:
-        raise NoAnswerError(url, error) from None
 
 
 def _describe(data: dict[str, Any]) -> str:

@@ -96,15 +96,15 @@ def _check_urls(config: Config) -> None:
 
 
 def _check_tags(config: Config) -> None:
-    """Some settings travel as tags. Those since 0.4.0 also need the tag with the version of the protocol."""
+    """A member has `TAGS_MAX` tags. One names the version of the protocol, and some carry settings."""
     public = config.public
-    count = len(config.node.tags)
-    if public.peer_advertise and count >= TAGS_MAX:
-        raise ConfigError("node.tags", f"has {TAGS_MAX} labels", "leave one for public.peer_advertise")
-    needed = bool(public.zone_advertise) + len(address_tags(config.dns, public))
-    if needed and count > (tags_max := TAGS_MAX - needed - 1 - bool(public.peer_advertise)):
-        field = "dns.domain" if config.dns.domain else "public.zone_advertise"
-        raise ConfigError("node.tags", f"has {count} labels", f"use at most {tags_max} with {field}")
+    of_settings = (
+        bool(public.peer_advertise) + bool(public.zone_advertise) + len(address_tags(config.dns, public))
+    )
+    tags_max = TAGS_MAX - 1 - of_settings
+    if (count := len(config.node.tags)) > tags_max:
+        hint = f"use at most {tags_max}, because the node's addresses take the others"
+        raise ConfigError("node.tags", f"has {count} labels", hint)
 
 
 def _check_zone_address(config: Config) -> None:

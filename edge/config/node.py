@@ -108,7 +108,7 @@ class NodeConfig:
         dict[str, str],
         setting(
             "Labels, e.g. lat=19.1,lon=72.9,lang=hi+mr. The map uses lat, lon and origin, prewarming uses lang.",
-            max_length=16,
+            max_length=15,
             examples=["lat=19.1,lon=72.9"],
         ),
     ] = field(default_factory=dict)

@@ -93,8 +93,6 @@ def start_capacity(view: ClusterView, chosen: str, fair_kbps: float, *, is_guest
         or me.level >= RESTRICTED_LEVEL
     ):
         return 0
-    if not all(node.member.knows_starts for node in sharing_address(view)):
-        return 0
     load = me.load.value
     if not is_guest:
         return min(int(_START_LOAD * Offer(fair_kbps).capacity(load)), load.viewers_max)

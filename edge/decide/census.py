@@ -72,12 +72,7 @@ def counted_nodes(view: ClusterView) -> list[NodeView]:
     if not any(_watching(node) or _refused(node) for node in view.alive):
         return []
     nodes = [
-        node
-        for node in view.alive
-        if node.member.knows_starts
-        and node.load
-        and not node.quarantined
-        and (node.serves or _watching(node))
+        node for node in view.alive if node.load and not node.quarantined and (node.serves or _watching(node))
     ]
     return sorted(nodes, key=lambda node: (not node.serves, node.member.incarnation, node.name))
 

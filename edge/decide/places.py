@@ -124,7 +124,7 @@ def parse_places(text: str, where: str) -> PlacesTable:
             )
     if not_a_code and table.countries:
         raise not_a_code
-    table.warn(not_a_code)  # a column with only names of countries is a note, as in files for version 0.2
+    table.warn(not_a_code)  # a column with only names of countries is taken for a note
     if not table:
         table.warn(ConfigError(where, "has no networks", "check that it was written completely"))
     return table

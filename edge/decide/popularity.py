@@ -116,23 +116,18 @@ class RecentlyPopular:
 def build_snapshot(view: ClusterView, now: float, prefer: Sequence[str] = ()) -> PopularitySnapshot:
     """Combine the reports of all nodes; the arguments are as for `Popularity`."""
     me = view.node(view.self_name)
-    rows = list(_rows(view, now, lambda _, top: top.value))
+    rows = list(_rows(view, now, lambda top: top.value))
     return PopularitySnapshot(_trends(rows, prefer), _stream_rates(rows, me.member.zone if me else ""))
 
 
 def popular_streams(view: ClusterView, now: float, prefer: Sequence[str] = ()) -> tuple[Trend, ...]:
     """The streams in which most sessions begin. Their rates are sessions per second."""
-    return _trends(list(_rows(view, now, lambda _, top: top.demand.streams)), prefer)
+    return _trends(list(_rows(view, now, lambda top: top.demand.streams)), prefer)
 
 
 def popular_rewinds(view: ClusterView, now: float, prefer: Sequence[str] = ()) -> tuple[Trend, ...]:
     """The segments to which most viewers rewind."""
-    return _trends(list(_rows(view, now, _rewinds_in)), prefer)
-
-
-def _rewinds_in(member: Member, top: Report[TopSegments]) -> TopSegments:
-    """Nodes before 0.5.0 do not tell them from other segments."""
-    return top.demand.rewinds if member.knows_starts else top.value
+    return _trends(list(_rows(view, now, lambda top: top.demand.rewinds)), prefer)
 
 
 def _best_scores(rows: list[_Row], prefer: Sequence[str]) -> list[tuple[str, float]]:
@@ -161,14 +156,14 @@ def stream_of(path: str) -> str:
 
 
 def _rows(
-    view: ClusterView, now: float, paths_in: Callable[[Member, Report[TopSegments]], TopSegments]
+    view: ClusterView, now: float, paths_in: Callable[[Report[TopSegments]], TopSegments]
 ) -> Iterator[_Row]:
     me = view.node(view.self_name)
     weights: dict[tuple[str, str, str], float] = {}
     for node in view.nodes:
         member = node.member
         top = node.top
-        if top is None or not (paths := paths_in(member, top)) or member.status not in _COUNTED:
+        if top is None or not (paths := paths_in(top)) or member.status not in _COUNTED:
             continue
         outdated_s = now - top.at - STALE_AFTER_S
         share = math.exp(-outdated_s / FADE_S) if outdated_s > 0 else 1.0

@@ -22,9 +22,7 @@ async def check_encoders(
     try:
         checks = await fetch_json(http, admin, target, StreamChecks, CHECK_MAX_S + 2)
     except AdminError as error:
-        report.add(
-            "note", "encoders", f"Not checked: the admin port {error}. It needs version 0.5.0 or later."
-        )
+        report.add("note", "encoders", f"Not checked: the admin port {error}.")
         return
     for check in checks.streams:
         if check.origins and check.origins[0].state is State.ENDED:

@@ -72,7 +72,7 @@ async def examine(options: Options, admin: Admin) -> Report:
         check_congestion_control(report, node)
     clocks.check_nodes(report, nodes.answers)
     if viewer.servers and not nodes.answers:
-        text = f"Clocks and proxies were not checked: {ECHO_PATH} does not lead to a node of version 0.3.0 or later."
+        text = f"Clocks and proxies were not checked: {ECHO_PATH} does not lead to a node."
         report.add("note", "cluster", text)
     if viewer.servers and not options.site:
         report.add("note", "cors", "Not checked. --site plays as a page of your site does.")

@@ -5,7 +5,7 @@ from edge.gossip.joiner import Joiner
 from edge.gossip.purge_sync import PurgeSync
 from edge.gossip.purges import Purges
 from edge.gossip.sync import Sync
-from edge.model import HARD, PROTOCOL_TAG, SOFT, Status
+from edge.model import HARD, SOFT, Status
 
 PATIENCE_S = 3.0  # for a first peer, and for equal tables of members and events
 SEEDS_PATIENCE_S = 1.0  # for the other seeds, because the first one to answer may have been away too
@@ -52,11 +52,7 @@ class CatchUp:
         waited_s = now - self._started_at
         members = core.others(Status.ALIVE, Status.SUSPECT)
         for member in members:
-            if (
-                len(self._asked) < _ASKED_MAX
-                and member.name not in self._asked
-                and PROTOCOL_TAG in member.tags
-            ):
+            if len(self._asked) < _ASKED_MAX and member.name not in self._asked:
                 self._asked[member.name] = None
                 self._purge_sync.ask(member.address, now)
         has_answers = self._purge_sync.completed > 0 if self._asked else bool(members)

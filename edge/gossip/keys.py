@@ -10,7 +10,7 @@ load rows the present ones if they differ. From this alone each node decides:
 - An old key is removed once every member encrypts with another key that remains here. This includes unreachable
   members that are not yet forgotten (`keep_s`). Datagrams on their way get a grace period.
 
-A member whose keys are unknown, because it runs an older version or has not reported them yet, blocks the change.
+A member whose keys are not known yet blocks the change.
 """
 
 from collections import OrderedDict
@@ -99,7 +99,7 @@ class Keys:
         return self._reported.get(name, b"")
 
     def on_load_row(self, name: str, ids: bytes, version: int) -> None:
-        """Store the key ids of a load row. The caller ignores empty ones: older versions forward rows without them."""
+        """Store the key ids of a load row. The caller ignores empty ones, which stand for those of the record."""
         peer = self._members.get(name)
         if peer and version >= first_version(peer.member.incarnation):
             self._reported[name] = ids

@@ -316,7 +316,7 @@ class GossipNode:
         self._events.restore(events, now)
 
     def start_purges(self, saved: SavedPurges, now: float, *, catch_up: bool, had_peers: bool) -> None:
-        """Take part in the purge streams; the application then serves `purges`. The record needs `PROTOCOL_TAG`.
+        """Take part in the purge streams; the application then serves `purges`.
 
         Args:
             saved: what an earlier process has stored.

@@ -1,24 +1,22 @@
-"""Copies purges into durable events, for members that the streams do not reach.
+"""Copies purges into durable events, for members that only the backup path reaches.
 
-These are members of an earlier version, and those that only the backup path reaches. Every node makes the same event of
-a record, so it does not matter who does it first. Copies leave an eighth of the event log free.
+Every node makes the same event of a record, so it does not matter who does it first. Copies leave an eighth of the
+event log free.
 """
 
 from collections import deque
-from collections.abc import Sequence
 from itertools import islice, takewhile
 
 from edge.gossip.core import Core
-from edge.gossip.events import EventRejectedError, Events
-from edge.gossip.purges import Order, Purges
-from edge.model import PATH_MAX_BYTES, PROTOCOL_TAG, Durable, EventKind, Member, PurgeRecord, Status
+from edge.gossip.events import Events
+from edge.gossip.purges import Purges
+from edge.model import PATH_MAX_BYTES, Durable, EventKind, Member, PurgeRecord, Status
 from edge.state.events import EventLog
 from edge.state.token_bucket import TokenBucket
 
 _COPY_EVERY_S = 0.5
 _COPIES_PER_S = 15.0  # nodes distrust one that creates 256 events in 10 s
 _COPIES_BURST = 75.0
-_NAMES_SHOWN = 3
 
 
 class PurgeEvents:
@@ -39,14 +37,10 @@ class PurgeEvents:
         self._events_max = core.config.events_max - core.config.events_max // 8
         self._waiting: deque[PurgeRecord] = deque(maxlen=self._events_max)
         self._rate = TokenBucket(_COPIES_PER_S, _COPIES_BURST, 0.0)
-        # That need copies, at a version of the member table.
-        self._members: tuple[int, list[Member]] = (
-            -1,
-            [],
-        )
+        # The members that need copies, at a version of the member table.
+        self._members: tuple[int, list[Member]] = (-1, [])
         self._copied = 0  # serial of the last entry that was considered
         purges.on_created = self._copy
-        purges.check_room = self._check_room
         events.on_new.append(self._on_event)
 
     def start(self, now: float) -> None:
@@ -63,24 +57,6 @@ class PurgeEvents:
         """Count the copies of all nodes, so that together they keep the pace."""
         if event.kind is EventKind.PURGE:
             self._rate.take(now)
-
-    def _check_room(self, orders: Sequence[Order]) -> None:
-        """Refuse purges that a running member of an earlier version would never get."""
-        earlier = [
-            member.name
-            for member in self._needing()
-            if member.status is Status.ALIVE and not _has_streams(member)
-        ]
-        if not earlier:
-            return
-        keys = {event_key(order.key) for order in orders if PurgeRecord.names_purge(order.key)}
-        if keys and sum(
-            self._log.get(EventKind.PURGE, key) is None for key in sorted(keys)
-        ) > self._events_max - len(self._log) - len(self._waiting):
-            raise EventRejectedError(
-                f"members of an earlier version ({', '.join(earlier[:_NAMES_SHOWN])}) get purges as durable "
-                "events, and the event log has no room for these; finish the update"
-            )
 
     def _copy(self, now: float) -> None:
         streams = self._purges.streams
@@ -108,12 +84,7 @@ class PurgeEvents:
             members = [
                 peer.member
                 for peer in core.members.peers()
-                if peer.member.name != core.name
-                and peer.status is not Status.LEFT
-                and (
-                    not _has_streams(peer.member)
-                    or (peer.status is not Status.ALIVE and self._has_backup(peer.member))
-                )
+                if peer.status not in (Status.ALIVE, Status.LEFT) and self._has_backup(peer.member)
             ]
             if {member.name for member in members} - {member.name for member in self._members[1]}:
                 self._copied = 0
@@ -134,7 +105,3 @@ def event_key(key: str) -> str:
         return shorter
     prefix = f"prefix:{path}"[:PATH_MAX_BYTES]
     return prefix[:-2] + prefix[-2:].partition("%")[0]  # not within a percent-encoded byte
-
-
-def _has_streams(member: Member) -> bool:
-    return PROTOCOL_TAG in member.tags

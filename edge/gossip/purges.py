@@ -11,7 +11,7 @@ from edge.gossip.ack_latency import AckLatency
 from edge.gossip.core import Core
 from edge.gossip.events import EventRejectedError
 from edge.gossip.propagation import PropagationLatency
-from edge.model import HARD, PROTOCOL_TAG, Address, PurgeRecord, Status
+from edge.model import HARD, Address, PurgeRecord, Status
 from edge.state.events import TICK_BITS
 from edge.state.purges import Entry, PurgeStreams, SavedPurges
 from edge.wire.purges import encode_purge
@@ -52,7 +52,6 @@ class Purges:
         self.gaps = 0
         self.on_created: Callable[[float], None] = lambda _: None
         self.on_applied: Callable[[float], None] = lambda _: None  # `applied` is to be published
-        self.check_room: Callable[[Sequence[Order]], None] = lambda _: None
         self.stream = 0  # of this process; 0: none yet
         self._applied_up_to: dict[str, int] = {}  # latest serial that each node is known to have applied
         self._ack_latency = AckLatency()
@@ -89,11 +88,10 @@ class Purges:
         """Append records to this process's stream, and send them to other nodes.
 
         Raises:
-            EventRejectedError: too many purges wait to be applied, or members of an earlier version cannot take more.
+            EventRejectedError: too many purges wait to be applied.
         """
         if len(orders) > self.room:
             raise EventRejectedError(f"{PENDING_MAX - self.room} purges wait to be applied at this node")
-        self.check_room(orders)
         core = self._core
         streams = self.streams
         entries = []
@@ -209,8 +207,7 @@ class Purges:
         for member in (
             core.sample(core.config.eager_fanout, Status.ALIVE, exclude=excluded) if messages else ()
         ):
-            if PROTOCOL_TAG in member.tags:  # earlier versions would drop the whole datagram
-                core.outbox.send(member.address, *messages)
+            core.outbox.send(member.address, *messages)
 
 
 class _Paced:

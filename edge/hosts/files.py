@@ -174,7 +174,7 @@ def _install_script(zone: Zone, name: str, files: Files) -> str:
             [f"apply_{service}", *(str(path) for path, file in files.items() if file.service == service)]
         )
     if NODE in services:
-        steps.append(["wait_for_node", str(Address(address, ADMIN_PORT))])
+        steps.append(["edge", "wait"])
     steps.append(["echo", f"{name} is up to date"])
     return "\n".join([(SAMPLES / "install.sh").read_text("utf-8"), *map(shlex.join, steps), ""])
 

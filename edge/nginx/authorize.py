@@ -41,7 +41,7 @@ class Answer(NamedTuple):
 
 def answer(authorizer: Authorizer, services: ServiceIndex, question: Request, *, may_store: bool) -> Answer:
     """Answer a request for `AUTHORIZE_PATH`. `may_store`: whether nginx has room for the answer."""
-    in_uri, _, in_cookie = question.headers.get(protocol.TOKENS, "").partition(" ")
+    in_cookie = question.headers.get(protocol.TOKENS, "").partition(" ")[2]
     try:
         request = _viewer_request(services, question, in_cookie)
     except BadTargetError:
@@ -63,23 +63,19 @@ def answer(authorizer: Authorizer, services: ServiceIndex, question: Request, *,
     response = _response(200, {}, token.grant.holder, token.grant.key_reference)
     if cookie := token.renewed_cookie(path, request.scheme):
         response.headers[protocol.RENEWED_COOKIE] = cookie
-    elif token.token == in_uri and (attributes := token.cookie_attributes(path, request.scheme)):
-        response.headers[protocol.COOKIE_ATTRIBUTES] = attributes
     ttl_s = min(protocol.ANSWER_CACHED_S, token.verifier.unchanged_for_s(token.grant))
-    is_in_key = _is_in_key(token.token, question, in_uri or in_cookie)
+    is_in_key = _is_in_key(token.token, question)
     is_lasting = ttl_s >= 2 and not cookie and restricted_by in ("", named)
     if may_store and is_in_key and is_lasting and _holds_for_folder(authorizer.tokens, token, request):
         response.headers["X-Accel-Expires"] = f"@{last_fresh_second(ttl_s, time.time())}"
     return Answer(response, allows_address)
 
 
-def _is_in_key(token: str, question: Request, first_token: str) -> bool:
+def _is_in_key(token: str, question: Request) -> bool:
     """Whether only those who know a token would get the stored answer."""
     if not has_compact_form(token):
         return False
-    _, has_signatures, listed = question.query.partition("::")
-    if not has_signatures:  # the configuration is that of a version before 0.4.0
-        return token == first_token
+    listed = question.query.partition("::")[2]
     ends = (field[-protocol.SIGNATURE_CHARACTERS :] for field in unwrap(token)[1].split("&") if field)
     return not set(listed.split(",")).isdisjoint((token.rpartition(".")[2], *ends))
 

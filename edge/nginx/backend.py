@@ -51,7 +51,6 @@ from edge.public.authorization import Authorizer
 from edge.public.front import Decider, Forwarding
 from edge.public.health import Survey
 from edge.public.session_start import Admit
-from edge.public.uri_tokens import UriTokens
 from edge.state.counts import Selection, ViewerCounts
 from edge.state.revocations import Revocations
 from edge.state.token_use import Addresses, KeySessions
@@ -86,7 +85,6 @@ class NginxBackend:
         config = self._config = node_config.nginx
         folder = self._folder = SharedFolder(Path(config.folder))
         self._cache = cache
-        self._authorizer = authorizer
         self.workers = cache.workers
         self.totals = totals
         # nginx's processes
@@ -320,22 +318,9 @@ class NginxBackend:
         """Read the headers that nginx adds to requests."""
         return headers.identify(fields, self.workers.setup.own_user_agent)
 
-    def answer(self, request: Request) -> Response | None:
-        """The response to an `auth_request`, which comes here if an earlier version has configured nginx."""
-        if self._authorizer.tokens is None or request.raw_path != protocol.AUTHORIZE_PATH:
-            return None
-        from edge.nginx.authorize import answer  # noqa: PLC0415
-
-        may_store = not self._volume.limiter.is_volume_full
-        return answer(self._authorizer, self._cache.services, request, may_store=may_store).response
-
     def strain(self) -> Strain:
         """How near nginx and the processes of this node are to their limits."""
         return self._strain.measure()
-
-    async def get_object(self, request: Request, tokens: UriTokens | None) -> Response | None:
-        """See `FrontCache`."""
-        return await self.workers.get_object(request, tokens)
 
     def prepare(self, request: Request, response: Response) -> Response:
         """See `FrontCache`."""

@@ -49,9 +49,7 @@ class FlagFiles:
         """Let nginx serve its cache for some time from now, which is in seconds since 1970."""
         first = int(now) // _PERIOD_S
         self.set_only(protocol.VOUCHED_FLAG, [str(first + period) for period in range(for_s // _PERIOD_S)])
-        self.set(protocol.PURGING_FLAG, False)
 
     def stop_vouching(self) -> None:
         """Let nginx serve nothing from its cache."""
         self.set_only(protocol.VOUCHED_FLAG, ())
-        self.set(protocol.PURGING_FLAG, True)

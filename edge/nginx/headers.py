@@ -156,10 +156,8 @@ def _is_playlist(stored: StoredResponse) -> bool:
 
 
 def accepted_encodings(request: Request) -> str:
-    """What nginx can decompress. As earlier versions configured it, it cannot, and sends no `?`."""
-    if request.client is not Client.FRONT:
-        return request.headers.get("Accept-Encoding", "")
-    return "gzip" if "?" in request.headers[CACHE_FILL] else ""
+    """nginx stores gzip, and decompresses it for the viewers who need that."""
+    return "gzip" if request.client is Client.FRONT else request.headers.get("Accept-Encoding", "")
 
 
 def forbid_storing(request: Request, response: Response, reason: str) -> None:

@@ -30,7 +30,6 @@ PERSONAL = (
 )
 WITHOUT_QUERY = "|||"
 _WITHOUT_QUERY = WITHOUT_QUERY.encode()
-_EARLIER_FILL = "||"  # from nginx as earlier versions configured it, for an object without a query
 _BEFORE_QUERY = b"\t"  # no stored path contains a tab
 _EXPRESSION_MAX = 4000  # characters; nginx reads no longer ones
 # Characters that a normal path contains as they are, besides those quote() keeps.
@@ -82,12 +81,7 @@ class Fill(NamedTuple):
     @classmethod
     def parse(cls, value: str, request: Request) -> "Fill":
         """Parse the field `CACHE_FILL` of a request. server.conf.j2 has its form."""
-        value, route, secret_id, part, *_ = [
-            *("?" if value == _EARLIER_FILL else value).split(" "),
-            "",
-            "",
-            "",
-        ]
+        value, route, secret_id, part, *_ = [*value.split(" "), "", "", ""]
         selected, _, query = value.removeprefix(CHECKED).partition("?")
         services, slash, scope = selected.partition("/")
         services, _, restricted_by = services.partition(":")

@@ -1,6 +1,7 @@
 """How nginx and the node tell each other things: private header fields, and flag files.
 
-The templates use these names. Configurations of earlier versions use them too, so none may change its meaning.
+The templates use these names. During an update, nginx still has the configuration of the last release, so none may
+change its meaning.
 """
 
 # Fields of nginx's requests. nginx overwrites what a viewer sends under these names.
@@ -34,7 +35,6 @@ ADDRESS_FILE = "Edge-Address-File"  # the file to create if the address is allow
 ANSWER_CACHED_S = 60  # nginx stores it for at most so long
 REFUSAL = "Edge-Refusal"  # the reason for a 403
 REFUSAL_TEXT = "Edge-Refusal-Text"  # for the viewer; without it, the node must answer the request itself
-COOKIE_ATTRIBUTES = "Edge-Cookie"  # with which earlier configurations return the token of a query as a cookie
 RENEWED_COOKIE = "Edge-Renewed"  # a whole cookie with a new token
 # For the log; also in responses to `keys.PERSONAL`.
 TOKEN_ID = "Edge-Token-Id"  # noqa: S105  (the name of a field)
@@ -50,7 +50,6 @@ RULES_VERSION = "Edge-Rules"  # `digest_of_rules` of the same settings
 SIZING = "Edge-Sizing"  # the numbers of `NginxSizing`
 CAPACITY_WARNING = "Edge-Warning"  # why its machine is too small
 MODULE = "Edge-Module-"  # followed by the name of each optional module that it has
-CHECKS_VOUCHING = "Edge-Vouching"  # it looks for `VOUCHED_FLAG`
 
 # Empty files in the folder `flags`. nginx checks once a second whether they exist, so they need no reload.
 VOUCHED_FLAG = "vouched-"  # followed by a period of time in which nginx may serve what it has stored
@@ -61,9 +60,6 @@ RECORDED_FLAG = "recorded"  # from level 3: nginx refuses paths below `nginx.rec
 LONG_RETRY_FLAG = "long-retry"  # at level 4: these viewers are to wait twice as long
 CAPPED_FLAG = "capped"  # the zone has a bitrate cap: nginx paces the segments that were stored with a rate
 CROWDED_FLAG = "crowded"  # many viewers wait for the same media: nginx sends each to the viewer's worker
-# For configurations of earlier versions.
-PURGING_FLAG = "purging"  # exists while the node does not vouch
-CACHED_ONLY_FLAG = "cached-only"  # only ever removed: with it, they fill no segments
 
 # In nginx's log, in place of the cache status: it has refused a recording.
 SHED = "SHED"

@@ -80,7 +80,6 @@ class RuleFiles:
         self.flags.set(protocol.LONG_RETRY_FLAG, policy.retry_after_s > RETRY_AFTER_S)
         self.flags.set(protocol.RECORDED_FLAG, policy.shed_recorded)
         self.flags.set(protocol.CAPPED_FLAG, self._audience.zone_cap_kbps is not None)
-        self.flags.set(protocol.CACHED_ONLY_FLAG, False)
 
     def _write_included(self) -> None:
         now = time.monotonic()

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from edge.model import ConfigError
 
 FIELD = "nginx.folder"
-# Earlier versions repeat purges for a day, so a cache that was unused for longer is emptied.
+# Purges in the event log last a day, so a cache that was unused for longer is emptied.
 OFFLINE_MAX_S = 82_800.0
 _ALIVE = "alive"
 

@@ -21,10 +21,6 @@ POLL_INTERVAL_S = 1.0
 _TIMEOUT = aiohttp.ClientTimeout(total=1.0)
 _CONNECTIONS_HIGH = 0.9  # share of its limit from which on nginx closes idle connections of viewers
 _DROPPED_FOR_S = 5.0
-_OUTDATED = (
-    "nginx has the configuration of an earlier version, with which it may serve purged objects after a restart: "
-    "run `edge nginx --reload`, or `edge nginx-config` again"
-)
 _OTHER_PREFIXES = (
     "nginx was configured with other signing.required_prefixes, so it serves nothing that it has stored: "
     "run `edge nginx --reload`, or `edge nginx-config` again"
@@ -60,7 +56,7 @@ class StubStatus:
         self.services = ""  # the version that nginx knows
         self.secrets = ""  # likewise
         self.rules = ""  # likewise
-        self.sizing: NginxSizing | None = None  # None: not known, or an earlier version has configured nginx
+        self.sizing: NginxSizing | None = None  # None: not known yet
         self.delay_s = 0.0  # of the faster one of its last two answers
         self._last_delay_s = 0.0
         self._dropped_at = -math.inf
@@ -123,10 +119,7 @@ class StubStatus:
             for module in self._modules
             if modules.status_header(module) not in fields
         }
-        if protocol.CHECKS_VOUCHING not in fields:
-            warnings = {_OUTDATED}
-        digest = fields.get(protocol.SIGNED_PREFIXES, self._signed_digest)  # earlier versions have none
-        self.has_other_prefixes = self._signed_digest not in ("", digest)
+        self.has_other_prefixes = self._signed_digest not in ("", fields.get(protocol.SIGNED_PREFIXES))
         if self.has_other_prefixes:
             warnings.add(_OTHER_PREFIXES)
         warnings |= {fields.get(protocol.CAPACITY_WARNING, "")} - {""}

@@ -23,7 +23,7 @@ from edge.gossip import GossipNode
 from edge.gossip.events import EventRejectedError
 from edge.gossip.purges import Order
 from edge.http_client import create_client
-from edge.model import CDN_OUTCOME, PROTOCOL_TAG, ConfigError, PurgeRecord
+from edge.model import CDN_OUTCOME, ConfigError, PurgeRecord
 from edge.node.cdn_requests import DONE, DROPPED, FAILED, OUTCOMES, TIMEOUT_S, Attempt, concerns, send, worse
 from edge.node.cdns import Cdns
 from edge.node.purges import purge_of
@@ -191,7 +191,7 @@ class CdnPurges:
         me = self._node.member.name
         if time.monotonic() < self._started_at + SETTLE_S or node.caught_up_at is None:
             return lambda record: record.stream == node.purges.stream
-        alive = {peer.name for peer in node.view().alive if PROTOCOL_TAG in peer.member.tags} | {me}
+        alive = {peer.name for peer in node.view().alive} | {me}
         is_first = me == min(alive)
         return lambda record: record.origin == me or (is_first and record.origin not in alive)
 

@@ -22,7 +22,7 @@ from edge.wire.key_commands import KeyCommand
 
 log = logging.getLogger(__name__)
 
-PURGE_TTL_S = 86_400  # for so long a purge is listed, and members of an earlier version get it
+PURGE_TTL_S = 86_400  # for so long a purge is listed, and its copy for the backup path lasts
 EVENT_TTL_S = 3600
 TTL_MAX_S = 7 * 86_400
 STORE_TIMEOUT_S = 3.0
@@ -98,7 +98,7 @@ class DurableEvents:
 
         Raises:
             ConfigError: a path or tag cannot be purged.
-            EventRejectedError: this node, or a member of an earlier version, cannot take so many now.
+            EventRejectedError: this node cannot take so many now.
         """
         return self._create_purges(list(self._orders(fields)))
 
@@ -115,7 +115,7 @@ class DurableEvents:
         """Add records to this node's purge stream, and describe them. It waits a moment if there is no room.
 
         Raises:
-            EventRejectedError: this node, or a member of an earlier version, cannot take so many now.
+            EventRejectedError: this node cannot take so many now.
         """
         with suppress(TimeoutError):
             async with asyncio.timeout(APPLY_TIMEOUT_S):

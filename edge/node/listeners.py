@@ -100,14 +100,7 @@ def create_member(config: Config, sockets: Sockets) -> Member:
     tags = (
         node.tags | {tag: url for tag, url in urls.items() if url} | address_tags(config.dns, config.public)
     )
-    if len(tags) < TAGS_MAX:
-        tags[PROTOCOL_TAG] = PROTOCOL
-    else:
-        log.warning(
-            "node.tags leaves no room for %s, so other nodes take this one for an earlier version: they put no "
-            "tokens or nodes into paths, and accept fewer purges; remove a tag",
-            PROTOCOL_TAG,
-        )
+    tags[PROTOCOL_TAG] = PROTOCOL
     if announces_http3(config) and len(tags) < TAGS_MAX:
         tags[HTTP3_TAG] = "1"
     return Member(

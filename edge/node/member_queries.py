@@ -16,7 +16,7 @@ from yarl import URL
 from edge.http.request import QUESTION_PREFIX, Request
 from edge.http.response import NO_STORE, Response, text_response
 from edge.http_client import ClientTls, create_client
-from edge.model import PROTOCOL_TAG, Member
+from edge.model import Member
 from edge.public.peers import PeerAuth
 from edge.state.bounded import BoundedDict
 from edge.state.view import ClusterView, NodeView
@@ -67,9 +67,9 @@ class MemberQueries:
     async def ask(
         self, nodes: Sequence[NodeView], question: str, argument: str, kind: type[Answer], timeout_s: float
     ) -> dict[str, Answer]:
-        """The answers that arrive in time, by name of the member. Earlier versions are not asked."""
+        """The answers that arrive in time, by name of the member."""
         answers: dict[str, Answer] = {}
-        members = [node.member for node in nodes if node.member.public and PROTOCOL_TAG in node.member.tags]
+        members = [node.member for node in nodes if node.member.public]
         slots = asyncio.Semaphore(_AT_ONCE)
 
         async def ask_one(member: Member) -> None:

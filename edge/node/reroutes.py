@@ -68,10 +68,9 @@ class Rerouter:
             del self._expiries[place]
             if (expired := self._reroutes.pop(place)).phase is not Phase.ENDED:
                 self._on_change(expired.ended())
-        view = self._gossip.view()
-        # Earlier versions follow no reroute, and drop the figures from the reports that they forward.
-        if not (self._is_enabled and all(node.member.knows_starts for node in view.alive)):
+        if not self._is_enabled:
             return
+        view = self._gossip.view()
         paths = cluster_paths(view, time.monotonic())
         for step in self._planner.plan(view, paths, self._reroutes, self._serving.steering.cdns(), wall_s):
             self.steps[step.phase] += self._publish(step)

@@ -131,8 +131,6 @@ class SigningKeys:
                     by_key[self._fingerprints.get(reference, reference)] += count
                 most |= by_key
             sessions += most
-        if sessions.pop("", 0):
-            return sessions, "its nginx does not log keys: reload that, and wait two minutes"
         if in_front is None:
             return sessions, "a worker process gives no answer"
         if now < self._started_at + WINDOW_S / 2:

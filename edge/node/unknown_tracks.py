@@ -44,7 +44,7 @@ class UnknownTracks:
                 await self._ask(paths)
 
     def _others(self) -> list[NodeView]:
-        return [node for node in self._queries.others() if is_serving(node) and node.member.knows_starts]
+        return [node for node in self._queries.others() if is_serving(node)]
 
     async def _ask(self, paths: list[str]) -> None:
         others = self._others()

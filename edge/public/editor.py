@@ -142,7 +142,7 @@ class Editor:
         stored = response.stored
         if stored is None or stored.format not in BEGIN_SESSIONS or not _is_editable(response):
             return False
-        if not (self._node_urls.all_know_marks and _has_normal_path(request)):
+        if not _has_normal_path(request):
             return False
         assert isinstance(response.body, bytes)
         return stored.format is not Format.MPD or (

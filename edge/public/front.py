@@ -10,7 +10,6 @@ from edge.http.request import Request
 from edge.http.response import Response
 from edge.public.gate import GateSnapshot, Question
 from edge.public.health import Survey
-from edge.public.uri_tokens import UriTokens
 from edge.state.counts import Selection, ViewerCounts
 from edge.state.token_use import Addresses, KeySessions
 from edge.state.viewers import Sampling, ViewerSample
@@ -62,17 +61,8 @@ class FrontCache(Backend, Protocol):
     def identify(self, fields: Mapping[str, str]) -> Forwarding:
         """Read the headers that it adds to requests."""
 
-    def answer(self, request: Request) -> Response | None:
-        """The response if the request is a question of its own, such as whether a token is valid."""
-
     def strain(self) -> Strain:
         """How near it, and the processes that work for it, are to their limits."""
-
-    async def get_object(self, request: Request, tokens: UriTokens | None) -> Response | None:
-        """The response of the process that has an object; None if it gives none.
-
-        Only the configurations of earlier versions send requests for objects to the main process.
-        """
 
     def prepare(self, request: Request, response: Response) -> Response:
         """A response of the main process, with headers that say whether and for how long it may be stored."""

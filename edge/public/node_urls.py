@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterator, Mapping
 from urllib.parse import urlsplit
 
-from edge.model import PROTOCOL_TAG, Status
 from edge.playlists.uris import normal_authority
 from edge.state.view import ClusterView
 
@@ -21,14 +20,6 @@ class NodeUrls:
         self.others = others
         self._seen: ClusterView | None = None
         self._urls: dict[str, set[str]] = {}
-
-    @property
-    def all_know_marks(self) -> bool:
-        """Whether every node that a viewer may reach knows the marks in paths. Those before 0.3.0 do not."""
-        present = (Status.ALIVE, Status.SUSPECT)
-        return all(
-            PROTOCOL_TAG in node.member.tags for node in self._view().nodes if node.member.status in present
-        )
 
     @property
     def prefixes(self) -> Iterator[str]:

@@ -50,7 +50,6 @@ from edge.public.steering import SteeringApi
 from edge.state.traffic import Traffic
 
 PURGE = "PURGE"
-_NO_RESPONSE = Response(502, {})  # the connection is closed, so that nginx may serve a stale object
 
 Purge = Callable[[web.BaseRequest, str], Awaitable[web.StreamResponse]]  # with the path inside the cluster
 AnswerNode = Callable[[Request], Awaitable[Response]]
@@ -132,8 +131,6 @@ class PublicServer:
             log_response(request, response)
         if response.refusal:
             self._counter.on_refused(request.viewer, request.address, request.user_agent, response.refusal)
-        if response is _NO_RESPONSE and received.transport:
-            received.transport.abort()
         if features.request_log and request.client is not Client.PEER:
             return await self._send_and_log(received, request, response)
         paced_from = None if features.front else request.received_at
@@ -142,8 +139,6 @@ class PublicServer:
     async def answer(self, request: Request) -> Response:
         """Take a parsed request through its phases. A hit in memory passes all of them without waiting."""
         front = self.features.front
-        if front and (response := front.answer(request)):
-            return response
         # Phases `route`, `authorize` and `shed`
         decision = self._gate.decide(request, self.snapshot())
         if decision.wait_s:
@@ -156,15 +151,11 @@ class PublicServer:
             response.holder = token.grant.holder if token else response.holder
             return front.prepare(request, response) if front else response
         # The phases of `ObjectPhases`
-        if self._objects:
-            response = await self._objects.answer(request, token.uri_tokens if token else None)
-            if request.key.kind is Kind.PLAYLIST and (role := self._objects.role_of(request, response)):
-                self._gate.learn(request.key, role)
-        else:
-            assert front
-            response = await front.get_object(request, token.uri_tokens(request) if token else None)
-            if response is None or request.client is Client.FRONT:  # nginx sets the cookie, and logs it
-                return response or _NO_RESPONSE
+        if self._objects is None:
+            return text_response(404, "objects are served at the port of nginx\n")
+        response = await self._objects.answer(request, token.uri_tokens if token else None)
+        if request.key.kind is Kind.PLAYLIST and (role := self._objects.role_of(request, response)):
+            self._gate.learn(request.key, role)
         if token:
             token.add_cookie(request, response)
             response.holder = token.grant.holder

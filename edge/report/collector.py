@@ -118,7 +118,7 @@ class ReportCollector:
     ) -> None:
         """Call `add` in a thread with each answer, one after the other."""
         ends_at = time.monotonic() + _ROUND_S
-        waiting = (node for node in nodes if node.member.knows_starts)
+        waiting = iter(nodes)
         adding = asyncio.Lock()
 
         async def keep_asking() -> None:

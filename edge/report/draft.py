@@ -36,9 +36,7 @@ class Draft:
         self.figures = Figures(span, name_of, self._presence.has_recorded)
         self.answered: set[str] = set()
         # Why figures of a member would be missing, by how far it has answered.
-        self._reasons: dict[str, Reason] = {
-            member.name: "no_answer" if member.knows_starts else "earlier_version" for member in members
-        }
+        self._reasons: dict[str, Reason] = {member.name: "no_answer" for member in members}
         self._events: list[tuple[str, Event]] = []
         self._problems = defaultdict[str, list[str]](list)  # with the nodes that have them
         self._lacks_streams = False

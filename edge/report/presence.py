@@ -113,7 +113,7 @@ class Presence:
         return [process for process in seen if process.last_s > process.first_s or process is seen[-1]]
 
     def _is_end_unknown(self, node: str, process: _Process) -> bool:
-        """Whether it kept no records, and those of all others end with its last sighting, as in a rollback."""
+        """Whether its records are lost, and those of all others end with its last sighting."""
         last_s = process.last_s
         if process.has_left or any(
             end_s > process.first_s and start_s < last_s for start_s, end_s in self._recorded.get(node, ())
@@ -122,7 +122,7 @@ class Presence:
         return not any(self.has_recorded(other, last_s, last_s + _NOTICED_S) for other in self._recorded)
 
     def _has_started_unseen(self, process: _Process) -> bool:
-        """Whether it had run for some time before any node kept records again, as in a rollback."""
+        """Whether it had run for some time before any node kept records again."""
         return process.first_s - process.generation >= _START_S and not any(
             self.has_recorded(node, process.first_s - _START_S, process.first_s) for node in self._recorded
         )

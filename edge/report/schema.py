@@ -8,7 +8,7 @@ PATH = "/v1/report"
 SPAN_MAX_DAYS = 7
 TIMEOUT_S = 150.0  # a node answers sooner, with what it has collected
 
-Reason = Literal["no_answer", "no_curves", "earlier_version", "gone", "not_recorded"]
+Reason = Literal["no_answer", "no_curves", "gone", "not_recorded"]
 
 
 class Audience(Struct, frozen=True):

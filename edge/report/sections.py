@@ -12,9 +12,8 @@ _UNKNOWN = "-"
 _MISSING: dict[Reason, str] = {
     "no_answer": "it did not answer",
     "no_curves": "it answered only in part, and counts in the sums, but not in peaks and curves",
-    "earlier_version": "it runs an earlier version, which keeps none",
     "gone": "it has left or cannot be reached",
-    "not_recorded": "it has lost them, or ran an earlier version then",
+    "not_recorded": "it has lost them",
 }
 _TROUBLE = {
     "late": "segments arrived too late",

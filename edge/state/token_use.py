@@ -32,8 +32,7 @@ class TokenUse:
     def record(self, token_id: str, address: str, now: float, key_reference: str = "") -> None:
         """Note a request with a valid token.
 
-        `key_reference` is the fingerprint of its signing key, or the id of its seal's secret. It is empty if an earlier
-        version has configured nginx.
+        `key_reference` is the fingerprint of its signing key, or the id of its seal's secret.
         """
         if now >= self._turn_at:
             self._turn(now)

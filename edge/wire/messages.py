@@ -142,8 +142,7 @@ class RegionRow(Struct, frozen=True, array_like=True, gc=False):
 class Loads(Struct, frozen=True, array_like=True, tag=6):
     """Loads of many nodes. Rows in one message compress better than one message for each node.
 
-    The further fields are not messages of their own, so that older versions, which do not know them, can still read the
-    loads. `peer_scores` are the sender's own, never forwarded, and None if it has none to report.
+    `peer_scores` are the sender's own, never forwarded, and None if it has none to report.
     """
 
     rows: Annotated[list[LoadRow], Meta(max_length=ROWS_MAX)]
@@ -224,7 +223,6 @@ class Pull(Struct, frozen=True, array_like=True, tag=15):
     """Asks for the updates that the receiver would gossip next (pull and push-pull gossip)."""
 
 
-# Earlier versions drop a datagram with one of the following messages, so only members with `PROTOCOL_TAG` get them.
 # Tag 16 is that of `edge.wire.bulk.BulkRequest`.
 
 

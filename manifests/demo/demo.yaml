@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   replicas: 1
   selector:
@@ -38,7 +38,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: origin
-          image: "localhost/edge:0.5.0"
+          image: "localhost/edge:0.6.0"
           imagePullPolicy: IfNotPresent
           args: ["origin", "--bind", "0.0.0.0:7790"]
           ports:
@@ -82,7 +82,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   type: ClusterIP
   selector:
@@ -106,7 +106,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   podSelector:
     matchLabels:
@@ -135,7 +135,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   replicas: 1
   selector:
@@ -163,7 +163,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: viewers
-          image: "localhost/edge:0.5.0"
+          image: "localhost/edge:0.6.0"
           imagePullPolicy: IfNotPresent
           # They start at the client Service and follow its redirects, as players do.
           args:
@@ -198,7 +198,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   podSelector:
     matchLabels:

@@ -58,7 +58,7 @@ spec:
             matchLabels: *labels
       containers:
         - name: drive
-          image: localhost/edge-loadtest:0.5.0
+          image: localhost/edge-loadtest:0.6.0
           imagePullPolicy: IfNotPresent
           command: [edge, loadtest]
           args:

@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 data:
   edge.toml: |
     [gossip]
@@ -158,7 +158,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   podSelector:
     matchLabels:
@@ -237,7 +237,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 # No `data`: the pods write operators' orders there, and an upgrade or a rollback must leave them alone.
 ---
 apiVersion: v1
@@ -250,7 +250,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -263,7 +263,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 rules:
   # Seeds, zones, and deleted pods, which are then known to be dead.
   - apiGroups: ["discovery.k8s.io"]
@@ -289,7 +289,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -309,7 +309,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   maxUnavailable: 1
   # A pod that never becomes ready must not block the draining of a machine.
@@ -331,7 +331,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   type: ClusterIP
   clusterIP: None
@@ -362,7 +362,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   type: ClusterIP
   selector:
@@ -386,7 +386,7 @@ metadata:
     app.kubernetes.io/instance: "edge"
     app.kubernetes.io/name: "edge"
     app.kubernetes.io/part-of: "edge"
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   serviceName: "edge-headless"
   replicas: 3
@@ -445,7 +445,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: nginx-config
-          image: "localhost/edge:0.5.0"
+          image: "localhost/edge:0.6.0"
           imagePullPolicy: IfNotPresent
           args: ["nginx-config", "--config", "/etc/edge/config/edge.toml", "--to", "/etc/edge/nginx/nginx.conf"]
           env:
@@ -553,7 +553,7 @@ spec:
               mountPath: /etc/edge/nginx
       containers:
         - name: edge
-          image: "localhost/edge:0.5.0"
+          image: "localhost/edge:0.6.0"
           imagePullPolicy: IfNotPresent
           args: ["run", "--config", "/etc/edge/config/edge.toml"]
           env:

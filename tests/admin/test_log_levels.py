@@ -1,13 +1,12 @@
 """Log levels at run time, at the admin port of running nodes."""
 
-import importlib
 import logging
 
 import orjson
 import pytest
 
 from cache.fake_origin import SEGMENT
-from edge.admin.log_levels import EDGE, RELEASED_NAMES
+from edge.admin.log_levels import EDGE
 from edge.config import LogConfig
 from edge.net.logs import configure_logging
 from http_client import fetch
@@ -69,19 +68,6 @@ async def test_stopping_node_restores_levels(post, running):
     await post(level="debug")
     await running.stop("pune")
     assert logging.getLogger(EDGE).level == logging.NOTSET
-
-
-async def test_released_logger_names_still_work(post):
-    status = await post(level="debug", logger="edge.shell.public")
-    assert [one["logger"] for one in status["changed"]] == ["edge.public.objects"]
-    assert logging.getLogger("edge.public.objects").level == logging.DEBUG
-    assert (await post(level=None, logger="edge.shell.public"))["changed"] == []
-
-
-@pytest.mark.parametrize("name", sorted(set(RELEASED_NAMES.values())))
-def test_released_logger_names_lead_to_modules_that_log(name):
-    module = importlib.import_module(name)
-    assert hasattr(module, "__path__") or module.log.name == name
 
 
 async def test_log_level_command(node, tmp_path):

@@ -9,7 +9,7 @@ from aiohttp import web
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT, ask, edge_cache
 from edge.cache.live import LiveStreams
 from edge.cache.upstream.fetch import Listing
-from edge.cache.upstream.peer import LISTING_HEADER, UPCOMING_HEADER, expected_by
+from edge.cache.upstream.peer import LISTING_HEADER, expected_by
 from edge.http.services import ServiceIndex
 from edge.playlists.parse import parse_playlist
 from wait import until
@@ -133,7 +133,6 @@ def test_the_next_number_is_formatted_like_the_last(newest, following):
     [("2", 2.0), ("0.5", 0.5), ("", 0), ("x", 0), ("-1", 0), ("nan", 0), ("inf", 0), ("61", 0)],
 )
 def test_durations_from_other_nodes_are_validated(field, told):
-    assert expected_by({UPCOMING_HEADER: field}) == ((Listing.NEXT, told) if told else None)
     assert expected_by({LISTING_HEADER: f"hinted {field}"}) == ((Listing.HINTED, told) if told else None)
     assert expected_by({LISTING_HEADER: f"other {field}"}) is None
 

@@ -6,10 +6,8 @@ import pytest
 from aiohttp import web
 from yarl import URL
 
-from cache.fake_origin import PLAYLIST, SEGMENT, PretendOrigin, ask, cluster_of, edge_cache
+from cache.fake_origin import PLAYLIST, SEGMENT, PretendOrigin, ask, edge_cache
 from edge.cache.upstream.origin import viewer_location
-from edge.decide.placement import FillSource
-from edge.wire.peer_auth import HEADER
 
 
 async def test_the_origin_gets_only_necessary_fields(origin, clock):
@@ -147,19 +145,6 @@ async def test_unrequested_206_and_304_are_errors(origin, clock, status):
     async with edge_cache(origin, clock) as cache:
         assert (await ask(cache)).status == 502
         assert cache.counters.fill_errors == {"not_asked_for": 1}
-
-
-@pytest.mark.parametrize(
-    ("target", "is_used"),
-    [("/a.ts", True), ("/a.m3u8?_HLS_msn=7", True), ("/a.ts?n=1", False), ("/a.m3u8?n=1&_HLS_msn=7", False)],
-)
-async def test_nodes_that_ignore_queries_are_not_asked_for_them(origin, clock, target, is_used):
-    """As those of earlier versions do."""
-    path, _, query = target.partition("?")
-    origin.serve(path, b"without query", {HEADER: "0"})
-    async with edge_cache(origin, clock, cluster_of(FillSource("old", origin.url))) as cache:
-        assert (await ask(cache, path, query)).status == (200 if is_used else 502)
-        assert cache.counters.peer_errors == ({} if is_used else {"old_version": 1})
 
 
 async def test_all_lines_of_cache_status_are_kept(origin, clock):

@@ -22,6 +22,7 @@ def member(name, status="alive", **fields):
         "gossip": "127.0.0.1:1",
         "load": load | {"health": 100, "loop_lag_ms": 1, "age_s": 0.2},
         "link": {"rtt_ms": 1.25, "loss": 0.0},
+        "reputation": 100,
     } | fields
 
 
@@ -29,8 +30,9 @@ ORIGINS = [
     {"url": "http://a:80", "priority": 1, "weight": 2, "up": True, "reason": ""}
     | {"requests": 90, "failures": 1, "checks": 7, "checks_failed": 0, "latency_ms": 12.3},
     {"url": "http://b:80", "priority": 2, "weight": 1, "up": False, "reason": "3 requests failed in a row"}
-    | {"requests": 4, "failures": 4, "checks": 0, "checks_failed": 0},
+    | {"requests": 4, "failures": 4, "checks": 0, "checks_failed": 0, "latency_ms": None},
 ]
+ORIGINS = [origin | {"service": "", "changed_at": ""} for origin in ORIGINS]
 VIEW = {
     "self": "pune",
     "cluster": "demo",
@@ -41,6 +43,7 @@ VIEW = {
         member("kolkata", "unreachable", load=None, link=None, zone=""),
     ],
     "origins": ORIGINS,
+    "streams": [],
     "totals": {"members": 3, "alive": 2, "streams": 240, "mbps": 122.08, "rps": 480},
     "hot": [{"path": "/live/v540/1.m4s", "rate": 12.5, "nodes": 2}],
     "events": [{"id": 1, "time": 0.0, "kind": "unreachable", "node": "kolkata", "text": "no answer"}],
@@ -66,8 +69,12 @@ async def ask(tmp_path):
             return web.Response(status=401, text="token required\n")
         return web.json_response(EVENTS if request.path == "/v1/events" else VIEW)
 
+    async def no_checks(_):
+        return web.json_response({"streams": [], "unchecked": 0})
+
     app = web.Application()
     app.router.add_get("/v1/{name}", respond)
+    app.router.add_get("/v1/origins/check", no_checks)
 
     async def run(*arguments, token=TOKEN):
         (tmp_path / "token").write_text(f"{token}\n")
@@ -163,7 +170,7 @@ async def test_moves_of_streams_are_listed_in_words(ask, monkeypatch):
         ("members", VIEW),
         ("view", VIEW),
         ("events", EVENTS),
-        ("origins", {"self": "pune", "origins": ORIGINS}),
+        ("origins", {"self": "pune", "origins": ORIGINS, "streams": []}),
     ],
 )
 async def test_json_output(ask, command, data):

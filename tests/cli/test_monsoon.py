@@ -1,6 +1,5 @@
 """`edge monsoon status` says what is short, for whom, and the remedy."""
 
-import pytest
 from click.testing import CliRunner
 
 from edge.cli.monsoon import monsoon
@@ -33,10 +32,5 @@ def test_each_shortage_is_shown_as_text(monkeypatch):
     ]
 
 
-@pytest.mark.parametrize(
-    ("fields", "lines"),
-    [({"shortages": []}, ["monsoon mode applies no remedy here"]), ({}, [])],
-    ids=["none", "old node"],
-)
-def test_without_shortages(monkeypatch, fields, lines):
-    assert status_lines(monkeypatch, **fields) == lines
+def test_without_shortages(monkeypatch):
+    assert status_lines(monkeypatch, shortages=[]) == ["monsoon mode applies no remedy here"]

@@ -57,7 +57,7 @@ async def test_mistakes_are_explained(pune, origin, tmp_path):
         "--since=1h --until=2h": "--since: is not before the end",
         "--until=1900-01-01": "is not a time",
         f"--html={tmp_path}/no/page.html": "cannot be written",
-        f"--admin={origin.url}": "gave no report",
+        f"--admin={origin.url}": "check the address of the admin port",
     }.items():
         result = await run_edge("report", f"--admin={pune.member.admin}", *arguments.split())
         assert (result.exit_code, result.stdout) == (2, "")

@@ -23,7 +23,7 @@ from speed import least_cpu_s
 from viewer_summaries import CAPPED, CUT_OFF, MOVED, WELL, by_stream, unwell
 from wait import PATIENCE_S, until
 
-CLEAR = {"mode": "clear", "level": 0, "reason": ""}
+CLEAR = {"mode": "clear", "level": 0, "reason": "", "shortages": []}
 
 
 def member(name, ratio, status="alive", **fields):
@@ -35,6 +35,8 @@ def member(name, ratio, status="alive", **fields):
         "load": None if ratio is None else load | {"age_s": 0.2},
         "link": {"rtt_ms": 1.25, "loss": 0.0},
         "top": [{"path": "/live/v540/1.m4s", "rate": 3.0}],
+        "reputation": 100,
+        "quarantined": False,
     } | fields
 
 
@@ -134,12 +136,6 @@ def test_trouble_without_a_place_is_scattered():
     assert "Where         ok: scattered; no zone stands out" in lines
 
 
-def test_node_of_an_earlier_version_is_not_shown_as_well():
-    lines = draw({key: value for key, value in PARTITIONED.items() if key != "viewers"}, 80, 24)
-    assert lines[1].startswith("Viewers       145 of 200")
-    assert lines[2].startswith("In trouble    unknown")
-
-
 def test_partition_is_described_and_lost_nodes_are_marked():
     lines = draw(PARTITIONED, 80, 24)
     assert "up 3 min 5 s" in lines[0]
@@ -167,7 +163,7 @@ def test_partition_is_described_and_lost_nodes_are_marked():
     ids=["partitioned", "large", "unwell", "everything", "streams"],
 )
 def test_screen_fits_the_terminal(data, width, height):
-    degraded = {"mode": "monsoon", "level": 2, "reason": "a long reason " * 20}
+    degraded = CLEAR | {"mode": "monsoon", "level": 2, "reason": "a long reason " * 20}
     outage = Outage("http://127.0.0.1:1", time.time() - 75, "Connection refused")
     for lines in (draw(data, width, height), draw(data, width, height, monsoon=degraded, outage=outage)):
         assert len(lines) <= height or height == 12  # a smaller terminal cuts the end
@@ -225,7 +221,7 @@ def test_control_characters_and_markup_are_not_interpreted():
 
 def test_the_first_shortage_takes_the_line_of_the_reason():
     failing = {"what": "the origin fails", "whom": "viewers of /\x1b[red]", "remedy": "copies are served"}
-    status = {"mode": "monsoon", "level": 2, "reason": "fills fail"}
+    status = CLEAR | {"mode": "monsoon", "level": 2, "reason": "fills fail"}
     before = draw(PARTITIONED, 100, 24, monsoon=status)
     lines = draw(PARTITIONED, 100, 24, monsoon=status | {"shortages": [failing, failing]})
     assert lines[8] == "1 of 2 shortages: the origin fails; for viewers of /\ufffd[red]: copies are served"

@@ -3,11 +3,7 @@
 import asyncio
 import time
 
-import pytest
-from aiohttp import web
-
 from cluster import reserve_address
-from edge.admin.app import AdminApi
 from edge.cli.wait import STEADY_S, UNCONFIRMED_S, wait_for_node
 from programs import run_edge
 
@@ -51,16 +47,9 @@ async def test_member_that_does_not_see_the_node_is_named(running, monkeypatch):
     assert await wait(delhi, 8) == (False, "it is not yet alive and healthy for pune", False)
 
 
-@pytest.mark.parametrize("earlier", ["node", "member"])
-async def test_earlier_version_gets_more_time(running, monkeypatch, earlier):
-    async def not_found(*_):
-        raise web.HTTPNotFound
-
+async def test_node_gets_more_time_if_a_member_gives_no_answer(running):
     pune = await running.start("pune")
-    if earlier == "node":
-        monkeypatch.setattr(AdminApi, "_readiness", not_found)
-    else:
-        del pune.serving.queries.handlers["incarnation"]
+    del pune.serving.queries.handlers["incarnation"]
     started_at = time.monotonic()
     delhi = await running.start("delhi", node__ready_delay_s="5")
     assert (await wait(delhi, 2)).text == "waiting for node.ready_delay_s"

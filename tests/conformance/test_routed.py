@@ -9,7 +9,7 @@ import pytest
 from cache.fake_origin import ENDED_PLAYLIST
 from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
-from edge.model import TAGS_MAX
+from edge.model import PROTOCOL_TAG, TAGS_MAX, ConfigError
 from wait import until
 
 HOUR = {"Cache-Control": "max-age=3600"}
@@ -95,16 +95,9 @@ async def test_media_without_a_mark_have_one_node_for_each_viewer(subject, origi
         )
 
 
-async def test_no_marks_are_written_while_a_node_would_not_know_them(subject, origin, running, monkeypatch):
-    origin.serve("/live/main.m3u8", body := b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\na.m3u8\n", HOUR)
-    assert b"edge-node=" in (await subject.get(MAIN)).body
-    monkeypatch.setattr("edge.node.listeners.PROTOCOL_TAG", "earlier")
-    await running.start("old")
-    await until(lambda: len(subject.node.gossip.view().alive) == 2)
-    assert (await subject.get(MAIN)).body == body
-
-
-async def test_a_node_says_when_its_tags_leave_no_room_for_marks(running, caplog):
-    node = await running.start("pune", node__tags=",".join(f"t{number}=1" for number in range(TAGS_MAX)))
-    assert len(node.member.tags) == TAGS_MAX
-    assert "node.tags leaves no room for edge/protocol" in caplog.text
+async def test_tags_must_leave_room_for_that_of_the_protocol(running):
+    tags = [f"t{number}=1" for number in range(TAGS_MAX)]
+    with pytest.raises(ConfigError, match=r"node\.tags.*15"):
+        await running.start("pune", node__tags=",".join(tags))
+    node = await running.start("pune", node__tags=",".join(tags[1:]))
+    assert node.member.tags[PROTOCOL_TAG] == "2"

@@ -17,7 +17,7 @@ from edge.decide.census import (
     interval_s,
     select,
 )
-from edge.model import PROTOCOL, PROTOCOL_TAG, Status
+from edge.model import Status
 from edge.state.counts import HASHES, LISTED_MAX, Count, Selection, ViewerCounts
 from edge.state.players import StreamObject, Track
 from edge.state.viewers import UNPROVEN_MAX, Viewers
@@ -26,7 +26,7 @@ SECRET = 0x9E3779B1
 
 
 def node(name, streams=0, **fields):
-    return views.node(name, streams, tags={PROTOCOL_TAG: PROTOCOL}, **fields)
+    return views.node(name, streams, **fields)
 
 
 def segment(stream, number=0):
@@ -103,14 +103,6 @@ def test_of_10000_streams_the_largest_are_named_and_all_count():
     assert list(census.by_stream)[STREAMS_NAMED:] == [""]
     assert census.watching == sum(audience.values())
     assert len(answer_of(nodes[0], Selection(SECRET, HASHES))) < 100_000
-
-
-def test_earlier_version_is_not_asked_and_counts_with_its_load():
-    old, lost = views.node("old", 30), node("lost", 99, status=Status.UNREACHABLE)
-    (viewers := Viewers()).record("a", 0.0, sent=segment("/final"))
-    assert census_of([viewers], others=(old, lost)).by_stream == {"/final": 1, "": 30}
-    cluster = views.view(old, lost, node("draining", 5, health=0), node("starting", health=0), node("ready"))
-    assert [member.name for member in counted_nodes(cluster)] == ["ready", "draining"]
 
 
 def test_idle_cluster_is_not_asked_and_a_large_one_less_often():

@@ -288,7 +288,10 @@ async def test_the_process_starts_again_and_loses_no_query(zones, running):
             {"dns.zone_addresses": "2001:db8:1111:2222:3333:4444:5555:1,2001:db8:1111:2222:3333:4444:5555:2"},
             "more than 63",
         ),
-        ({"node.tags": ",".join(f"{number}=x" for number in range(15))}, "at most 14 with dns.domain"),
+        (
+            {"node.tags": ",".join(f"{number}=x" for number in range(15))},
+            "at most 14, because the node's addresses",
+        ),
     ],
 )
 def test_wrong_settings(settings, error):

@@ -3,7 +3,9 @@
 import pytest
 
 from edge.config import GossipConfig
-from edge.model import EventKind, Load, Status
+from edge.gossip.purges import Order
+from edge.model import HARD, EventKind, Load, Status
+from edge.state.purges import SavedPurges
 from edge.wire.compress import default_compressor
 from edge.wire.errors import Drop
 from edge.wire.frame import Encryptor
@@ -128,3 +130,18 @@ def test_single_isolated_node_exchanges_events_though_the_others_see_no_partitio
     assert not any(partition(host) for host in others)
     assert cluster.time_until_known(cluster.create(others[0], "prefix:/live/"), [isolated], 10) is not None
     assert cluster.time_until_known(cluster.create(isolated, "prefix:/live/mumbai/"), others, 5) is not None
+
+
+def test_purges_are_copied_for_the_other_side_and_leave_room_for_settings():
+    cluster = Cluster(GossipConfig(events_max=320))
+    for host in cluster.running():
+        host.node.start_purges(
+            SavedPurges([], [], 0), host.local_time(cluster.now), catch_up=False, had_peers=False
+        )
+    (sender, *_), (receiver, *_) = cluster.split()
+    orders = [Order(f"url:/{number}", HARD, DAY_S) for number in range(300)]
+    sender.node.purges.create(orders, sender.local_time(cluster.now))
+    cluster.flush(sender)
+    assert cluster.run_until(lambda: len(receiver.node.durables()) == 280, 60)
+    sender.node.create_event(EventKind.SCHEDULE, "event:final", "", DAY_S, sender.local_time(cluster.now))
+    assert not any(receiver.node.trust.faults.values())

@@ -1,15 +1,13 @@
-"""Purge streams on the virtual network: forwarded, fetched, acknowledged, and copied for earlier versions."""
+"""Purge streams on the virtual network: forwarded, fetched, acknowledged, and copied for the backup path."""
 
 import pytest
-from msgspec import structs
 
-from edge.config import GossipConfig
 from edge.gossip import purges as module
 from edge.gossip.events import EventRejectedError
 from edge.gossip.outbox import MESSAGE_MAX_BYTES
 from edge.gossip.purge_events import event_key
 from edge.gossip.purges import Order
-from edge.model import HARD, PROTOCOL_TAG, PURGE_MAX_BYTES, SOFT, Address, EventKind, PurgeRecord
+from edge.model import HARD, PURGE_MAX_BYTES, SOFT, Address, PurgeRecord
 from edge.state import purges as state
 from edge.state.purges import SavedPurges
 from edge.wire import messages
@@ -27,11 +25,9 @@ class Cluster(Network):
         super().__post_init__()
         self.applied = {}
 
-    def add(self, name, saved=NOTHING, *, streams=True, catch_up=False, **how):
-        record = member(name, GENERATION + int(self.now))
-        node = self.start(structs.replace(record, tags={PROTOCOL_TAG: "1"} if streams else {}), SEED, **how)
-        if streams:
-            node.start_purges(saved, self.now, catch_up=catch_up, had_peers=catch_up)
+    def add(self, name, saved=NOTHING, *, catch_up=False, **how):
+        node = self.start(member(name, GENERATION + int(self.now)), SEED, **how)
+        node.start_purges(saved, self.now, catch_up=catch_up, had_peers=catch_up)
         self.applied[name] = []
         return node
 
@@ -180,30 +176,6 @@ def test_node_refuses_purges_while_too_many_wait_for_its_application(monkeypatch
         cluster.purge("1", "/a")
     cluster.run(0.1)
     cluster.purge("1", "/a")
-
-
-def test_earlier_version_gets_copies_also_of_purges_before_it_joined():
-    cluster = Cluster().add_all(2)
-    cluster.purge("1", "/a")
-    cluster.run(1)
-    earlier = cluster.add("3", streams=False)
-    cluster.run_until(cluster.all_joined)
-    entry = cluster.purge("2", "/b")
-    cluster.run_until(lambda: [one.key for one in earlier.durables()] == ["url:/a", "url:/b"])
-    cluster.run_until(lambda: len(cluster.nodes["2"].purge_reached(entry)[0]) == 3)
-    assert not earlier.purges.streams.serial
-
-
-def test_copies_leave_room_for_settings_and_do_not_make_their_node_suspect():
-    cluster = Cluster(config=GossipConfig(events_max=320)).add_all(2)
-    earlier = cluster.add("3", streams=False)
-    cluster.run_until(cluster.all_joined)
-    cluster.purge("1", *paths(280))
-    with pytest.raises(EventRejectedError, match=r"members of an earlier version \(3\)"):
-        cluster.purge("1", "/more")
-    cluster.run_until(lambda: len(earlier.durables()) == 280, within_s=20)
-    cluster.nodes["2"].create_event(EventKind.SCHEDULE, "event:final", "", 600, cluster.now)
-    assert not any(earlier.trust.faults.values())
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,6 @@ import re
 import subprocess
 from pathlib import PurePosixPath
 
-import helm_python
 import pytest
 import yaml
 
@@ -52,14 +51,8 @@ def provisioned(made, kind):
     return yaml.safe_load(text)
 
 
-@pytest.mark.parametrize("values", ["", "demo.monitoring=null"])  # as with --reuse-values
-def test_nothing_by_default(values):
-    assert not render(values).all("Deployment")
-
-
-def test_reused_values_without_images_are_explained():
-    with pytest.raises(helm_python.HelmError, match="use --reset-then-reuse-values"):
-        render(f"{ON},demo.monitoring.grafana=null,demo.monitoring.prometheus=null")
+def test_nothing_by_default():
+    assert not render().all("Deployment")
 
 
 @pytest.mark.parametrize("name", ["true", "x" * 53])

@@ -71,7 +71,6 @@ def test_private_networks_are_trusted_only_if_no_viewer_can_come_from_there(valu
         (POD_NAMES, 5),
         (DIRECT, 30),
         (changed(config={"node": {"ready_delay_s": 0}}), 0),
-        (changed(image={"tag": "0.2.0"}), 0),  # it would refuse the variable
     ],
 )
 def test_new_pods_wait_for_what_is_in_front_of_them(values, delay_s):

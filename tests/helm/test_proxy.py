@@ -100,9 +100,8 @@ def test_a_cloud_finds_its_check_at_the_container_that_serves(container):
     assert made.container(container)["readinessProbe"]["httpGet"] == expected
 
 
-@pytest.mark.parametrize("values", ["image.tag=0.3.0", "config.node.capacity=0"])
-def test_pods_get_no_probe_that_they_cannot_pass(values):
-    assert "readinessProbe" not in render(f"ingress.enabled=true,{values}").container("nginx")
+def test_pods_get_no_probe_that_they_cannot_pass():
+    assert "readinessProbe" not in render("ingress.enabled=true,config.node.capacity=0").container("nginx")
 
 
 @pytest.mark.parametrize(
@@ -111,7 +110,6 @@ def test_pods_get_no_probe_that_they_cannot_pass(values):
         ({"public": {"tls": {"secretName": "web"}}}, "TLS ends at the controller"),
         ({"public": {"zoneUrl": "https://tv.example.com"}}, "add tv.example.com to ingress.hosts"),
         ({"public": {"zoneUrl": "live.example.com"}}, "at '/public/zoneUrl'"),
-        ({"image": {"tag": "0.3.0"}}, "need edge 0.4 or newer"),
         ({"proxy": {"agentPort": 7781}}, "proxy.agentPort is 7781"),
         ({"services": [{"name": "a", "tls_cert_file": "/a"}]}, "TLS does not end in the pods"),
         ({"servicesByName": {"a": {"allow": ["10.0.0.0/8", "IN"]}}}, "the service a names countries"),

@@ -43,12 +43,6 @@ def test_the_config_map_can_be_turned_off(value):
     assert not made.config().kubernetes.orders_config_map
 
 
-def test_a_released_image_gets_no_variable_that_it_refuses():
-    made = render("image.tag=0.2.0,nginx.enabled=false")
-    assert not made.env.keys() & {"EDGE_NODE_STATE_PATH", "EDGE_KUBERNETES_ORDERS_CONFIG_MAP"}
-    assert made.all("ConfigMap", "orders"), "the orders stay for the next update"
-
-
 def test_the_reference_shows_the_format():
     (text,) = re.findall(r"```json\n(.*?)```", (CHART / "REFERENCE.md").read_text("utf-8"), re.DOTALL)
     (event,) = decode_orders(text)

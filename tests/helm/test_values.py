@@ -68,7 +68,6 @@ SCHEMA = json.loads((CHART / "values.schema.json").read_text("utf-8"))
             "public.advertise=template,public.template=http://{pod}.a,public.tls.secretName=web",
             "public.tls.secretName is set, but the template http://{pod}.a starts with http://",
         ),
-        ("gossip.backup=null", "as after --reuse-values from chart 0.1.0: use --reset-then-reuse-values"),
         ("config.nginx.http3=true", "HTTP/3 needs a certificate: set public.tls.secretName"),
         (
             "ingress.enabled=true,ingress.pods=true",

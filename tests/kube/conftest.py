@@ -5,7 +5,7 @@ E2E_LOAD              command that puts an image archive on the cluster; the tri
 E2E_FAULTS            program that stops machines, cuts off zones and pauses the API server (faults.py). Without it the
                       tests that need it are deselected. So is the autoscaler's if the cluster has no metrics
 E2E_NFT=1             `nft` here filters what pods send each other. Without it the test that needs it is deselected
-E2E_RELEASED          folder of the earlier versions, whose images the cluster has (.ci/released_image). Without it the
+E2E_RELEASED          folder with the last release, whose image the cluster has (.ci/released_image). Without it the
                       tests of updates from them are deselected
 E2E_TRAEFIK_IMAGE     Traefik image. Without it the tests with viewers outside are deselected. They need root,
                       `make tools`, the Gateway API in the cluster, and a cluster on this host
@@ -30,6 +30,7 @@ from kube.commands import CommandError, kubectl
 from kube.faults import Faults
 from kube.live import Live
 from kube.releases import Namespaces, Release
+from surface.releases import LAST
 
 # Tests of the shared release come last, in this order: it runs until the end, and would slow down the others.
 ORDER = (
@@ -70,7 +71,7 @@ def pytest_collection_modifyitems(config, items):
     items.sort(key=lambda item: (_is_shared(item), ORDER.index(item.path.stem.removeprefix("test_"))))
     missing = {"faults"} if not os.environ.get("E2E_FAULTS") else set()
     missing |= set() if os.environ.get("E2E_NFT") else {"packet_filter"}
-    missing |= set() if os.environ.get("E2E_RELEASED") else {"released_charts"}
+    missing |= set() if os.environ.get("E2E_RELEASED") else {"released_chart"}
     missing |= set() if os.environ.get("E2E_TRAEFIK_IMAGE") else {"traefik_image"}
     missing |= set() if _has_metrics() else {"metrics"}
     deselected = [item for item in items if missing & {*item.fixturenames}]
@@ -185,9 +186,9 @@ def metrics():
 
 
 @pytest.fixture(scope="session")
-def released_charts():
-    """The charts of earlier versions, by version."""
-    return {path.parts[-3]: path for path in Path(os.environ["E2E_RELEASED"]).glob("*/helm/edge")}
+def released_chart():
+    """The chart of the last release."""
+    return Path(os.environ["E2E_RELEASED"], LAST, "helm/edge")
 
 
 @pytest.fixture(scope="session")

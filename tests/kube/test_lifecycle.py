@@ -8,10 +8,11 @@ import pytest
 
 from edge.wire.keys import KEY_BYTES
 from helm.render import merged
-from kube.commands import get, kubectl, run, until
+from kube.commands import get, kubectl, until
 from kube.releases import SMALL, Release
 from kube.test_autoscaling import pods_wanted, scale
 from kube.test_install import run_helm_test
+from surface.releases import LAST
 
 TWO = merged(SMALL, {"replicas": 2, "nginx": {"enabled": False}})
 # With equal limits, the number of pods does not depend on their load.
@@ -94,10 +95,10 @@ def test_an_autoscaler_from_the_start_can_be_turned_off_and_on(new_namespace, he
 
 
 def test_the_update_of_a_release_that_was_scaled_and_got_a_new_key(
-    new_namespace, helm_program, released_charts
+    new_namespace, helm_program, released_chart
 ):
     release = Release(new_namespace("old"), program=helm_program)
-    release.install(merged(SMALL, {"replicas": 2, "image": {"tag": "0.2.0"}}), released_charts["0.2.0"])
+    release.install(merged(SMALL, {"replicas": 2, "image": {"tag": LAST}}), released_chart)
     scale(release, 3)
     release.upgrade({"image": {"tag": ""}})
     assert pods_wanted(release) == 2
@@ -109,8 +110,6 @@ def test_the_update_of_a_release_that_was_scaled_and_got_a_new_key(
     first_key, rotated = keys(release), add_key(release)
     release.upgrade()
     assert keys(release) == rotated
-    # The old revision has nothing that avoids the conflict about the key.
-    is_helm_4 = run(helm_program, "version", "--short").startswith("v4")
-    rollback(release, 1, *["--force-conflicts"] * is_helm_4)
+    rollback(release, 1)
     assert keys(release) == first_key
     assert_one_cluster(release)

@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from geoip import country, write_database
-from helm.render import TOGETHER, code_blocks, documented_files, documented_values, merged
+from helm.render import TOGETHER, documented_files, documented_values, merged
 from kube.commands import CommandError, apply, get, kubectl, run, until
 from kube.outside import local_address, running
 from kube.production import PODS, STREAM, UPGRADE, prepared
@@ -190,19 +190,24 @@ class TestExamples:
         assert report["counts"]["segments"] > 40 * 20
 
 
-def test_viewers_play_while_0_3_0_moves_to_a_zone_address(
-    namespaces, traefik_image, released_charts, tmp_path, note
-):
-    chart = released_charts["0.3.0"]
-    recommended = yaml.safe_load(code_blocks((chart / "README.md").read_text(), "yaml")[0])
+def test_viewers_play_while_a_release_moves_to_a_zone_address(namespaces, traefik_image, tmp_path, note):
+    recommended = yaml.safe_load(documented_files()["production.yaml"])
+    pod_names = {"advertise": "template", "template": "https://{pod}.edge.example.com", "zoneUrl": ""}
+    without_zone_address = {
+        "public": pod_names | {"podService": {"type": "ClusterIP"}},
+        "proxy": {"enabled": False},
+        "ingress": {
+            "pods": True,
+            "tls": [{"secretName": "edge-tls", "hosts": ["live.example.com", "*.edge.example.com"]}],
+        },
+    }
     with prepared(namespaces, traefik_image, tmp_path) as production:
         reader, release = production.reader, production.release
         production.create_secrets()
-        release.install(merged(recommended, production.values), chart)
+        release.install(merged(merged(recommended, without_zone_address), production.values))
         production.wait_for_pods(PODS)
-        for file, reason in (("production", "proxies that do not run yet"), ("keda", "annotate hpa edge")):
-            with pytest.raises(CommandError, match=reason):
-                reader.run(f"{UPGRADE} -f {file}.yaml -f small.yaml")
+        with pytest.raises(CommandError, match="proxies that do not run yet"):
+            reader.run(f"{UPGRADE} -f production.yaml -f small.yaml")
         (tmp_path / "images.yaml").write_text(yaml.safe_dump(images()))
         with production.watched(note, may_redirect=True):
             for block in (0, 1):

@@ -1,4 +1,4 @@
-"""A rolling update from an earlier version, and back, under viewers."""
+"""A rolling update from the last release, and back, under viewers."""
 
 import time
 
@@ -8,7 +8,7 @@ from helm.render import CHART, render
 from kube.clients import ORIGIN_URL, Viewers, origin_of
 from kube.commands import apply, until
 from kube.releases import Release
-from surface.processes import COMMITS
+from surface.releases import LAST
 
 VIEWERS, PODS = 60, 3
 REDIRECTED_S = 30
@@ -24,14 +24,13 @@ def purge_at_each(release):
 
 
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize("released", COMMITS)
-def test_an_update_from_an_earlier_version_and_back(new_namespace, released_charts, released, note):
+def test_an_update_from_the_last_release_and_back(new_namespace, released_chart, note):
     """The update stops after the first pod, so that purges reach nodes of both versions.
 
-    Nodes of the earlier version interrupt viewers who were redirected less than `REDIRECTED_S` before.
+    A node that stops interrupts viewers who were redirected less than `REDIRECTED_S` before.
     """
     release, image = Release(new_namespace("versions")), render().edge["image"]
-    released_chart, images = released_charts[released], {"released": {"tag": released}, "new": {"tag": ""}}
+    images = {"released": {"tag": LAST}, "new": {"tag": ""}}
     values = {"replicas": PODS, "origin": {"url": ORIGIN_URL}, "image": images["released"]}
     release.install(values, released_chart)
     apply(*origin_of(release, image))

@@ -173,8 +173,3 @@ async def check_summary(drawn, page):
     rows = await page.locator("#audience li").all_text_contents()
     assert (len(rows), rows[0]) == (50, f"3,000/{zone}-1/main.m3u8mumbai 2,000, pune 1,000")
     assert await overflowing_elements(page) == []
-
-    await drawn.change_view(viewers=None, served=None)  # as earlier versions send it
-    assert await page.locator("#summary .verdict").all_text_contents() == ["unknown"] * 5
-    assert await page.is_hidden("#audience")
-    assert await page.locator("#summary .next:visible").count() == 0

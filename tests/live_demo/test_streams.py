@@ -37,7 +37,6 @@ async def test_streams_are_shown_as_text_and_stuck_ones_first(cluster, page):
     summary = {"streams": {"stuck": [{"stream": path}]}}
     assert await page.evaluate(_DRAW, {"streams": [moved, stuck], "viewers": summary}) is not None
     assert await page.evaluate(_DRAW, {"streams": [stuck], "viewers": summary}) is None
-    assert await page.evaluate(_DRAW, {}) is None  # as earlier versions send it
 
 
 async def test_reroutes_are_shown_as_text(running, page):

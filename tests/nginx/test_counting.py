@@ -137,14 +137,6 @@ async def force_level(node, level):
     await until(lambda: node.monsoon.level == level)
 
 
-async def test_flag_that_blocked_all_fills_in_earlier_versions_is_removed(site, running):
-    flag = site.folder / "flags" / "cached-only"
-    flag.parent.mkdir(exist_ok=True)
-    flag.touch()
-    await site.start_node(running)
-    await until(lambda: not flag.exists())
-
-
 async def retry_times(site):
     """Of so many refusals that each time occurs."""
     return {int((await site.get("/vod/1.m4s")).headers["Retry-After"]) for _ in range(300)}

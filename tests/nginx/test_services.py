@@ -198,18 +198,6 @@ async def test_tokens_are_checked_before_nginx_knows_that_a_service_needs_them(h
     assert (await hosted.get("/1.ts", Host="a.example.com")).cache == "hit"
 
 
-async def test_configuration_of_an_earlier_version_serves_services(hosted, running, monkeypatch):
-    def earlier(config):
-        lines = render(config).replace("$edge_services$edge_scope?", "?").replace("$edge_scope$uri", "$uri")
-        return "\n".join(line for line in lines.splitlines() if "include" not in line)
-
-    monkeypatch.setattr("nginx.site.render", earlier)
-    await hosted.start_nginx(by_script=True)
-    await hosted.start_node(running)
-    assert await served(hosted) == SERVED
-    assert cached_files(hosted.folder) == []
-
-
 def test_operators_are_told_that_nginx_was_not_reloaded(tmp_path, caplog):
     file = ServicesFile(SharedFolder(tmp_path))
     file.update(Protection(TABLE))

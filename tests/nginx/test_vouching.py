@@ -47,7 +47,7 @@ def test_flags_reach_so_far_ahead_and_are_renamed_as_time_passes(tmp_path):
     assert {path.stat().st_ino for path in folder.flags.iterdir()} == files
     assert {path.name for path in folder.flags.iterdir()} == {f"vouched-{one}" for one in range(103, 115)}
     flags.stop_vouching()
-    assert [path.name for path in folder.flags.iterdir()] == ["purging"]
+    assert not [*folder.flags.iterdir()]
 
 
 @uses_nginx

@@ -133,11 +133,9 @@ async def test_corrections_and_names_are_merged_across_nodes(running, report):
     ]
 
 
-async def test_report_says_whose_figures_are_missing(running, start, report, tmp_path, monkeypatch):
+async def test_report_says_whose_figures_are_missing(running, start, report, tmp_path):
     nodes = [await start(name) for name in ("pune", "mute", "half", "gone", "wiped")]
-    with monkeypatch.context() as patch:
-        patch.setattr("edge.node.listeners.PROTOCOL", "1")
-        await joined(*nodes, await start("old"))
+    await joined(*nodes)
     since = await next_step()
     await watch(nodes, 20, {MAIN: 15})
     await running.stop("gone")
@@ -152,7 +150,6 @@ async def test_report_says_whose_figures_are_missing(running, start, report, tmp
         "gone": "gone",
         "half": "no_curves",
         "mute": "no_answer",
-        "old": "earlier_version",
         "wiped": "not_recorded",
     }
     assert all((gap.start, gap.end) == pytest.approx((since, since + 20), abs=1) for gap in found.missing)

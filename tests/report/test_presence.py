@@ -9,7 +9,7 @@ from edge.report.records import ALIVE, LEFT, Sighting
 @pytest.mark.parametrize(
     ("has_records", "witness_until_s", "is_lost"),
     [(False, 100, False), (False, 150, True), (True, 100, True)],
-    ids=["all ran an earlier version", "a witness went on", "all lost power"],
+    ids=["all have lost their records", "a witness went on", "all lost power"],
 )
 def test_process_that_was_last_seen_at_second_100(has_records, witness_until_s, is_lost):
     first = Sighting("a", 1, ALIVE, 1, 100)

@@ -1,26 +1,16 @@
 import pytest
 
 from surface.origin import serve_origin
-from surface.processes import NEWEST, RELEASES, export
+from surface.processes import export
+from surface.releases import LAST
 
 
-def pytest_itemcollected(item):
-    """The gate runs the program of the newest release only."""
-    if {"release", "released"} <= {*item.fixturenames} and item.callspec.params["release"] != NEWEST:
-        item.add_marker(pytest.mark.nightly)
-
-
-@pytest.fixture(scope="module", params=RELEASES)
-def release(request):
-    return request.param
-
-
-@pytest.fixture(scope="module")
-def released(release, tmp_path_factory):
-    """The program of the release."""
+@pytest.fixture(scope="session")
+def released(tmp_path_factory):
+    """The program of the last release."""
     folder = tmp_path_factory.mktemp("released")
-    if not export(release, folder):
-        pytest.skip(f"needs the git history with {release}")
+    if not export(folder):
+        pytest.skip(f"needs the git history with {LAST}")
     return folder
 
 

@@ -14,7 +14,7 @@ def differences(released, today):
     for name, fact in sorted(released.items()):
         if name not in today:
             if not (gone and name.startswith(gone)):  # one line covers a field and its parts
-                found.append(f"{name}: is gone; users of the release rely on it, so keep it")
+                found.append(f"{name}: is gone")
                 gone = tuple(name + mark for mark in ".[(<")
             continue
         for key in sorted(fact.keys() | today[name].keys()):
@@ -33,9 +33,9 @@ def differences(released, today):
                 was = [was]
             if isinstance(was, list) and isinstance(now, list):
                 if lost := [word for word in was if word not in now]:
-                    found.append(f"{name}: {key} no longer has {lost}; keep {was}, as in the release")
+                    found.append(f"{name}: {key} no longer has {lost}")
             elif was != now:
-                found.append(f"{name}: {key} is {now!r}; make it {was!r} again, as in the release")
+                found.append(f"{name}: {key} is {now!r}, but was {was!r}")
     return found
 
 

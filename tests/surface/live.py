@@ -13,7 +13,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from edge.demo.reserved_ports import reserve_port
 from surface.facts import of_answer, of_schema
-from surface.processes import NOWHERE, STORED, ask, get, node, process, run, until
+from surface.processes import NOWHERE, ask, get, node, process, run, until
+from surface.releases import STORED
 from surface.sessions import AUTHORITY, KEYS, signed
 
 PLAYLIST = "/live/v240/playlist.m3u8"

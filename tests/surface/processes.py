@@ -15,29 +15,17 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from edge.demo.reserved_ports import reserve_ports
+from surface.releases import COMMITS, LAST
 from wait import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[2]
-STORED = Path(__file__).resolve().parent / "stored"
-COMMITS = {"0.1.0": "6f90251", "0.2.0": "cbe1657", "0.3.0": "957daa3", "0.4.0": "62918a10"}
-RELEASES = {version: STORED.with_name(f"released-{version}.json") for version in COMMITS}
-# These have `state.db`, revocations, a shield, and marks in paths. Each has a folder in stored/.
-SINCE_0_3 = [version for version in COMMITS if version not in ("0.1.0", "0.2.0")]
-# These have moves of streams, tokens of other CDNs, zone addresses, DNS, and the health of viewers.
-SINCE_0_4 = SINCE_0_3[1:]
-NEWEST = [*COMMITS][-1]
 NOWHERE = "http://127.0.0.1:1"  # a server that never answers
 TOKEN = "a-token-that-may-do-everything"  # role operate; stored/tokens lists it
 
 
-def read_stored(version, name):
-    """A JSON file that `store.py` has written."""
-    return json.loads((STORED / version / name).read_text("utf-8"))
-
-
-def export(version, folder):
-    """Write the program of a release into a folder, from the history of this repository; False if that lacks it."""
-    command = ["git", "archive", COMMITS[version], "edge", "helm/edge/files", "loadtest"]
+def export(folder):
+    """Write the program of the last release into a folder, from this repository's history; False if that lacks it."""
+    command = ["git", "archive", COMMITS[LAST], "edge", "helm/edge/files", "loadtest"]
     archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
         return False

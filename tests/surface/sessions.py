@@ -7,7 +7,8 @@ from edge.public.signing.container import claim_for_prefix
 from edge.public.signing.keys import read_signing_key
 from edge.public.signing.token import create_token
 from surface.origin import PLAYLISTS
-from surface.processes import STORED, get, until
+from surface.processes import get, until
+from surface.releases import STORED
 
 AUTHORITY = "https://video.example.com"  # is only compared with tokens
 KEYS = STORED / "signing.json"  # the keys "HS256" and "ES256"

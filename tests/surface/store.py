@@ -1,13 +1,15 @@
-"""Let the program of a release write the files in stored/VERSION: `PYTHONPATH=tests python -m surface.store VERSION`.
+"""Let the program of the last release write the files in stored/VERSION: `PYTHONPATH=tests python -m surface.store`.
 
-The version must be in `COMMITS`, and nginx installed. Nodes of the release get requests, and these files are kept:
+nginx must be installed. Nodes of the release get requests, and these files are kept:
 
-- `state.db`: of a node in a cluster with a second node and one of 0.2.0, whose purges are stored as events;
+- `state.db`: of a node in a cluster with a second node;
 - `configmap.json`: the ConfigMap as that node has sent it to a fake API server;
 - `orders.json`: the time, and the orders that the node listed then. Tests set their clock to it, because orders expire;
 - `sessions.json`: the paths to which a node with nginx led players. Their tokens are valid until 2100;
 - `other-tokens/`: sessions with wrapped tokens of other CDNs, their keys, and a `state.db` with revocations of some;
 - `moves/`: the `state.db` of a node that has moved three streams, and what it listed then;
+- `match/`: what `match.py` leaves: `report.db`, a reroute, a restart, a signing key, and a session token;
+- `cluster/`: a cluster file, and the keys and settings that `edge init` has written for it;
 - `datagrams.json`: what `datagrams.py` sends;
 - `scenarios/`: the shipped ones that differ from all stored ones;
 - `own-scenarios.json`: how the release has read the files in stored/own-scenarios.
@@ -32,9 +34,10 @@ from encoders.conftest import origins_of
 from encoders.packager import Packager, Viewer
 from kubernetes_api.fake_apiserver import FakeApiServer
 from public.signing.logins import LOGINS
-from surface.orders import KUBERNETES, WEEK_S, durable_orders, order, orders_at
+from surface.orders import KUBERNETES, durable_orders, order, orders_at
 from surface.origin import serve_origin
-from surface.processes import NOWHERE, STORED, alive, ask, export, get, node, until, until_joined
+from surface.processes import NOWHERE, ask, export, get, node, run, until_joined
+from surface.releases import LAST, STORED
 from surface.sessions import AUTHORITY, NEVER, SETTINGS, begin, flags_of, signed, with_other_tokens
 
 PURGES = (
@@ -44,20 +47,42 @@ PURGES = (
     {"tag": "final"},
     {"urls": ["/vod/batch-1.mp4", "/vod/batch-2.mp4"]},
 )
+CLUSTER = """origins = ["http://10.0.0.9", "http://10.0.0.10"]
+domain = "cdn.example.com"
+name_servers = { pune-1 = "203.0.113.1", mumbai-1 = "198.51.100.1" }
+signed = ["/live/"]
+
+[zones.pune]
+nodes = { pune-1 = "10.0.0.1", pune-2 = "10.0.0.2" }
+balancers = { pune-lb-1 = "10.0.0.50", pune-lb-2 = "10.0.0.51" }
+address = "203.0.113.10"
+interface = "ens3"
+networks = ["192.0.2.0/24"]
+
+[zones.mumbai]
+nodes = { mumbai-1 = "10.0.1.1" }
+balancers = { mumbai-1 = "10.0.1.1" }
+
+[settings]
+node.capacity = 3000
+admission.kbps = "1Gbit/s"
+
+[overrides.mumbai]
+node.capacity = 500
+"""
 READ_SCENARIO = """import msgspec, sys
 from loadtest.load.scenario.load import load
 sys.stdout.buffer.write(msgspec.json.encode(load(sys.argv[1])))"""
 
 
-async def main(version):
-    target, server = STORED / version, FakeApiServer()
+async def main():
+    target, server = STORED / LAST, FakeApiServer()
     target.mkdir()
     await server.start()
     with TemporaryDirectory() as name, serve_origin() as origin_url:
         folder = Path(name)
-        code, flags = folder / version, [*flags_of(SETTINGS), "--cache-origin", origin_url]
-        assert export(version, code), f"the git history lacks {version}"
-        assert export("0.2.0", folder / "0.2.0"), "the git history lacks 0.2.0"
+        code, flags = folder / LAST, [*flags_of(SETTINGS), "--cache-origin", origin_url]
+        assert export(code), f"the git history lacks {LAST}"
         # The server answers in this thread.
         listed = await asyncio.to_thread(_give_orders, code, folder, flags, server.kubeconfig(folder))
         await server.stop()
@@ -69,6 +94,8 @@ async def main(version):
         await _store_moves(code, folder, target / "moves")
         _write(target / "datagrams.json", _printed_by(code, "-m", "surface.datagrams"))
         _store_scenarios(code, target)
+        _write(target / "match/match.json", _printed_by(code, "-m", "surface.match", str(target / "match")))
+        _store_cluster(code, folder, target / "cluster")
 
 
 def _give_orders(code, folder, flags, kubeconfig):
@@ -79,11 +106,7 @@ def _give_orders(code, folder, flags, kubeconfig):
         node("second", *flags, seeds=first.gossip, code=code) as second,
     ):
         both = (first, second)
-        with node("old", *flags, seeds=first.gossip, code=folder / "0.2.0") as old:
-            until_joined(*both, old)
-            order(old, "purge", {"url": "/vod/by-old-node.mp4", "ttl_s": WEEK_S}, by=(*both, old))
-        until(lambda: "old" not in alive(first), "the old node does not leave")
-        assert ask(first.admin, "/v1/members/old", "DELETE").status == 202
+        until_joined(*both)
         for purge in PURGES:
             order(first, "purge", purge, by=both)
         order(second, "purge", {"url": "/vod/by-second-node.mp4"}, by=both)
@@ -154,6 +177,15 @@ async def _store_moves(code, folder, target):
     _write(target / "moves.json", {"time": time.time(), "origins": origins, "listed": listed})
 
 
+def _store_cluster(code, folder, target):
+    target.mkdir()
+    (target / "cluster.toml").write_text(CLUSTER, "utf-8")
+    run("init", folder / "hosts", "--cluster", target / "cluster.toml", code=code).check_returncode()
+    shutil.copytree(folder / "hosts/keys", target / "keys")
+    for file in folder.glob("hosts/*/etc/edge/edge.toml"):
+        shutil.copy(file, target / f"{file.parts[-4]}.toml")
+
+
 def _store_scenarios(code, target):
     known = {path.read_bytes() for path in STORED.glob("**/scenarios/*.toml")}
     (target / "scenarios").mkdir()
@@ -177,4 +209,4 @@ def _write(path, value):
 
 
 if __name__ == "__main__":
-    asyncio.run(main(sys.argv[1]))
+    asyncio.run(main())

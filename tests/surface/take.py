@@ -1,8 +1,8 @@
 """Print the facts of the checkout in the current directory, as JSON.
 
-`cd CHECKOUT && PYTHONPATH=.:TESTS python -m surface.take > released-VERSION.json` records a release; CHECKOUT is from
+`cd CHECKOUT && PYTHONPATH=.:TESTS python -m surface.take > last-release.json` records a release; CHECKOUT is from
 `git archive`, and TESTS is this `tests/`. It takes two minutes. `store.py` records the files that the release writes.
-With such records as arguments, a cluster is watched only until it has shown all that is in them.
+With such a record as the argument, a cluster is watched only until it has shown all that is in it.
 """
 
 import json
@@ -21,9 +21,9 @@ CLUSTERS, WARM_UP_S, ROUNDS = 4, 8, 3  # for a record
 
 def main():
     """One fact a line."""
-    records = [json.loads(Path(file).read_text("utf-8")) for file in sys.argv[1:]]
+    record = json.loads(Path(sys.argv[1]).read_text("utf-8")) if sys.argv[1:] else None
     found = static.facts() | library.facts()
-    found = _watch(found, records) if records else found | _steady()
+    found = _watch(found, record) if record else found | _steady()
     lines = (f"{json.dumps(name)}: {json.dumps(found[name], sort_keys=True)}" for name in sorted(found))
     sys.stdout.write("{\n" + ",\n".join(lines) + "\n}\n")
 
@@ -48,12 +48,12 @@ def _steady():
     return {name: fact for name, fact in rounds[0].items() if all(one.get(name) == fact for one in rounds)}
 
 
-def _watch(known, records):
-    """Add the facts of a cluster, until each has been as in the records once; for at most `OBSERVED_S` seconds."""
-    seen, unsettled = {}, {name for record in records for name in record} - known.keys()
+def _watch(known, record):
+    """Add the facts of a cluster, until each has been as in the record once; for at most `OBSERVED_S` seconds."""
+    seen, unsettled = {}, record.keys() - known.keys()
 
     def is_as_released(name):
-        return not any(differences({name: record[name]}, seen) for record in records if name in record)
+        return name not in record or not differences({name: record[name]}, seen)
 
     with _observers() as observers:
         end = time.monotonic() + OBSERVED_S

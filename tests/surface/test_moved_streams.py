@@ -1,4 +1,4 @@
-"""A stream moves while nodes of a release are in the cluster. Before 0.4.0, they do not know such events."""
+"""A stream moves while nodes of the last release are in the cluster."""
 
 import asyncio
 from contextlib import ExitStack
@@ -6,13 +6,13 @@ from contextlib import ExitStack
 import pytest
 
 from encoders.conftest import origins_of, packagers, watch  # noqa: F401
-from surface.processes import SINCE_0_4, ask, node, until_joined
+from surface.processes import ask, node, until_joined
 from wait import until
 
 pytestmark = pytest.mark.integration
 
 
-async def test_moves_reach_nodes_of_both_versions(release, released, packagers, watch):  # noqa: F811
+async def test_moves_reach_nodes_of_both_versions(released, packagers, watch):  # noqa: F811
     primary, backup, _ = packagers
     flags = ("--cache-origins", origins_of(primary, backup))
 
@@ -28,7 +28,7 @@ async def test_moves_reach_nodes_of_both_versions(release, released, packagers, 
         old = stack.enter_context(node("old", *flags, "--node-zone", "west", code=released))
         new = stack.enter_context(node("new", *flags, "--node-zone", "south", seeds=old.gossip))
         until_joined(old, new)
-        movers = (new, old) if release in SINCE_0_4 else (new,)
+        movers = (new, old)
         viewers = [watch(f"http://127.0.0.1:{one.public}", f"at-{one.name}") for one in movers]
         await until(lambda: all(one.sources for one in viewers))
         for viewer in viewers:

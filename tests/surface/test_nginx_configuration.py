@@ -1,4 +1,4 @@
-"""Today's node replaces that of a release, behind an nginx that keeps running with the release's configuration."""
+"""Today's node replaces that of the last release, behind an nginx that keeps the release's configuration."""
 
 import pytest
 
@@ -9,10 +9,10 @@ from edge.config import TOKEN_FIELD
 from needs import needs
 from nginx.site import Site, backend
 from public.signing.signer import Signer
-from surface.processes import SINCE_0_3, SINCE_0_4, process, run
+from surface.processes import process, run
 from wait import until
 
-pytestmark = [pytest.mark.integration, pytest.mark.nightly, needs("nginx")]
+pytestmark = [pytest.mark.integration, needs("nginx")]
 PAGE = "https://www.example.com"
 SERVICES = f"""{LIVE}cors_sites = ["{PAGE}"]
 [[services]]
@@ -26,15 +26,12 @@ async def is_hit(site, path, **fields):
     return (await get(site, path, **fields)).cache == "hit"
 
 
-@pytest.mark.parametrize("release", SINCE_0_3, indirect=True)
 async def test_nginx_serves_stores_and_refuses_until_its_reload_and_after_it(
-    release, released, origin, http, running, tmp_path, monkeypatch, caplog
+    released, origin, http, running, tmp_path, monkeypatch
 ):
     signer = Signer(tmp_path)
     settings = paid_settings(tmp_path, origin, signer, SERVICES) | {"log__access_path": str(tmp_path / "log")}
     site = Site(tmp_path / "shared", origin.url, http, **settings)
-    if release not in SINCE_0_4:
-        del site.settings["node__workers"]  # which the release does not know
     flags = [
         f"--{name.replace('__', '-').replace('_', '-')}={value}" for name, value in site.settings.items()
     ]
@@ -56,8 +53,6 @@ async def test_nginx_serves_stores_and_refuses_until_its_reload_and_after_it(
             backend(node).files.services.version,
             backend(node).files.secrets.version,
         )
-        is_outdated = "nginx has the configuration of an earlier version" in caplog.text
-        assert is_outdated == (release not in SINCE_0_4)
 
         cookie = {"Cookie": f"{TOKEN_FIELD}={signer.token()}"}
         await until(lambda: is_hit(site, path))
@@ -65,17 +60,15 @@ async def test_nginx_serves_stores_and_refuses_until_its_reload_and_after_it(
         await until(lambda: is_hit(site, FILM, Host="tv.example.com", Range="bytes=0-9"))
         assert origin.counts[SEGMENT] == 1
         assert (await get(site, path, Origin=PAGE)).headers["Access-Control-Allow-Origin"] == PAGE
-        detail = "" if is_outdated else ": the token is missing"  # nginx of 0.3.0 has a text of its own
-        assert (await get(site, SEGMENT)).body.decode() == f"signed URL: missing{detail}\n"
+        assert (await get(site, SEGMENT)).body.decode() == "signed URL: missing: the token is missing\n"
         assert (await get(site, path, USA)).status == 403
         await until(lambda: node.traffic.requests_total >= 4)
         assert backend(node).totals.totals["nginx_log_junk"] == 0
         assert "another version" in backend(node).outdated_rules
-        assert "does not log keys" in (await node._signing_keys.describe()).doubt
 
         await site.stop_nginx()
         await site.start_nginx()
-        answer = await get(site, path)  # 0.3.0 has stored it for all caches
+        answer = await get(site, path)
         assert (answer.cache, answer.headers["Cache-Control"]) == ("hit", "private, max-age=600")
         await node.revoker.order({"subscribers": ["asha"]})
         await until(lambda: is_refused(site, path))

@@ -1,4 +1,4 @@
-"""Orders and sessions pass between processes of a release and today's: in one cluster, and by a node's folder."""
+"""Orders and sessions pass between the last release and today's code: in one cluster, and by a node's folder."""
 
 from types import SimpleNamespace
 
@@ -6,10 +6,10 @@ import pytest
 
 from needs import needs
 from surface.orders import durable_orders, order, orders_at
-from surface.processes import ROOT, SINCE_0_3, ask, get, node, until, until_joined
+from surface.processes import ROOT, ask, get, node, until, until_joined
 from surface.sessions import SETTINGS, begin, flags_of, follow, forgeries, plays, signed, without_route
 
-pytestmark = [pytest.mark.integration, pytest.mark.parametrize("release", SINCE_0_3, indirect=True)]
+pytestmark = pytest.mark.integration
 
 
 @pytest.fixture(

@@ -6,7 +6,7 @@ import pytest
 
 from edge.model import Address, Status
 from surface import datagrams, two_nodes
-from surface.processes import SINCE_0_4, STORED
+from surface.releases import STORED, with_stored
 
 
 def receive(file):
@@ -27,7 +27,7 @@ def test_recorded_datagrams_of_a_released_node_are_understood():
     assert second.next_durable().key == "deploy"
 
 
-@pytest.mark.parametrize("release", SINCE_0_4)
+@pytest.mark.parametrize("release", with_stored("datagrams.json"))
 def test_addresses_of_the_zone_and_health_of_viewers_are_understood(release):
     first = receive(STORED / release / "datagrams.json").view().node("first")
     assert first.member.zone_url == datagrams.ZONE_URL

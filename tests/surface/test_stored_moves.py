@@ -7,12 +7,12 @@ import time
 import pytest
 
 from http_client import Viewer
-from surface.processes import SINCE_0_4, STORED, read_stored
+from surface.releases import STORED, read_stored, with_stored
 from virtual_time import CLOCK
 from wait import until
 
 
-@pytest.mark.parametrize("release", SINCE_0_4)
+@pytest.mark.parametrize("release", with_stored("moves"))
 @pytest.mark.parametrize(
     ("zone", "reasons"), [("pune", ["failing", "frozen", "frozen"]), ("delhi", ["frozen", "frozen"])]
 )

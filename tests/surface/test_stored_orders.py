@@ -14,16 +14,18 @@ from http_client import Viewer
 from kubernetes_api.fake_apiserver import FakeApiServer
 from surface.orders import KUBERNETES, LISTS, orders_in
 from surface.origin import PLAYLISTS
-from surface.processes import NOWHERE, SINCE_0_3, STORED, read_stored
+from surface.processes import NOWHERE
+from surface.releases import STORED, read_stored, with_stored
 from surface.sessions import SETTINGS
 from virtual_time import CLOCK
 from wait import until
 
 HOUR = {"Cache-Control": "max-age=3600"}
 IN_CONFIG_MAP = ("event:", "origins/", "cdns/", "monsoon/")
-PURGED = ("by-url", "soft", "by-prefix/1", "tagged", "batch-1", "batch-2", "by-second-node", "by-old-node")
+PURGED = ("by-url", "soft", "by-prefix/1", "tagged", "batch-1", "batch-2", "by-second-node")
+WITH_PURGE_EVENT = ("0.3.0", "0.4.0")  # their files have a purge that is only a durable event
 
-pytestmark = pytest.mark.parametrize("release", SINCE_0_3, indirect=True)
+pytestmark = pytest.mark.parametrize("release", with_stored("state.db"))
 
 
 @pytest.fixture(autouse=True)
@@ -80,15 +82,17 @@ async def test_revoked_viewers_in_the_state_file_are_refused(release, with_state
 
 
 async def test_purges_in_the_state_file_reach_a_node_that_has_missed_them(
-    with_state, running, http, origin, tmp_path
+    release, with_state, running, http, origin, tmp_path
 ):
+    purged = (*PURGED, "by-old-node") if release in WITH_PURGE_EVENT else PURGED
+
     async def numbered(request):
         tag = {"Surrogate-Key": "final"} if "tagged" in request.path else {}
         return web.Response(text=str(origin.counts[request.path]), headers=HOUR | tag)
 
     async def bodies(node):
         viewer = Viewer(http, node.member.public)
-        return {name: (await viewer.get(f"/vod/{name}.mp4")).body for name in (*PURGED, "kept")}
+        return {name: (await viewer.get(f"/vod/{name}.mp4")).body for name in (*purged, "kept")}
 
     origin.otherwise = numbered
     settings = SETTINGS | {"cache__disk_path": str(tmp_path / "disk"), "cache__peer_fill": "false"}
@@ -99,7 +103,7 @@ async def test_purges_in_the_state_file_reach_a_node_that_has_missed_them(
     returned = await running.start("away", **settings)
     await bodies(returned)  # after a soft purge, the first viewer may get the stale object
     await asyncio.sleep(1)
-    assert await bodies(returned) == dict.fromkeys(PURGED, b"2") | {"kept": b"1"}
+    assert await bodies(returned) == dict.fromkeys(purged, b"2") | {"kept": b"1"}
 
 
 async def test_orders_in_the_config_map_are_restored_and_obeyed(api_server, running, listed, http, origin):

@@ -8,11 +8,14 @@ import pytest
 
 from http_client import Viewer
 from surface.origin import PLAYLISTS
-from surface.processes import SINCE_0_4, STORED, read_stored
+from surface.releases import STORED, read_stored, with_stored
 from surface.sessions import OTHER_FORMATS, forgeries, plays, with_other_tokens
 from virtual_time import CLOCK
 
-pytestmark = [pytest.mark.parametrize("release", SINCE_0_4), pytest.mark.parametrize("form", OTHER_FORMATS)]
+pytestmark = [
+    pytest.mark.parametrize("release", with_stored("other-tokens")),
+    pytest.mark.parametrize("form", OTHER_FORMATS),
+]
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ import json
 import msgspec
 import pytest
 
-from surface.processes import SINCE_0_3, STORED, read_stored
+from surface.releases import STORED, read_stored, with_stored
 from surface.static import read_scenario
 
 pytestmark = pytest.mark.integration
@@ -19,7 +19,7 @@ def test_released_scenario_is_read_and_still_shipped(path):
     assert read_scenario(path.stem).name == path.stem
 
 
-@pytest.mark.parametrize("release", SINCE_0_3, indirect=True)
+@pytest.mark.parametrize("release", with_stored("own-scenarios.json"))
 def test_own_scenarios_and_curves_mean_the_same(release):
     for name, then in read_stored(release, "own-scenarios.json").items():
         now = json.loads(msgspec.json.encode(read_scenario(str(STORED / "own-scenarios" / name))))

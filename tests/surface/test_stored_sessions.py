@@ -9,11 +9,12 @@ import pytest
 from http_client import Viewer
 from needs import needs
 from surface.origin import PLAYLISTS
-from surface.processes import NEWEST, SINCE_0_3, get, node, read_stored, until, until_joined
+from surface.processes import get, node, until, until_joined
+from surface.releases import LAST, read_stored, with_stored
 from surface.sessions import SETTINGS, flags_of, forgeries, plays, without_route
 from wait import PATIENCE_S
 
-pytestmark = pytest.mark.parametrize("release", SINCE_0_3, indirect=True)
+pytestmark = pytest.mark.parametrize("release", with_stored("sessions.json"))
 
 
 @pytest.fixture
@@ -59,7 +60,7 @@ async def test_changed_marks_are_refused(sessions, running, http, name):
 
 
 @pytest.mark.integration
-@pytest.mark.nightly(but=NEWEST)
+@pytest.mark.nightly(but=LAST)
 @needs("nginx")
 def test_nginx_checks_the_seals_by_itself(sessions, origin_url, tmp_path_factory):
     folder = tmp_path_factory.mktemp("nginx")

@@ -1,31 +1,31 @@
-"""Today's program works with files and nodes of the releases. 0.1.0 wrote the files at the top of stored/."""
+"""Today's program works with the files at the top of stored/, and with nodes of the last release."""
 
 import itertools
 import json
 import operator
 import re
 import shutil
-import time
 
 import pytest
 
 from surface.orders import order
-from surface.processes import NOWHERE, RELEASES, SINCE_0_3, STORED, alive, ask, node, until, until_joined
+from surface.processes import NOWHERE, alive, ask, node, until, until_joined
+from surface.releases import RECORD, STORED
 
 pytestmark = pytest.mark.integration
 
 
 @pytest.fixture(scope="module")
-def files(release, tmp_path_factory):
+def files(tmp_path_factory):
     """A copy of the stored files; nodes write into theirs."""
     return shutil.copytree(STORED, tmp_path_factory.mktemp("node") / "stored", copy_function=shutil.copy)
 
 
 @pytest.fixture(scope="module")
-def today(release, files):
-    """Today's node with the files of the release, and with every setting of it in a TOML file and in a variable."""
+def today(files):
+    """Today's node with the stored files, and each default of the last release in a TOML file and in a variable."""
     lines, variables = [], {}
-    for name, fact in json.loads(RELEASES[release].read_text("utf-8")).items():
+    for name, fact in json.loads(RECORD.read_text("utf-8")).items():
         if name.startswith("setting.") and name.count(".") == 2 and "default" in fact:
             path = name.removeprefix("setting.")
             lines.append(f"{path} = {fact['default']}")
@@ -56,7 +56,7 @@ def test_stored_keys_identity_and_tokens_are_used(today):
 
 
 @pytest.mark.nightly
-def test_a_released_node_and_todays_form_one_cluster(today, release, released, files):
+def test_a_released_node_and_todays_form_one_cluster(today, released, files):
     flags = ("--gossip-keys-file", str(files / "cluster.key"), "--admin-tokens-file", str(files / "tokens"))
     with node("released", *flags, seeds=today.gossip, code=released) as old:
         until_joined(today, old)
@@ -69,24 +69,8 @@ def test_a_released_node_and_todays_form_one_cluster(today, release, released, f
         until(lambda: "third" not in alive(today), "the third node does not leave")
         assert ask(today.admin, "/v1/members/third", "DELETE").status == 202
         assert _names(today.admin) == ["released", "stored"]
-        if release == "0.1.0":
-            time.sleep(3)  # it keeps the member, and must not bring it back
-            assert "third" in _names(old.admin)
-        else:
-            until(lambda: "third" not in _names(old.admin), "the released node keeps the member")
+        until(lambda: "third" not in _names(old.admin), "the released node keeps the member")
         assert _names(today.admin) == ["released", "stored"]
-
-
-def test_a_released_node_reads_a_load_with_a_bandwidth(released):
-    def capacities():
-        members = ask(old.admin, "/v1/members").json["members"]
-        return {member["load"]["capacity"] for member in members if member["load"]}
-
-    with (
-        node("new", "--admission-kbps", "1000000", "--node-capacity", "77") as new,
-        node("released", seeds=new.gossip, code=released) as old,
-    ):
-        until(lambda: 77 in capacities(), "the released node does not know the load")
 
 
 def test_a_released_node_and_todays_prefetch_what_is_popular_at_the_other(released, origin_url):
@@ -105,7 +89,7 @@ def test_a_released_node_and_todays_prefetch_what_is_popular_at_the_other(releas
 
 
 @pytest.mark.nightly
-def test_purges_go_both_ways_during_a_rolling_update(release, released, origin_url, tmp_path):
+def test_purges_go_both_ways_during_a_rolling_update(released, origin_url, tmp_path):
     paths = ("/by-new.mp4", "/by-old.mp4", "/" + 600 * "x" + ".mp4", "/while-away.mp4", "/kept.mp4")
     flags = ("--cache-origin", origin_url, "--cache-peer-fill", "false", "--cache-disk-path")
 
@@ -118,9 +102,7 @@ def test_purges_go_both_ways_during_a_rolling_update(release, released, origin_u
             before = bodies(first), bodies(old)
             for at, path in zip((first, old, first), paths, strict=False):
                 order(at, "purge", {"url": path}, by=(first, old))
-            confirming = (first, old) if release in SINCE_0_3 else (first,)
-            revoked = order(first, "revocations", {"subscribers": ["alice"]}, by=confirming)
-            assert revoked["missing"] == ([] if release in SINCE_0_3 else ["second"])
+            order(first, "revocations", {"subscribers": ["alice"]}, by=(first, old))
             after = bodies(first), bodies(old)
             for then, now in zip(before, after, strict=True):
                 assert list(map(operator.ne, then, now)) == [True, True, True, False, False]
@@ -131,17 +113,15 @@ def test_purges_go_both_ways_during_a_rolling_update(release, released, origin_u
 
 
 @pytest.mark.nightly
-def test_released_node_can_be_the_shield(release, released, origin_url):
-    """Before 0.3.0 it knows no shield, but asks only the origin for a node of another zone."""
+def test_released_node_can_be_the_shield(released, origin_url):
     flags, shield = ("--cache-origin", origin_url, "--node-zone"), ("--cache-shield-zone", "west")
     with (
-        node("old", *flags, "west", *(shield if release in SINCE_0_3 else ()), code=released) as old,
+        node("old", *flags, "west", *shield, code=released) as old,
         node("new", *flags, "north", *shield, seeds=old.gossip) as new,
     ):
         _until_fills_are_shared(new, old)
 
 
-@pytest.mark.parametrize("release", SINCE_0_3, indirect=True)
 @pytest.mark.nightly
 def test_todays_node_can_be_the_shield_of_a_released_one(released, origin_url):
     flags = ("--cache-origin", origin_url, "--cache-shield-zone", "west", "--node-zone")

@@ -1,6 +1,6 @@
 """Two members that join each other without sockets, as a program that embeds `GossipNode` would do it.
 
-Written for release 0.1.0; it must run unchanged: `PYTHONPATH=CHECKOUT python tests/surface/two_nodes.py`.
+It must run unchanged with the last release: `PYTHONPATH=CHECKOUT python tests/surface/two_nodes.py`.
 """
 
 import random

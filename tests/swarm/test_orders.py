@@ -6,7 +6,7 @@ import pytest
 
 from edge.gossip.joiner import Joiner
 from edge.gossip.purges import PENDING_MAX, Order
-from edge.model import HARD, PROTOCOL_TAG
+from edge.model import HARD
 from edge.state.purges import SavedPurges
 from loadtest.checks.swarm.command import Run
 from loadtest.checks.swarm.generate import random_scenario
@@ -50,7 +50,6 @@ def test_scenarios_have_all_faults_of_stored_orders():
     assert {one.skew_s == 0 for one in faults if isinstance(one, StepClock)} == {False, True}
     assert any(one.url_bytes == 4096 for one in faults if isinstance(one, CreatePurges))
     assert any(one.count > 50 for one in faults if isinstance(one, CreatePurges))
-    assert any(one.earlier for one in scenarios)
     assert any(one.records_max < RECORDS_MAX for one in scenarios)
 
 
@@ -91,16 +90,9 @@ def test_wrong_clock_loses_no_order_and_recovers(skew_s):
     assert (played.stale, played.keys) == ([], [["before", "meanwhile", "after"]] * 3)
 
 
-def test_member_of_an_earlier_version_gets_a_long_purge():
-    played = Played(CreatePurges(3.0, 0, 0, url_bytes=4096), earlier=(2,))
-    assert played.stale == []
-
-
 def test_purges_of_other_nodes_leave_room_for_those_of_an_operator():
     world = World(1)
     world.add_hosts(2)
-    for host in world.hosts.values():
-        host.tags = {PROTOCOL_TAG: "1"}
     world.start_all()
     sender, busy = (host.node for host in world.hosts.values())  # the application of `busy` takes nothing
     for node in (sender, busy):

@@ -67,7 +67,7 @@ watchView(location.origin, token, {
     setText(byId("source"), `as seen by ${view.self}`);
     drawTotals(view);
     drawSummary(view);
-    drawAudience(byId("audience"), view.viewers?.by_stream);
+    drawAudience(byId("audience"), view.viewers.by_stream);
     monsoon.update(base);
     originStatus.update(base);
     latestView = view;

@@ -22,8 +22,8 @@ export function drawBanner(banner, view, { status: monsoon, isOutdated }) {
   const [partitionText, modeText, shortages] = banner.children;
   setText(partitionText, partition ? describePartition(partition, view.members.length) : "");
   const unknown = isOutdated ? `Monsoon mode of ${view.self} is unknown: the node does not answer.` : "";
-  setText(modeText, monsoon && (monsoon.mode !== "clear" || monsoon.shortages?.length) ? describeMode(monsoon) : unknown);
-  drawShortages(shortages, monsoon?.shortages ?? []); // earlier versions have none
+  setText(modeText, monsoon && (monsoon.mode !== "clear" || monsoon.shortages.length) ? describeMode(monsoon) : unknown);
+  drawShortages(shortages, monsoon?.shortages ?? []);
   banner.hidden = !partitionText.textContent && !modeText.textContent;
   set(banner, { "data-state": state, "data-partition": partition?.id ?? "", "data-mode": monsoon?.mode ?? "" });
   document.body.dataset.partition = state;
@@ -60,7 +60,7 @@ function describeFarSide({ lost, lost_zones }) {
 function describeMode({ self, mode, level, since, reason, shortages }) {
   const age = duration(Math.max(0, Date.now() / 1000 - since));
   const summary = `Monsoon mode of ${self}: ${mode}, level ${level}, for ${age}`;
-  if (shortages?.length) return `${summary}.`;
+  if (shortages.length) return `${summary}.`;
   return `${summary} (${reason}).${shortages ? " No remedy is applied at this node." : ""}`;
 }
 

@@ -12,8 +12,8 @@ const REASONS = {
 };
 
 /** @param {HTMLElement} list hidden while there are no such streams */
-export function drawStreams(list, { streams: all = [], viewers }) {
-  const streams = all.filter(({ stream, stuck }) => !(stuck && viewers?.streams.stuck.some((entry) => entry.stream === stream)));
+export function drawStreams(list, { streams: all, viewers }) {
+  const streams = all.filter(({ stream, stuck }) => !(stuck && viewers.streams.stuck.some((entry) => entry.stream === stream)));
   const sorted = streams.toSorted((a, b) => b.stuck - a.stuck || a.since - b.since);
   const lines = sorted.slice(0, STREAMS_MAX).map(describe);
   const rest = streams.length - lines.length;

@@ -5,29 +5,28 @@ const LEVELS = ["ok", "warning", "critical"];
 const LINES_MAX = 3; // of an answer
 const ZONES_MAX = 3;
 const PLACES_MAX = 8; // that a node lists
-const UNKNOWN = { level: "unknown", value: "–", lines: ["This node's version does not say."] };
 
 export function drawSummary({ totals, members, viewers }) {
   const capacity = members.reduce((sum, { status, load }) => sum + (status === "alive" && load ? load.capacity : 0), 0);
   setText(byId("total-streams"), count(totals.streams));
   setText(byId("total-capacity"), capacity ? `${Math.round((100 * totals.streams) / capacity)}% of the capacity of ${count(capacity)}` : "");
-  const answers = viewers && {
+  const answers = {
     trouble: affected(viewers.trouble, ""),
     refused: affected(viewers.refused, " in the last 30 s"),
     streams: streams(viewers.streams),
     places: places(viewers.places, viewers.trouble.reasons),
-    capped: viewers.capped && capped(viewers.capped),
+    capped: capped(viewers.capped),
   };
-  const unknown = viewers?.unknown;
+  const { unknown } = viewers;
   drawLines(byId("other-side"), "data-state", unknown ? [otherSide(unknown)] : []);
   const problems = unknown ? ["Viewers beyond the partition: unknown"] : [];
   for (const root of document.querySelectorAll("#summary [data-answer]")) {
-    const known = answers?.[root.dataset.answer];
-    const answer = known && unknown ? onThisSide(known) : (known ?? UNKNOWN);
+    const known = answers[root.dataset.answer];
+    const answer = unknown ? onThisSide(known) : known;
     drawAnswer(root, answer);
     if (isProblem(answer)) problems.push(`${root.querySelector("h3").textContent}: ${answer.level}`);
   }
-  setText(byId("summary-state"), problems.join(". ") || (viewers ? "Viewers are well" : "")); // without figures, which always change
+  setText(byId("summary-state"), problems.join(". ") || "Viewers are well"); // without figures, which always change
 }
 
 function isProblem({ level }) {

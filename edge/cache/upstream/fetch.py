@@ -56,7 +56,6 @@ class Failure(StrEnum):
     NOT_ALIGNED = "not_aligned"  # the origin of a stream fails, and the next lacks it or has other numbers
     # Of other nodes
     STRANGER = "stranger"  # it does not accept this node as a member
-    OLD_VERSION = "old_version"  # it ignores queries
     OTHER_SERVICE = "other_service"  # it does not know the service; or this node has removed it
     PURGED = "purged"  # its copy is older than a purge
     NOT_CACHED = "not_held"  # by the nodes that alone may be asked

@@ -36,7 +36,6 @@ from edge.cache.upstream.origin import Origins
 from edge.config.services import Service
 from edge.decide.placement import FillSource
 from edge.http.body import ArrivingBody
-from edge.http.keys import without_directives
 from edge.http.response import Completeness, StoredResponse
 from edge.http_client import ClientTls
 from edge.playlists.representations import integer
@@ -47,7 +46,6 @@ log = logging.getLogger(__name__)
 
 # In requests. The node that is asked may not have the playlist, and only it waits for the segment, on behalf of all.
 LISTING_HEADER = "Edge-Listing"  # listing and target duration of an expected segment
-UPCOMING_HEADER = "Edge-Soon"  # for versions before 0.3.0: the target duration, if it is not listed yet
 SIZE_MIN_HEADER = "Edge-Size-Min"  # see `Fetch.size_min`
 PRIVATE_HEADER = "Edge-Private"  # the node that asks can undo `hide_lifetime`
 # In both. In a response, the origin is the one that it is from.
@@ -56,7 +54,7 @@ ORIGIN_HEADER = "Edge-Origin"  # see `Source`
 # In responses.
 LISTED_HEADER = "Edge-Listed"  # the origin had listed the segment when it was fetched
 EARLY_HEADER = "Edge-Early"  # the encoder may still have been writing it
-QUERY_HEADER = "Edge-Query"  # the object is the one with the requested query; earlier versions ignore queries
+QUERY_HEADER = "Edge-Query"  # the last release refuses an object with a query without it
 HELD_HEADER = "Edge-Held"  # seconds from the request to the moment at which the age was true
 SERVICE_HEADER = "Edge-Service"  # nodes may not know a new service yet, and would then ask another origin
 
@@ -185,9 +183,7 @@ class Peers:
         headers = response.headers
         age_s = _parse_seconds(headers.get(HEADER, ""))
         held_s = min(_parse_seconds(headers.get(HELD_HEADER, "")) or 0.0, response.delay_s)
-        if "?" in without_directives(key.target) and QUERY_HEADER not in headers:
-            failure = Failure.OLD_VERSION
-        elif key.service.name and headers.get(SERVICE_HEADER) != key.service.name:
+        if key.service.name and headers.get(SERVICE_HEADER) != key.service.name:
             failure = Failure.OTHER_SERVICE
         elif age_s is None:
             failure = Failure.STRANGER
@@ -195,7 +191,7 @@ class Peers:
             failure = Failure.PURGED
         else:
             stream, origin, _ = source_in(headers)
-            completeness = _completeness_in(headers, fetch)
+            completeness = _completeness_in(headers)
             response = replace(response, headers=_with_lifetime(headers), age_s=age_s)
             response = replace(response, origin=origin, stream=stream, completeness=completeness)
             return read_content(fetch, response, self._clock())
@@ -248,19 +244,18 @@ def response_fields(
     control = f"max-age={math.ceil(life.fresh_s)}"
     control += f", stale-while-revalidate={int(life.stale_while_revalidate_s)}"
     control += f", stale-if-error={int(life.stale_if_error_s)}"
-    # Without `public`, the node stores nothing for viewers with credentials. Earlier versions would mix up variants.
+    # Without `public`, the node stores nothing for viewers with credentials. Those of a variant are its own.
     if stored.status == 200 and not stored.digest:
         control += ", public"
     fields["CDN-Cache-Control"] = control
     return fields | ({"Surrogate-Key": " ".join(stored.tags)} if stored.tags else {})
 
 
-def _completeness_in(received: CIMultiDict[str], fetch: Fetch) -> Completeness:
-    """What a node says of its copy. Earlier versions say nothing, and name no origin."""
+def _completeness_in(received: CIMultiDict[str]) -> Completeness:
+    """What a node says of its copy."""
     if EARLY_HEADER in received:
         return Completeness.EARLY
-    is_listed = LISTED_HEADER in received if source_in(received).origin else fetch.is_listed
-    return Completeness.LISTED if is_listed else Completeness.UNKNOWN
+    return Completeness.LISTED if LISTED_HEADER in received else Completeness.UNKNOWN
 
 
 def hide_lifetime(fields: dict[str, str]) -> None:
@@ -281,7 +276,7 @@ def _with_lifetime(received: CIMultiDict[str]) -> CIMultiDict[str]:
 
 def expected_by(headers: Mapping[str, str]) -> Expected | None:
     """What the request of another node says of its segment."""
-    name, _, seconds = headers.get(LISTING_HEADER, f"next {headers.get(UPCOMING_HEADER, '')}").partition(" ")
+    name, _, seconds = headers.get(LISTING_HEADER, "").partition(" ")
     listing = next((known for known in Listing if known.value == name), None)
     segment_s = _parse_seconds(seconds)
     return Expected(listing, segment_s) if listing and segment_s and segment_s <= _SEGMENT_MAX_S else None
@@ -305,14 +300,7 @@ def _source_fields(source: Source) -> dict[str, str]:
 
 
 def _expected_fields(expected: Expected | None) -> dict[str, str]:
-    if expected is None:
-        return {}
-    fields = {LISTING_HEADER: f"{expected.listing.value} {expected.segment_s:g}"}
-    return (
-        fields
-        if expected.listing is Listing.LISTED
-        else fields | {UPCOMING_HEADER: f"{expected.segment_s:g}"}
-    )
+    return {LISTING_HEADER: f"{expected.listing.value} {expected.segment_s:g}"} if expected else {}
 
 
 def _parse_seconds(text: str) -> float | None:

@@ -92,15 +92,4 @@ apply_haproxy() {
 
 apply_keepalived() { reload keepalived "$@"; }
 
-# ADMIN-ADDRESS
-wait_for_node() {
-  if edge wait --help >/dev/null 2>&1; then
-    edge wait
-  else # after a rollback to 0.4.0
-    curl --silent --fail --noproxy '*' --max-time 2 --retry 120 --retry-delay 1 --retry-all-errors "http://$1/readyz" >/dev/null ||
-      fail "the node is not ready; see journalctl -u edge"
-    sleep 15
-  fi
-}
-
 [ "$(id -u)" = 0 ] || fail "run it as root"

@@ -13,12 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
-import msgspec
-from multidict import CIMultiDict
-
 from edge.decide.sizing import WORKERS_MAX
-from edge.http.request import Request
-from edge.http.response import Response
 from edge.model import ConfigError
 from edge.net.children import (
     SILENCE_MAX_S,
@@ -29,13 +24,12 @@ from edge.net.children import (
     kill_when_blocked,
 )
 from edge.nginx.cache_state import Write
-from edge.nginx.folders import filling_workers, worker_of
+from edge.nginx.folders import filling_workers
 from edge.nginx.shared_folder import FIELD, SharedFolder, bind_socket
 from edge.nginx.workers.barrier import Epoch, WriteLogReader
 from edge.nginx.workers.channel import Call, Channel, Result
-from edge.nginx.workers.links import Links, create_inbox
+from edge.nginx.workers.links import create_inbox
 from edge.nginx.workers.messages import (
-    GetObject,
     Order,
     Report,
     Rules,
@@ -44,9 +38,7 @@ from edge.nginx.workers.messages import (
     Started,
     Update,
 )
-from edge.nginx.workers.replies import RelayedBody, Reply
 from edge.nginx.workers.worker import BACKLOG, Files
-from edge.public.uri_tokens import UriTokens
 
 log = logging.getLogger(__name__)
 
@@ -136,7 +128,6 @@ class WorkerPool:
         self._started = asyncio.Future[Started]()
         try:
             self._inboxes, self._outboxes = zip(*(create_inbox() for _ in range(WORKERS_MAX)), strict=True)
-            self._links = Links(self.setup.config, self._outboxes)
             self._epoch = Epoch(os.open(self._folder.lock, os.O_RDONLY))
             self.resize(max(1, self.setup.config.node.workers))
         except OSError as error:
@@ -188,7 +179,6 @@ class WorkerPool:
         if self._epoch:
             os.close(self._epoch.fd)
             self._epoch = None
-            await self._links.close()
             for sock in (*self._inboxes, *self._outboxes):
                 sock.close()
 
@@ -228,21 +218,6 @@ class WorkerPool:
         """The results of the workers that run and answer in time."""
         results = await asyncio.gather(*(self.call(worker, call, timeout_s) for worker in self.reports))
         return [result for result in results if result is not None]
-
-    async def get_object(self, request: Request, tokens: UriTokens | None) -> Response | None:
-        """See `FrontCache.get_object`."""
-        self._send()
-        assert self._rules
-        request = msgspec.structs.replace(
-            request, headers=CIMultiDict(request.headers)
-        )  # aiohttp's has no pickle
-        worker = worker_of(request.key.path, self.filling)
-        reply = await self._links.get_object(worker, GetObject(request, tokens, self._rules.version))
-        if not isinstance(reply, Reply):
-            return None
-        if isinstance(reply.response.body, RelayedBody):
-            reply.response.body.pass_on()
-        return reply.response
 
     def _send_soon(self) -> None:
         if self._epoch and not self._is_sending:

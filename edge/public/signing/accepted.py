@@ -100,7 +100,7 @@ class AcceptedToken(NamedTuple):
         path = request.marks.path if request.marks else request.raw_path
         if cookie := self.renewed_cookie(path, request.scheme):
             response.cookies += (cookie,)
-        elif is_playlist and (attributes := self.cookie_attributes(path, request.scheme)):
+        elif is_playlist and (attributes := self._cookie_attributes(path, request.scheme)):
             response.cookies += (f"{TOKEN_FIELD}={self.token}; {attributes}",)
 
     def renewed_cookie(self, path: str, scheme: str) -> str:
@@ -114,7 +114,7 @@ class AcceptedToken(NamedTuple):
         attributes = self._attributes(folder or "/", renewal.lifetime_s, scheme) if token else ""
         return f"{TOKEN_FIELD}={token}; {attributes}" if attributes else ""
 
-    def cookie_attributes(self, path: str, scheme: str) -> str:
+    def _cookie_attributes(self, path: str, scheme: str) -> str:
         """Attributes of the cookie for the folder of a raw path; empty if it cannot have one."""
         return self._attributes(folder_of(path), self.grant.expires - self.verifier.wall(), scheme)
 

@@ -52,9 +52,6 @@ the number of digits in place of the logarithm. */}}
 
 {{- define "edge.check" -}}
 {{- $v := .Values -}}
-{{- if not $v.gossip.backup -}}
-  {{- fail "the values lack gossip.backup, as after --reuse-values from chart 0.1.0: use --reset-then-reuse-values" -}}
-{{- end -}}
 {{- include "edge.checkGracePeriod" . -}}
 {{- include "edge.checkReadyDelay" . -}}
 {{- include "edge.checkAddresses" . -}}
@@ -74,9 +71,6 @@ the number of digits in place of the logarithm. */}}
 {{- end -}}
 {{- if $v.httpRoute.enabled -}}
   {{- include "edge.requireKind" (dict "root" . "api" "gateway.networking.k8s.io/v1" "kind" "HTTPRoute" "from" "the Gateway API" "value" "httpRoute.enabled") -}}
-{{- end -}}
-{{- if and (or $v.public.zoneUrl (include "edge.hasProxy" .)) (not (include "edge.imageIsSince04" .)) -}}
-  {{- fail (printf "public.zoneUrl and proxy.enabled need edge 0.4 or newer, but image.tag is %s: update the image first" $v.image.tag) -}}
 {{- end -}}
 {{- if include "edge.hasProxy" . -}}{{- include "edge.checkProxy" . -}}{{- end -}}
 {{- if $v.public.zoneUrl -}}{{- include "edge.checkZoneUrl" . -}}{{- end -}}
@@ -225,10 +219,6 @@ the number of digits in place of the logarithm. */}}
       {{- fail "autoscaling.type is keda, but there is nothing to scale by: set autoscaling.keda.prometheusUrl, or triggers of your own" -}}
     {{- end -}}
     {{- include "edge.requireKind" (dict "root" . "api" "keda.sh/v1alpha1" "kind" "ScaledObject" "from" "KEDA" "value" "autoscaling.enabled") -}}
-    {{- $hpa := lookup "autoscaling/v2" "HorizontalPodAutoscaler" .Release.Namespace (include "edge.fullname" .) -}}
-    {{- if and $hpa (ne (dig "metadata" "annotations" "validations.keda.sh/hpa-ownership" "" $hpa) "false") -}}
-      {{- fail (printf "KEDA would refuse to replace the autoscaler of an earlier chart: first run kubectl -n %s annotate hpa %s validations.keda.sh/hpa-ownership=false" .Release.Namespace $hpa.metadata.name) -}}
-    {{- end -}}
   {{- end -}}
 {{- end -}}
 {{- end -}}

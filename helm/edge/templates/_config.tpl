@@ -37,20 +37,10 @@ not into variables, which would override those of the user. */}}
 {{- if ne (dig "identity" "signatures" "off" .Values.config) "off" -}}yes{{- end -}}
 {{- end -}}
 
-{{/* `yes` unless the image's tag names a version before 0.3. Those refuse newer settings. */}}
-{{- define "edge.imageIsSince03" -}}
-{{- if not (regexMatch "^v?0[.][12][.][0-9]" (toString .Values.image.tag)) -}}yes{{- end -}}
-{{- end -}}
-
-{{/* Likewise for 0.4, which has zone addresses and /v1/ready. */}}
-{{- define "edge.imageIsSince04" -}}
-{{- if not (regexMatch "^v?0[.][123][.][0-9]" (toString .Values.image.tag)) -}}yes{{- end -}}
-{{- end -}}
-
 {{/* The default of `node.ready_delay_s`, for the proxy, load balancer or Ingress in front of a pod; else empty. */}}
 {{- define "edge.defaultReadyDelay" -}}
 {{- $isUnset := kindIs "invalid" ((.Values.config).node).ready_delay_s -}}
-{{- if and $isUnset (or (eq .Values.public.advertise "template") (include "edge.hasProxy" .)) (include "edge.imageIsSince03" .) -}}5{{- end -}}
+{{- if and $isUnset (or (eq .Values.public.advertise "template") (include "edge.hasProxy" .)) -}}5{{- end -}}
 {{- end -}}
 
 {{/* URL scheme of the admin port. */}}
@@ -210,7 +200,7 @@ not into variables, which would override those of the user. */}}
 - name: EDGE_NGINX_STATUS_BIND
   value: {{ printf "%s:%d" $loopback (int .Values.nginx.statusPort) | quote }}
 {{- end }}
-{{- if and (not (or .Values.cache.disk .Values.nginx.enabled ((.Values.config).node).state_path)) (include "edge.imageIsSince03" .) }}
+{{- if not (or .Values.cache.disk .Values.nginx.enabled ((.Values.config).node).state_path) }}
 # With a cache on the volume, the state file is in the folder of that cache.
 - name: EDGE_NODE_STATE_PATH
   value: /var/cache/edge/state
@@ -240,7 +230,7 @@ not into variables, which would override those of the user. */}}
   value: $(EDGE_POD_NAME)
 - name: EDGE_KUBERNETES_EVENTS
   value: {{ .Values.discovery.kubernetes.events | quote }}
-{{- if and (include "edge.ordersConfigMap" .) (include "edge.imageIsSince03" .) }}
+{{- if include "edge.ordersConfigMap" . }}
 - name: EDGE_KUBERNETES_ORDERS_CONFIG_MAP
   value: {{ include "edge.ordersConfigMap" . | quote }}
 {{- end }}

@@ -21,7 +21,7 @@
 {{- define "edge.checkDns" -}}
 {{- $dns := .Values.dns | default dict -}}
 {{- $v := .Values -}}
-{{- range $port := list 0 $v.gossip.port $v.admin.port $v.public.port $v.nginx.fillPort $v.nginx.statusPort ($v.proxy).agentPort -}}
+{{- range $port := list 0 $v.gossip.port $v.admin.port $v.public.port $v.nginx.fillPort $v.nginx.statusPort $v.proxy.agentPort -}}
   {{- if and $dns.servers (eq (int $dns.port) (int $port)) -}}
     {{- fail (printf "dns.port is %d: give it a number that no other port of the pod uses, such as 7753" (int $port)) -}}
   {{- end -}}

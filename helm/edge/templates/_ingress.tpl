@@ -21,7 +21,7 @@ traefik.io/service.nativelb: "true"
 {{- if .Capabilities.APIVersions.Has "gateway.envoyproxy.io/v1alpha1/EnvoyProxy" -}}yes{{- end -}}
 {{- end -}}
 
-{{/* `timeouts.request` of the HTTPRoutes; empty for none. With --reuse-values of an earlier chart, the value is missing. */}}
+{{/* `timeouts.request` of the HTTPRoutes; empty for none. */}}
 {{- define "edge.routeTimeout" -}}
 {{- $timeout := .Values.httpRoute.timeout | default "auto" -}}
 {{- if eq $timeout "auto" -}}

@@ -46,7 +46,7 @@ Kubernetes appends 11 characters and uses the result as a label, which is limite
 {{ .Values.admin.existingSecret | default (printf "%s-admin" (include "edge.fullname" .)) }}
 {{- end -}}
 
-{{/* The ConfigMap for operators' orders; empty if there is none. With --reuse-values of an earlier chart, `orders` is missing. */}}
+{{/* The ConfigMap for operators' orders; empty if there is none. */}}
 {{- define "edge.ordersConfigMap" -}}
 {{- $kubernetes := .Values.discovery.kubernetes -}}
 {{- if and $kubernetes.enabled (dig "orders" true $kubernetes) -}}{{ include "edge.fullname" . }}-orders{{- end -}}

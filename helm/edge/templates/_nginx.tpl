@@ -16,10 +16,10 @@
 {{- end -}}
 
 {{/* The readiness probe of the container with that port. GKE takes the path of its health check from it, and otherwise checks `/`,
-which goes to the origin. Empty without an Ingress, and if the pod could not pass it: with an earlier image, or no capacity. */}}
+which goes to the origin. Empty without an Ingress, and for a pod without capacity, which would not pass it. */}}
 {{- define "edge.publicReadiness" -}}
 {{- $hasCapacity := ne (toString ((.Values.config).node).capacity) "0" -}}
-{{- if and .Values.ingress.enabled $hasCapacity (include "edge.imageIsSince04" .) -}}
+{{- if and .Values.ingress.enabled $hasCapacity -}}
 readinessProbe:
   httpGet:
     path: /v1/ready

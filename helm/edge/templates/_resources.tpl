@@ -35,7 +35,7 @@ limits:
 {{- $more := sub $viewers 1000 -}}
 {{- $hasLargeCache := gt (include "edge.bytes" .Values.cache.volume.size | int64) 1073741824 -}}
 {{- $millicores := 250 -}}
-{{- $mib := ternary 512 608 (empty (.Values.dns).servers) -}}
+{{- $mib := ternary 512 608 (empty .Values.dns.servers) -}}
 {{- if .Values.nginx.enabled -}}
   {{- /* Without a CPU limit of nginx the cores are not known here, so this is the greatest number of worker processes. */ -}}
   {{- $workers := divf $viewers 2000 | ceil | min 16 -}}

@@ -10,7 +10,7 @@ data:
   {{- with include "edge.earlierServicesFiles" . | fromJson }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
-  {{- if (.Values.dns).servers }}
+  {{- if .Values.dns.servers }}
   records.zone: {{ join "\n" .Values.dns.records | quote }}
   {{- end }}
   {{- if .Values.nginx.enabled }}

@@ -1,4 +1,4 @@
-{{- range $name, $given := (.Values.dns).loadBalancers }}
+{{- range $name, $given := .Values.dns.loadBalancers }}
 {{- if $given }}
 ---
 # One name server. Its address is in the parent zone, so it must not change.

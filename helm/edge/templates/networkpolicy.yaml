@@ -36,7 +36,7 @@ spec:
           protocol: UDP
         {{- end }}
     {{- end }}
-    {{- if (.Values.dns).servers }}
+    {{- if .Values.dns.servers }}
     # Resolvers.
     - ports:
         {{- range list "UDP" "TCP" }}

@@ -30,7 +30,7 @@ apiVersion: v1
 kind: Service
 metadata:
   {{- $own := .Values.service.annotations }}
-  {{- if and (eq .Values.service.type "LoadBalancer") (eq .Values.service.externalTrafficPolicy "Cluster") (include "edge.imageIsSince04" .) }}
+  {{- if and (eq .Values.service.type "LoadBalancer") (eq .Values.service.externalTrafficPolicy "Cluster") }}
   {{- /* Because of `appProtocol`, Azure would check `/`, which goes to the origin. */}}
   {{- $own = merge (dict) $own (dict "service.beta.kubernetes.io/azure-load-balancer-health-probe-request-path" "/v1/ready") }}
   {{- end }}

@@ -1,4 +1,4 @@
-"""Tracebacks in a host's journal. Those of an earlier release cannot be mended, so they do not count."""
+"""Tracebacks in a host's journal. Those of the last release cannot be mended, so they do not count."""
 
 from loadtest.checks.match.wheels import CURRENT
 

@@ -8,8 +8,8 @@ from loadtest.checks.match.commands import run
 
 ROOT = Path(__file__).parents[3]
 CURRENT = "current"
-RELEASED = "0.4.0"
-_RELEASED_COMMIT = "62918a10"
+RELEASED = "0.5.0"
+_RELEASED_COMMIT = "8eb62749"
 
 
 async def build_wheels(folder: Path) -> None:

@@ -140,21 +140,17 @@ class PurgeConditions:
         return None
 
     def no_purge_is_lost(self, states: HostStates) -> Problem | None:
-        """No cache has an object that is older than a purge which the disk of a live node has.
-
-        Members of an earlier version get copies, which need the record and expire by its date.
-        """
+        """No cache has an object that is older than a purge which the disk of a live node has."""
         live = {host.name: host for host in states.live}
         for order in self._expected.orders.values():
             holder = next((name for name in order.stored_at if name in live), None)
-            has_copy = self._keeps_all and is_valid(order.copy, states.live, self._world.now)
             for host in states.live if holder else ():
-                if self._expected.is_stale(host.name, order) and (has_copy or self._disks.application(host)):
+                if self._expected.is_stale(host.name, order):
                     return host.name, f"still serves {order.name}, whose purge {holder} has stored"
         return None
 
     def all_purges_are_acknowledged(self, states: HostStates) -> Problem | None:
-        """Every node knows that all others with streams have applied its latest purge."""
+        """Every node knows that all others have applied its latest purge."""
         hosts = [host for host in states.live if self._disks.application(host)]
         for host in hosts:
             node = _node(host)

@@ -14,7 +14,7 @@ from msgspec import structs
 from edge.gossip import GossipNode
 from edge.gossip.events import EventRejectedError
 from edge.gossip.purges import Order
-from edge.model import HARD, PROTOCOL_TAG, Durable, Status
+from edge.model import HARD, Durable, Status
 from edge.state.purges import Entry, SavedPurges
 from loadtest.checks.swarm.expected_events import ExpectedEvents
 from loadtest.checks.swarm.expected_purges import Cache, ExpectedPurges, url_key
@@ -53,8 +53,6 @@ class Disks:
         if scenario.disks:
             world.on_start = self._on_start
             events.on_applied = lambda host, event: purges.on_applied(host.name, event.key, world.now)
-            for node, host in enumerate(world.hosts.values()):
-                host.tags = {} if node in scenario.earlier else {PROTOCOL_TAG: "1"}
 
     def application(self, host: Host) -> "Application | None":
         """That of the running process of a host, if it has purge streams."""
@@ -109,7 +107,7 @@ class Disks:
         cache = self.purges.caches[host.name]
         has_objects = cache.fresh_since < math.inf
         cache.fresh_since = min(cache.fresh_since, self.world.now)
-        if host.node and PROTOCOL_TAG in host.tags:
+        if host.node:
             self._applications[host.name] = Application(self, host, host.node, has_objects=has_objects)
 
 

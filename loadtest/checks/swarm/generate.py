@@ -51,7 +51,7 @@ _DROPPABLE = ("schedule", "user")
 _ORDER = (Crash, CreateEvents, Partition, Join, Leave, Pause, Skew, CopyName, SendMalformed)
 _ORDER_WITH_DISKS = (*_ORDER, RestartAll, LoseDisk, StepClock, CreatePurges)
 _PURGE_REQUESTS_MAX, _BATCH_MAX = 8, 100
-_BATCH_COPIED_MAX = 10  # if members of an earlier version need copies, of which a node makes 15 in a second
+_LONG_BATCH_MAX = 10  # of purges with long URLs
 _LONG_URL_BYTES = 4096
 _COPY_SLOT = 3 << 16  # slots from here on are the addresses of second processes with a name
 _SHORT_KEEP_S = 10.0  # the smallest value that the setting allows
@@ -145,18 +145,15 @@ class _Generator:
             return scenario
         rng = self._rng("disks")
         write_within_s, records_max = round(0.5 * rng.random() ** 3, 3), rng.choice((1, 4, 32))
-        earlier = sorted(rng.sample(range(self._hosts), rng.randint(1, self._hosts // 2)))
-        is_mixed = self._chance("earlier", 0.2)
         faults = [*scenario.faults, *self._restarts_of_all(), *self._lost_disks(), *self._clock_steps()]
         faults += self._settings(faults)
         if not self._small_log:  # copies of purges would fill it
-            faults += self._purges(faults, _BATCH_COPIED_MAX if is_mixed else _BATCH_MAX)
+            faults += self._purges(faults)
         return replace(
             scenario,
             disks=True,
             write_within_s=write_within_s,
             records_max=records_max if self._chance("few records", 0.3) else RECORDS_MAX,
-            earlier=tuple(earlier) if is_mixed else (),
             faults=_in_order(faults),
         )
 
@@ -306,7 +303,7 @@ class _Generator:
             for at_s, node in rng.sample(moments, min(3, len(moments)))
         ]
 
-    def _purges(self, faults: list[Fault], batch_max: int) -> list[Fault]:
+    def _purges(self, faults: list[Fault]) -> list[Fault]:
         """Purges at random, where they are most easily lost, or while a process is away."""
         rng, purges = self._rng("purge"), list[Fault]()
         away = [one for one in faults if isinstance(one, Crash | Leave | LoseDisk) and one.restart_after_s]
@@ -315,8 +312,8 @@ class _Generator:
             risky = rng.choice(self._risky_moments(faults, rng) or [anywhere])
             missed = [(one.at_s + rng.random() * (one.restart_after_s or 0), anywhere[1]) for one in away]
             at_s, node = rng.choice((anywhere, risky, rng.choice(missed or [risky])))
-            count = rng.randint(2, batch_max) if rng.random() < 0.3 else 1
-            url_bytes = _LONG_URL_BYTES if rng.random() < 0.2 and count <= _BATCH_COPIED_MAX else 0
+            count = rng.randint(2, _BATCH_MAX) if rng.random() < 0.3 else 1
+            url_bytes = _LONG_URL_BYTES if rng.random() < 0.2 and count <= _LONG_BATCH_MAX else 0
             purges.append(CreatePurges(round(min(at_s, self._duration_s), 3), node, folder, count, url_bytes))
         return purges
 

@@ -198,7 +198,6 @@ class Scenario:
     disks: bool = False  # nodes store orders, have caches that outlive them, and have purge streams
     write_within_s: float = 0.0  # a disk needs up to so long for a write
     records_max: int = RECORDS_MAX  # purges that each node keeps
-    earlier: tuple[int, ...] = ()  # with `disks`: nodes of an earlier version, which have only the cache
     drifts: tuple[Drift, ...] = ()
     faults: tuple[Fault, ...] = ()
 

@@ -4,7 +4,7 @@ import random
 from dataclasses import dataclass
 
 from edge.gossip.purges import Order
-from edge.model import HARD, PROTOCOL_TAG, Load
+from edge.model import HARD, Load
 from edge.state.purges import SavedPurges
 from loadtest.simulations.gossip.measure import percentile
 from loadtest.simulations.gossip.network import LinkQuality
@@ -28,8 +28,6 @@ def measure_purge_spread(nodes: int, purges: int, *, loss: float) -> PurgeSpread
     world, rng = World(1), random.Random("purges")
     world.network.quality = LinkQuality(loss=loss)
     world.add_hosts(nodes)
-    for host in world.hosts.values():
-        host.tags = {PROTOCOL_TAG: "1"}
     world.start_all()
     for host in world.hosts.values():
         assert host.node

@@ -40,7 +40,6 @@ class Host:
     start_count: int = 0
     started_at: float = 0.0  # virtual time of the start of its process
     public_url: str = ""  # in its member record, instead of the usual one
-    tags: dict[str, str] = field(default_factory=dict)  # in its member record
     wakes_at: float = float("inf")  # when its next timer is due, in virtual time
     inbox: deque[tuple[bytes, Address]] = field(default_factory=lambda: deque(maxlen=INBOX_MAX))
 
@@ -121,7 +120,6 @@ class World:
             region=host.place.region,
             zone=host.place.city,
             isp=host.place.isp,
-            tags=host.tags,
             backup_host=ip if self._has_backup else "",
             backup_port=BACKUP_PORT if self._has_backup else 0,
         )

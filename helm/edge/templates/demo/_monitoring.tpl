@@ -1,15 +1,11 @@
-{{/* `yes` if the release has its own Prometheus and Grafana, else empty. With --reuse-values of an earlier chart,
-`demo.monitoring` is missing. */}}
+{{/* `yes` if the release has its own Prometheus and Grafana, else empty. */}}
 {{- define "edge.demoMonitoring" -}}
-{{- if dig "monitoring" "enabled" false .Values.demo -}}yes{{- end -}}
+{{- if .Values.demo.monitoring.enabled -}}yes{{- end -}}
 {{- end -}}
 
 {{/* The image of a container: (dict "root" $ "component" "grafana"). */}}
 {{- define "edge.demoImage" -}}
-{{- $image := dig "monitoring" .component "image" dict .root.Values.demo -}}
-{{- if not (and $image.repository (or $image.tag $image.digest)) -}}
-{{- fail (printf "demo.monitoring.%s.image has no repository or tag: --reuse-values leaves out the defaults of a newer chart; use --reset-then-reuse-values" .component) -}}
-{{- end -}}
+{{- $image := (get .root.Values.demo.monitoring .component).image -}}
 image: {{ include "edge.imageOf" (dict "root" .root "image" (merge (dict) $image (dict "registry" ""))) | quote }}
 imagePullPolicy: {{ $image.pullPolicy | default "IfNotPresent" }}
 {{- end -}}

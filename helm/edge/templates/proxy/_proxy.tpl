@@ -1,8 +1,8 @@
 {{/* HAProxy between an ingress controller and the pods. docs/decisions/0035 has the reasons. */}}
 
-{{/* `yes` if the proxies run. With --reuse-values of an earlier chart, `proxy` is missing. */}}
+{{/* `yes` if the proxies run. */}}
 {{- define "edge.hasProxy" -}}
-{{- if and (.Values.proxy).enabled (or .Values.ingress.enabled .Values.httpRoute.enabled) -}}yes{{- end -}}
+{{- if and .Values.proxy.enabled (or .Values.ingress.enabled .Values.httpRoute.enabled) -}}yes{{- end -}}
 {{- end -}}
 
 {{/* `yes` if the Ingress or the HTTPRoute leads to the proxies. A running release starts them one upgrade earlier. */}}
@@ -113,9 +113,6 @@ frontend statistics
 
 {{- define "edge.checkProxy" -}}
 {{- $v := .Values -}}
-{{- if not $v.proxy.agentPort -}}
-  {{- fail "the values lack the defaults of proxy, as after --reuse-values from an earlier chart: use --reset-then-reuse-values" -}}
-{{- end -}}
 {{- if $v.public.tls.secretName -}}
   {{- fail "public.tls.secretName is set, but the proxies speak plain HTTP to the pods, because TLS ends at the controller: give the certificate to the Ingress (ingress.tls) or the Gateway, or set proxy.enabled to false" -}}
 {{- end -}}

@@ -1,8 +1,6 @@
-"""Signed, capped and steered sessions go on during the update to nodes with a zone address and DNS.
+"""Signed, capped and steered sessions go on behind HAProxy during an update from the last release, and its rollback."""
 
-Since 0.4.0, the nodes of the release have both as well.
-"""
-
+import itertools
 import json
 import re
 from contextlib import ExitStack
@@ -18,10 +16,10 @@ from leaks.catalogue import steering_server
 from needs import needs
 from programs import Process
 from surface.orders import order
-from surface.processes import ROOT, SINCE_0_3, SINCE_0_4, get, node, until, until_joined
+from surface.processes import ROOT, get, node, until, until_joined
 from surface.sessions import SETTINGS, flags_of, signed
 
-pytestmark = [pytest.mark.integration, pytest.mark.nightly, needs("haproxy", "nginx")]
+pytestmark = [pytest.mark.integration, pytest.mark.nightly(but="nginx"), needs("haproxy", "nginx")]
 
 ADDRESSES = {"a": "192.0.2.1", "b": "192.0.2.2"}  # only named in answers
 HAPROXY = """defaults
@@ -83,22 +81,19 @@ class Session:
         return playlist.headers.get("CMSD-Dynamic", "").partition("mb=")[2]
 
 
-@pytest.mark.parametrize("release", SINCE_0_3, indirect=True)
 @pytest.mark.parametrize("backend", ["embedded", "nginx"])
-def test_sessions_survive_the_rolling_update_to_a_zone_address(
-    backend, release, released, origin_url, tmp_path_factory
+def test_sessions_survive_the_rolling_update_and_its_rollback(
+    backend, released, origin_url, tmp_path_factory
 ):
     folder, port = tmp_path_factory.mktemp("nodes"), reserve_port()
     zone, ports = f"http://127.0.0.1:{port}", {name: reserve_ports(6) for name in "ab"}
     (folder / "haproxy.cfg").write_text(HAPROXY.format(port=port, a=ports["a"][2], b=ports["b"][2]))
     settings = SETTINGS | {"cache__origin": origin_url, "steering__enabled": "true"}
-    had_address, nodes, sessions = release in SINCE_0_4, {}, []
-    in_dns = set(ADDRESSES.values() if had_address else ())
+    nodes, sessions = {}, []
 
     def start(name, code):
-        new = {"public__zone_advertise": zone, "dns__domain": DOMAIN, "dns__servers": "192.0.2.1"}
-        new |= {"dns__zone_addresses": ADDRESSES[name], "dns__bind": f"127.0.0.1:{ports[name][5]}"}
-        own = settings | (new if code == ROOT or had_address else {})
+        own = settings | {"public__zone_advertise": zone, "dns__domain": DOMAIN, "dns__servers": "192.0.2.1"}
+        own |= {"dns__zone_addresses": ADDRESSES[name], "dns__bind": f"127.0.0.1:{ports[name][5]}"}
         own |= {} if backend == "nginx" else {"cache__disk_path": folder / name}
         seeds = ",".join(f"127.0.0.1:{one[0]}" for one in ports.values())
         how = {"nginx_folder": folder / name} if backend == "nginx" else {}
@@ -121,6 +116,9 @@ def test_sessions_survive_the_rolling_update_to_a_zone_address(
                 f"{session} has lost its cap",
             )
 
+    def addresses_in_dns():
+        return set(texts(dns.query.udp(query(), "127.0.0.1", 30, ports["a"][5])))
+
     with ExitStack() as everything:
         stacks = {name: everything.enter_context(ExitStack()) for name in ports}
         everything.callback(
@@ -131,13 +129,11 @@ def test_sessions_survive_the_rolling_update_to_a_zone_address(
         until_joined(*nodes.values())
         order(nodes["a"], "monsoon", {"level": 1}, by=tuple(nodes.values()))
         begin_sessions_and_play_all()
-        assert had_address or any("edge-node=" in one.playlists["."] for one in sessions)
-        for name in ports:
-            start(name, ROOT)
+        revoked = signed("/paid/v240/7.m4s", "unpaid")
+        order(nodes["a"], "revocations", {"subscribers": ["unpaid"]}, by=tuple(nodes.values()))
+        for code, name in itertools.product((ROOT, released), ports):
+            start(name, code)
+            assert get(nodes[name].public, revoked).status == 403
             begin_sessions_and_play_all()
-            in_dns.add(ADDRESSES[name])
-            until(
-                lambda: set(texts(dns.query.udp(query(), "127.0.0.1", 30, ports["a"][5]))) == in_dns,
-                "wrong answers",
-            )
+            until(lambda: addresses_in_dns() == set(ADDRESSES.values()), "wrong answers")
     assert all(one.steering.startswith(zone) for one in sessions[-8:])
