@@ -12,6 +12,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import asdict
 
 from edge.http.copied_urls import without_secrets
+from edge.net.text import printable
 
 log = logging.getLogger("edge.audit")
 
@@ -44,13 +45,13 @@ class AuditLog:
 
     def add(self, entry: AuditEntry) -> None:
         """Log and store an entry."""
-        fields = asdict(entry)
+        fields = _printable(asdict(entry))
         self.count += 1
         self._entries.append(fields)
-        what = orjson.dumps(entry.what).decode() if entry.what else ""
+        what = orjson.dumps(fields["what"]).decode() if entry.what else ""
         log.info(
             "%s (%s, %s): %s %s %s: %d",
-            *(entry.who, entry.role, entry.address, entry.method, entry.path, what, entry.status),
+            *(fields["who"], entry.role, entry.address, entry.method, fields["path"], what, entry.status),
             extra={"audit": fields},
         )
 
@@ -77,3 +78,10 @@ def created_event(response_body: object) -> dict[str, Any]:
         return {}
     fields = orjson.loads(response_body)
     return {name: fields[name] for name in _EVENT_FIELDS} if fields.keys() >= set(_EVENT_FIELDS) else {}
+
+
+def _printable(value: Any) -> Any:
+    """A caller must not change how an entry reads, as with a character that reverses the direction of text."""
+    if isinstance(value, dict):
+        return {name: _printable(item) for name, item in value.items()}
+    return printable(value) if isinstance(value, str) else value

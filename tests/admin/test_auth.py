@@ -100,6 +100,15 @@ async def test_write_requests_are_audited_without_secrets(site, caplog):
     assert not [one for one in ("secret", *TOKENS.values()) if one in str(audit) + caplog.text]
 
 
+@pytest.mark.parametrize("character", ["\u202e", "\u2066", "\u2028", "\u200b", "\x9b", "\x7f"])
+async def test_audit_has_no_character_that_changes_how_it_reads(site, caplog, character):
+    with caplog.at_level(logging.INFO, "edge.audit"):
+        await site.post("/v1/events", {"key": f"टॉस{character}"}, **bearer(Role.OPERATE))
+    [record] = [record for record in caplog.records if record.name == "edge.audit"]
+    assert '{"key":"टॉस\ufffd"}' in record.getMessage()
+    assert character not in orjson.dumps(record.audit).decode()
+
+
 async def test_write_requests_are_limited_for_each_token(tokens_file):
     site = Site(tokens_file=tokens_file, writes_per_s=0.1, writes_burst=3)
     async with site.server, site.client:
