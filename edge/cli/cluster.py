@@ -5,6 +5,7 @@ from urllib.parse import quote
 
 import click
 from rich.table import Table
+from rich.text import Text
 
 from edge.cli.client import majority_option, node_options, request
 from edge.cli.events import WAIT_S, applied_by, wait_until_applied
@@ -64,14 +65,15 @@ def view(admin: str, token_file: str | None, output: str) -> None:
     out = make_console()
     totals = data["totals"]
     out.print(
-        f"[bold]{data['cluster']}[/] as {data['self']} sees it (version {data['version']}): "
+        Text(data["cluster"], "bold"),
+        f"as {data['self']} sees it (version {data['version']}): "
         f"{totals['alive']} of {totals['members']} alive, {totals['streams']} viewers, "
-        f"{totals['mbps']:.1f} Mb/s, {totals['rps']} requests/s"
+        f"{totals['mbps']:.1f} Mb/s, {totals['rps']} requests/s",
     )
     out.print(_members_table(data["members"]))
     out.print(_hot_table(data["hot"]))
     for event in data["events"][-10:]:
-        out.print(f"  [{STYLES.get(event['kind'], 'cyan')}]{event['kind']:<12}[/] {event['text']}")
+        out.print(Text(f"  {event['kind']:<12}", STYLES.get(event["kind"], "cyan")), printable(event["text"]))
 
 
 def _members_table(data: list[dict[str, Any]]) -> Table:
@@ -95,12 +97,9 @@ def _members_table(data: list[dict[str, Any]]) -> Table:
                 str(load["health"]),
             ]
         rtt = f"{link['rtt_ms']:.1f} ms" if link else "-"
-        status = f"[{STYLES[item['status']]}]{item['status']}[/]"
-        if show_trust:
-            cells.insert(
-                0, f"[red]{item['reputation']}[/]" if item["quarantined"] else str(item["reputation"])
-            )
-        table.add_row(item["name"], status, item["zone"] or "-", *cells, rtt, item["gossip"])
+        status = Text(item["status"], STYLES[item["status"]])
+        trust = [Text(str(item["reputation"]), "red" if item["quarantined"] else "")] if show_trust else []
+        table.add_row(item["name"], status, item["zone"] or "-", *trust, *cells, rtt, item["gossip"])
     return table
 
 

@@ -44,7 +44,7 @@ def show(file: str | None, changed: bool, output: str, **flags: str | None) -> N
     table = plain_table(("SETTING",), texts=("VALUE", "FROM"))
     for row in rows:
         table.add_row(*map(printable, row))
-    make_console(markup=False).print(table)
+    make_console().print(table)
 
 
 @config.command()

@@ -104,9 +104,7 @@ def events(last: int, durable: bool, follow: bool, admin: str, token_file: str |
     if output == "json":
         print_json(data)
         return
-    make_console(markup=False).print(
-        _durable_table(data["events"]) if durable else _timeline_table(data, last)
-    )
+    make_console().print(_durable_table(data["events"]) if durable else _timeline_table(data, last))
 
 
 def _timeline_table(data: dict[str, Any], last: int) -> Table:
@@ -130,7 +128,7 @@ def _follow(follower: EventFollower, token_file: str | None) -> None:
 
 def _event_printer(output: str) -> Callable[[str, dict[str, Any]], None]:
     """A function that prints one event of the stream."""
-    out = make_console(markup=False)
+    out = make_console()
 
     def print_line(name: str, data: dict[str, Any]) -> None:
         if output == "json":

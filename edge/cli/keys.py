@@ -92,7 +92,7 @@ def _print_keys(data: dict[str, Any]) -> None:
         table.add_row(
             key["id"] + note, key["fingerprint"] or "not on this node", *counts, shorten_names(key["lacking"])
         )
-    make_console(markup=False).print(table)
+    make_console().print(table)
     if data["waits"]:
         click.echo(f"{data['self']}: waits {data['waits']}")
     for problem in ("trouble", "unread", "unsaved"):

@@ -85,7 +85,7 @@ def status(admin: str, token_file: str | None, output: str) -> None:
     if output == "json":
         print_json(data)
         return
-    out = make_console(markup=False)
+    out = make_console()
     out.print(printable(f"{data['self']} is {data['mode']}, level {data['level']}: {data['reason']}"))
     if not data["shortages"]:
         out.print("monsoon mode applies no remedy here")

@@ -5,7 +5,6 @@ from urllib.parse import urlencode
 
 import click
 import msgspec
-from rich.markup import escape
 from rich.table import Table
 from rich.text import Text
 
@@ -62,11 +61,11 @@ def origins(admin: str, token_file: str | None, output: str) -> None:
         cells.append("-" if latency_ms is None else f"{latency_ms:.0f} ms")
         cells += [str(item["checks"]), str(item["checks_failed"])]
         changed_at = item["changed_at"]
-        table.add_row(*cells, escape(item["reason"] or (f"changed at {changed_at}" if changed_at else "")))
+        table.add_row(*cells, item["reason"] or (f"changed at {changed_at}" if changed_at else ""))
     make_console().print(table)
     if streams := data["streams"]:
         click.echo()
-        make_console(markup=False).print(_stream_table(streams))
+        make_console().print(_stream_table(streams))
     if (checks := _request_checks(admin, token_file)).streams:
         click.echo()
         _print_checks(checks)
@@ -143,10 +142,10 @@ def reset(url: str, **options: Any) -> None:
     send_change(_PATH, "reset", url, options)
 
 
-def _state(item: dict[str, Any]) -> str:
+def _state(item: dict[str, Any]) -> Text:
     if not item["weight"]:
-        return "[yellow]drained[/]"
-    return "[green]up[/]" if item["up"] else "[red]down[/]"
+        return Text("drained", "yellow")
+    return Text("up", "green") if item["up"] else Text("down", "red")
 
 
 def _stream_table(streams: list[dict[str, Any]]) -> Table:
@@ -156,8 +155,8 @@ def _stream_table(streams: list[dict[str, Any]]) -> Table:
     for stream in sorted(streams, key=lambda stream: (not stream["stuck"], stream["since"])):
         state = Text("stuck", "red") if stream["stuck"] else Text("moved", "yellow")
         service = [stream["service"] or "-"] if services else []
-        path = Text(printable(stream["stream"]))  # in a string, rich would replace :name: with an emoji
-        table.add_row(*service, path, state, date_and_clock(stream["since"]), _describe_stream(stream))
+        since = date_and_clock(stream["since"])
+        table.add_row(*service, stream["stream"], state, since, _describe_stream(stream))
     return table
 
 
@@ -180,14 +179,12 @@ def _request_checks(admin: str, token_file: str | None, **query: str) -> StreamC
 def _print_checks(checks: StreamChecks) -> None:
     table = plain_table(texts=("STREAM", "DEAD ENCODER", "ORIGIN", "ROLE", "STATE", "ALIGNED"))
     for stream_check in checks.streams:
-        first = [Text(printable(stream_check.stream)), _NOTICED[stream_check.noticed]]
+        first = [stream_check.stream, _NOTICED[stream_check.noticed]]
         for number, at in enumerate(stream_check.origins):
             role = "backup" if number else "in use" if len(stream_check.origins) > 1 else "no backup"
             state = Text(at.state, "green" if at.state is State.LIVE else "red")
-            table.add_row(
-                *(["", ""] if number else first), Text(printable(at.url)), role, state, _ALIGNED[at.aligned]
-            )
-    make_console(markup=False).print(table)
+            table.add_row(*(["", ""] if number else first), at.url, role, state, _ALIGNED[at.aligned])
+    make_console().print(table)
     for stream_check in checks.streams:
         if stream_check.reason:
             click.echo(printable(f"{stream_check.stream}: {stream_check.reason}"))

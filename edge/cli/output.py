@@ -17,9 +17,9 @@ _NAMES_MAX = 5
 _TEXT_WIDTH_MIN = 12  # columns that a wrapped text gets at least
 
 
-def make_console(*, markup: bool = True) -> Console:
-    """Standard output for rich; `markup` enables its markup in square brackets."""
-    console = Console(highlight=False, markup=markup)
+def make_console() -> Console:
+    """Standard output for rich. It prints strings as they are: `[fd00::1]` is no style, and `:100:` no emoji."""
+    console = Console(highlight=False, markup=False, emoji=False)
     if not console.is_terminal:
         console.width = _FILE_WIDTH
     return console

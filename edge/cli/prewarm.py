@@ -94,7 +94,7 @@ def popular(admin: str, token_file: str | None, output: str) -> None:
     if output == "json":
         print_json(data)
         return
-    out = make_console(markup=False)
+    out = make_console()
     if data.get("streams"):
         out.print(_table(data["streams"], ("STREAM", "STARTS/S", "READY"), "ready", digits=2))
     out.print(_table(data["trending"], ("SEGMENT", "REQUESTS/S", "CACHED"), "held", digits=1))

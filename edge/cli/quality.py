@@ -31,7 +31,7 @@ def quality(admin: str, token_file: str | None, output: str) -> None:
             str(place["cap_kbps"] or "-"),
             place["reason"] if place["cap_kbps"] else "",
         )
-    out = make_console(markup=False)
+    out = make_console()
     out.print(table)
     capacity = data["room"]
     out.print(
@@ -47,7 +47,7 @@ def quality(admin: str, token_file: str | None, output: str) -> None:
         out.print()
         out.print(_paths_table(paths))
     for reroute in data["reroutes"]:
-        out.print(f"Reroute since {clock(reroute['since'])}: {printable(reroute['text'])}", emoji=False)
+        out.print(f"Reroute since {clock(reroute['since'])}: {printable(reroute['text'])}")
 
 
 def _paths_table(paths: list[dict[str, Any]]) -> Table:

@@ -107,7 +107,7 @@ def parse_times(since: str | None, until: str | None, now_s: float) -> dict[str,
 
 
 def _print_report(found: Report) -> None:
-    console = make_console(markup=False)
+    console = make_console()
 
     def say(text: str, style: str = "") -> None:
         console.print(Text(printable(text), style))
@@ -127,7 +127,7 @@ def _print_report(found: Report) -> None:
         table.columns[0].no_wrap = False  # a long name must not push the figures out
         table.columns[0].overflow = "fold"
         for row in section.rows:
-            table.add_row(*(Text(printable(cell)) for cell in row))
+            table.add_row(*row)
         console.print("", table)
         if section.remark:
             say(section.remark, "dim")

@@ -54,10 +54,10 @@ def route(path: str, dns: bool, explain: bool, output: str, **query: str | None)
         result = data if explain else {key: data[key] for key in ("query", "answer", "reason")}
         print_json(result)
     else:
-        out = make_console(markup=False)
+        out = make_console()
         out.print(_describe(data))
         if reroute := data.get("reroute"):
-            out.print(f"Reroute: {printable(reroute)}", emoji=False)
+            out.print(f"Reroute: {printable(reroute)}")
         if explain:
             out.print(_table(data["candidates"]))
     if data["answer"] is None:
@@ -65,7 +65,7 @@ def route(path: str, dns: bool, explain: bool, output: str, **query: str | None)
 
 
 def _show_dns(data: dict[str, Any], explain: bool, output: str) -> None:
-    out = make_console(markup=False)
+    out = make_console()
     answer = data["answer"]
     if output == "json":
         print_json(data if explain else {key: data[key] for key in ("domain", "answer")})

@@ -125,7 +125,7 @@ def list_(admin: str, token_file: str | None, output: str) -> None:
             " ".join(event["paths"]) or "-",
             event["by"],
         )
-    make_console(markup=False).print(table)
+    make_console().print(table)
 
 
 @schedule.command()

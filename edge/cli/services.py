@@ -32,7 +32,7 @@ def services(admin: str, token_file: str | None, output: str) -> None:
             f"{data['self']} has no services: the settings of section cache are for all hosts and paths"
         )
         return
-    make_console(markup=False).print(_services_table(data))
+    make_console().print(_services_table(data))
 
 
 @services.command()
@@ -54,7 +54,7 @@ def check(file: str, output: str) -> None:
             }
         )
         return
-    out = make_console(markup=False)
+    out = make_console()
     if not found:
         click.echo("no services: the settings of section cache are for all hosts and paths")
     else:

@@ -98,7 +98,7 @@ def _print_keys(data: dict[str, Any], output: str) -> None:
         nodes = f"{len(key['nodes'])} of {data['members']}"
         sessions = f"{key['sessions']}{' or more' if data['unknown'] else ''}"
         table.add_row(key["id"], key["service"] or "-", nodes, sessions, shorten_names(key["missing"]))
-    make_console(markup=False).print(table if data["keys"] else "no signing keys")
+    make_console().print(table if data["keys"] else "no signing keys")
     for name, doubt in data["unknown"].items():
         click.echo(printable(f"{name}: its sessions are not known, because {doubt}"))
     for name, problem in data["problems"].items():

@@ -91,5 +91,5 @@ async def test_only_wait_requires_that_all_nodes_confirm_a_custom_event(wait, no
 def test_event_cannot_control_the_terminal(capsys):
     table = plain_table(texts=("WHAT",))
     table.add_row("\x1b[2Jcleared\nsecond line")
-    make_console(markup=False).print(table)
+    make_console().print(table)
     assert capsys.readouterr().out.splitlines()[1].strip() == "\ufffd[2Jcleared\ufffdsecond line"

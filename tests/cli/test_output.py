@@ -6,6 +6,8 @@ import pytest
 from rich.console import Console
 
 from edge.cli.output import plain_table
+from edge.model import GossipEvent
+from programs import run_edge
 
 
 def printed(width, *, terminal=True):
@@ -37,3 +39,12 @@ def test_very_narrow_terminal_wraps_names():
 
 def test_scripts_get_all_columns():
     assert printed(60, terminal=False)[0].startswith("NAME STATUS LOAD RTT")
+
+
+@pytest.mark.parametrize("command", ["view", "events"])
+async def test_text_is_printed_as_it_is(running, command):
+    text = "http://[2001:db8:100::9] http://[fd00::1] [/live]"
+    pune = await running.start("pune")
+    pune._on_event(GossipEvent("origin", "pune", f"{text} \x1b[2J", 0))
+    result = await run_edge(command, f"--admin={pune.member.admin}")
+    assert f"{text} \ufffd[2J" in result.output
