@@ -37,7 +37,7 @@ def cdns(admin: str, token_file: str | None, output: str) -> None:
         role = f"share {item['percent']:g}%" if item["role"] == "share" else item["role"]
         figures = (str(item[name]) for name in ("viewers", "sent", "refused"))
         table.add_row(item["name"], _state(item), role, str(item["max_mbps"] or "-"), *figures, item["url"])
-    make_console(markup=False).print(table)
+    make_console().print(table)
 
 
 def _state(item: dict[str, Any]) -> str:

@@ -109,7 +109,7 @@ def revocations(kind: str | None, value: str | None, admin: str, token_file: str
     for revocation in data["revocations"]:
         table.add_row(revocation["id"], date_and_clock(revocation["until"]))
     if data["revocations"]:
-        make_console(markup=False).print(table)
+        make_console().print(table)
     if not ident:
         click.echo(f"revoked: {data['count']:,}")
     elif not data["revocations"]:
@@ -140,7 +140,7 @@ def shared_tokens(addresses: int, admin: str, token_file: str | None, output: st
             token["id"], str(token["addresses"]), str(token["nodes"]), "yes" if token["revoked"] else "no"
         )
     if data["tokens"]:
-        make_console(markup=False).print(table)
+        make_console().print(table)
     else:
         click.echo(f"no token was used from {addresses} or more addresses")
     if data["missing"]:
