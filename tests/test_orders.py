@@ -240,7 +240,7 @@ async def test_read_only_file_is_read_reported_and_written_when_it_can_be(runnin
     set_write_version(3)
     pune = await start("pune")
     result = await run_edge("event", "during", f"--admin={pune.member.admin}")
-    assert result.exit_code == 0
+    assert result.exit_code == 1
     assert (
         f"edge: not stored: {path} cannot be written (attempt to write a readonly database)" in result.stderr
     )

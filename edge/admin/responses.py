@@ -34,8 +34,9 @@ Event = TypedDict(
         "cdns": NotRequired[dict[str, CdnPurge]],
         "ids": NotRequired[list[str]],  # in the response to a revocation
         "until": NotRequired[float],
-        "stored": NotRequired[bool],  # this and the next one: in the response to the order
+        "stored": NotRequired[bool],  # this and the next two: in the response to the order
         "not_stored": NotRequired[str],
+        "store_failed": NotRequired[bool],  # false: the node has no place for orders
     },
 )
 Events = TypedDict("Events", {"events": list[Event], "seen": list[SeenEvent]})
@@ -166,6 +167,8 @@ Keys = TypedDict(
         "trouble": str,
         "unread": str,
         "unsaved": str,
+        "saving": NotRequired[bool],  # this node's file still lacks a change
+        "unreachable": NotRequired[list[str]],
         "waits": str,
         "members": Count,
         "silent": list[str],

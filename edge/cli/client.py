@@ -14,6 +14,7 @@ import orjson
 from click.core import ParameterSource
 
 from edge.cli.local_node import SETTINGS_FILE, read_local_admin
+from edge.cli.main import HAS_FAILED
 from edge.http_client import create_client
 from edge.model import PURGE_BATCH_MAX, Address, ConfigError
 from edge.net.text import printable
@@ -22,6 +23,7 @@ from edge.net.text_files import read_text
 TIMEOUT_S = 10.0  # longer than a node waits for its disk and for earlier purges
 _HINT = "check the address of the admin port, --token-file, and --cert and --key if it needs them"
 _RATE_LIMIT_WAITS = 15  # of a second, for one request; the lowest rate allows one in ten seconds
+_POLL_S = 0.25
 _BATCH_MAX_BYTES = 500_000  # as JSON; a node reads 1 MiB
 _META = "edge.admin."
 _LOCAL_TOKEN_FILE = f"{_META}local_token_file"
@@ -172,7 +174,7 @@ def request(
 ) -> Any:
     """Send one request and return the JSON response. The default method is GET, or POST if there is a body.
 
-    If the node could not store an order, a warning says so.
+    If the node has not stored an order, the command says so. It also fails, unless the node is not meant to store any.
 
     Raises:
         ConfigError: no response, or an error response; the message says why.
@@ -180,8 +182,23 @@ def request(
     method = method or ("GET" if body is None else "POST")
     answer = asyncio.run(_request_once(method, admin.rstrip("/") + path, token_file, body, timeout_s))
     if isinstance(answer, dict) and (reason := answer.get("not_stored")):
-        _warn_once(f"not stored: {reason}")
+        report = fail if answer.get("store_failed") else _warn_once
+        report(f"not stored: {reason}")
     return answer
+
+
+def poll(admin: str, path: str, token_file: str | None, is_done: Callable[[Any], bool], wait_s: float) -> Any:
+    """Repeat a GET `request` until its response `is_done`, for at most `wait_s`. Return the last response."""
+    deadline = time.monotonic() + wait_s
+    while not is_done(data := request(admin, path, token_file)) and time.monotonic() < deadline:
+        time.sleep(_POLL_S)
+    return data
+
+
+def fail(problem: str) -> None:
+    """Let the running command print its result, and then end with this line and exit status 1."""
+    click.get_current_context().meta[HAS_FAILED] = True
+    _print_at_end(problem)
 
 
 def in_batches(values: Iterable[str]) -> Iterator[list[str]]:
@@ -246,10 +263,16 @@ def _post(admin: str, path: str, token_file: str | None, body: dict[str, Any], w
 
 
 def _warn_once(text: str) -> None:
-    """Print a warning at the end of the running command, once. JSON output has it as a field instead."""
+    """Print a warning at the end of the running command. JSON output has it as a field instead."""
     command = click.get_current_context(silent=True)
-    if command and command.params.get("output") != "json" and command.meta.get(f"{_META}warning") != text:
-        command.meta[f"{_META}warning"] = text
+    if command and command.params.get("output") != "json":
+        _print_at_end(text)
+
+
+def _print_at_end(text: str) -> None:
+    command = click.get_current_context()
+    if text not in (texts := command.meta.setdefault(f"{_META}at_end", set())):
+        texts.add(text)
         command.call_on_close(lambda: click.echo(f"edge: {printable(text)}", err=True))
 
 

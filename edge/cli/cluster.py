@@ -8,7 +8,7 @@ from rich.table import Table
 from rich.text import Text
 
 from edge.cli.client import majority_option, node_options, request
-from edge.cli.events import WAIT_S, applied_by, wait_until_applied
+from edge.cli.events import applied_by, send_order
 from edge.cli.examples import examples
 from edge.cli.listing import ListingGroup, has_subcommand
 from edge.cli.output import STYLES, make_console, plain_table, print_json
@@ -46,8 +46,7 @@ def members(admin: str, token_file: str | None, output: str) -> None:
 def forget(name: str, majority: bool, admin: str, token_file: str | None, output: str) -> None:
     """Remove the dead member NAME from the member tables of all nodes. If it returns, it joins as usual."""
     path = f"/v1/members/{quote(name, safe='')}{'?majority=1' if majority else ''}"
-    result = request(admin, path, token_file, method="DELETE")
-    result = wait_until_applied(result, WAIT_S, admin, token_file)
+    result = send_order(admin, path, token_file, method="DELETE")
     if output == "json":
         print_json(result)
         return

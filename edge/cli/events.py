@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import click
@@ -13,7 +13,7 @@ import orjson
 from rich.table import Table
 from rich.text import Text
 
-from edge.cli.client import majority_option, node_options, open_session, request
+from edge.cli.client import fail, majority_option, node_options, open_session, request
 from edge.cli.examples import examples
 from edge.cli.follow import STREAM_TIMEOUT, EventFollower
 from edge.cli.output import clock, make_console, plain_table, print_json
@@ -24,6 +24,7 @@ from edge.model import ConfigError
 from edge.net.text import printable
 
 WAIT_S = 2.0  # for all members to apply an event
+ORDER_WAIT_S = 5.0  # the same, in commands without --wait
 _POLL_S = 0.1
 _AT_CDN = {
     "done": "purged",
@@ -38,6 +39,7 @@ _WAIT_TYPE.name = "number of seconds"  # for click's message
 
 def wait_option(default: float | None) -> Callable[[Any], Any]:
     """The option of commands that wait until all nodes have confirmed an event."""
+    default_s = default or WAIT_S
     return click.option(
         "--wait",
         "wait_s",
@@ -46,7 +48,7 @@ def wait_option(default: float | None) -> Callable[[Any], Any]:
         flag_value=30.0,
         default=default,
         metavar="[SECONDS]",
-        help="How long to wait for all nodes to confirm; 30 s if no number follows [default: 2 s].",
+        help=f"How long to wait for all nodes to confirm; 30 s if no number follows [default: {default_s:g} s].",
     )
 
 
@@ -65,7 +67,7 @@ def event(
     Each node passes KEY and BODY to the commands and webhooks that its setting node.event_handlers names for KEY.
 
     With --wait, the exit status is 1 if a node has not confirmed the event in time. Without it, the status is 0 as soon
-    as the event has been accepted. --wait 0 returns at once.
+    as the event has been accepted and stored. --wait 0 returns at once.
     """
     result = request(admin, "/v1/events", token_file, {"key": key, "body": body} | options)
     try:
@@ -190,10 +192,28 @@ def is_confirmed(event: dict[str, Any]) -> bool:
     return at_cdns and not (event["missing"] or event.get("unreachable"))
 
 
+def send_order(
+    admin: str, path: str, token_file: str | None, body: dict[str, Any] | None = None, method: str = ""
+) -> dict[str, Any]:
+    """`request` an order, and `confirm` it."""
+    return confirm(request(admin, path, token_file, body, method=method), ORDER_WAIT_S, admin, token_file)
+
+
+def confirm(order: dict[str, Any], wait_s: float, admin: str, token_file: str | None) -> dict[str, Any]:
+    """As `wait_until_applied`, but the command fails unless all members have applied the order."""
+    order = wait_until_applied(order, wait_s, admin, token_file)
+    for problem in _problems(order):
+        fail(problem)
+    return order
+
+
 def wait_until_applied(
     event_data: dict[str, Any], wait_s: float, admin: str, token_file: str | None
 ) -> dict[str, Any]:
-    """Wait until all members have applied an event, at most `wait_s`; return its latest state."""
+    """Wait until all members have applied an event, at most `wait_s`; return its latest state.
+
+    If another event with the same key and another body takes its place, `replaced_at` names the node that created that.
+    """
     deadline = time.monotonic() + wait_s
     path = f"/v1/events?purge_id={event_data['purge_id']}" if "purge_id" in event_data else "/v1/events"
     while _is_pending(event_data) and time.monotonic() < deadline:
@@ -202,7 +222,10 @@ def wait_until_applied(
         same = (
             item for item in data if (item["kind"], item["key"]) == (event_data["kind"], event_data["key"])
         )
-        event_data = event_data | next(same, {})
+        latest = next(same, event_data)
+        if latest.get("body") != event_data.get("body"):
+            return event_data | {"replaced_at": latest["origin"]}
+        event_data = event_data | latest
     return event_data
 
 
@@ -222,15 +245,22 @@ def describe_progress(event_data: dict[str, Any]) -> list[str]:
         lines.append(
             f"half of the nodes confirmed within {times[half - 1][0]} ms; the slowest, {last}, after {last_ms} ms"
         )
-    if missing := event_data["missing"]:
-        lines.append(f"not confirmed yet: {_shorten(missing)}; they apply it as soon as they receive it")
-    if unreachable := event_data.get("unreachable"):
-        risk = "may still serve it" if event_data["kind"] == "purge" else "may not know it"
-        lines.append(f"unreachable: {_shorten(unreachable)}; a node that still runs {risk}")
+    lines += _problems(event_data)
     for name, state in event_data.get("cdns", {}).items():
         text = _AT_CDN.get(state["outcome"], "not purged")
         lines.append(f"CDN {name}: {text}" + (f" ({state['problem']})" if state["problem"] else ""))
     return lines
+
+
+def _problems(event_data: dict[str, Any]) -> Iterator[str]:
+    """Why not all members have applied an event."""
+    if origin := event_data.get("replaced_at"):
+        yield f"a later command at {origin} has replaced this one"
+    elif missing := event_data["missing"]:
+        yield f"not confirmed yet: {_shorten(missing)}; they apply it as soon as they receive it"
+    if unreachable := event_data.get("unreachable"):
+        risk = "may still serve it" if event_data["kind"] == "purge" else "may not know it"
+        yield f"unreachable: {_shorten(unreachable)}; a node that still runs {risk}"
 
 
 def _shorten(names: list[str]) -> str:

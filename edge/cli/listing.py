@@ -4,8 +4,7 @@ from typing import Any
 
 import click
 
-from edge.cli.client import request
-from edge.cli.events import WAIT_S, applied_by, wait_until_applied
+from edge.cli.events import applied_by, send_order
 from edge.cli.output import print_json
 from edge.net.text import printable
 
@@ -48,8 +47,7 @@ def send_change(path: str, action: str, name: str, options: dict[str, Any]) -> N
     """
     admin, token_file, output = (options.pop(name) for name in ("admin", "token_file", "output"))
     body = {name: value for name, value in options.items() if value not in (None, ())}
-    result = request(admin, path, token_file, body | {action: name})
-    result = wait_until_applied(result, WAIT_S, admin, token_file)
+    result = send_order(admin, path, token_file, body | {action: name})
     if output == "json":
         print_json(result)
     else:

@@ -1,14 +1,15 @@
 """The `edge` command: finds subcommands and reports users' mistakes."""
 
 import sys
-from typing import Any
 
 import click
 
 from edge.cli.process_1 import act_as_init
 from edge.model import ConfigError
+from edge.net.text import printable
 
 USAGE_ERROR = 2  # exit status for mistakes of the user, as for click's own usage errors
+HAS_FAILED = "edge.has_failed"  # in click's `meta`: the command ends with exit status 1
 _SUMMARY_MAX = 60  # characters
 NAMES = (
     "cdns",
@@ -84,13 +85,15 @@ class Commands(click.Group):
         except click.NoSuchCommand as error:
             raise click.NoSuchCommand(error.command_name, possibilities=NAMES, ctx=ctx) from None
 
-    def invoke(self, ctx: click.Context) -> Any:
+    def invoke(self, ctx: click.Context) -> None:
         """Run a command."""
         try:
-            return super().invoke(ctx)
+            super().invoke(ctx)
         except ConfigError as error:
-            click.echo(f"edge: {error}", err=True)
+            click.echo(f"edge: {printable(str(error))}", err=True)
             sys.exit(USAGE_ERROR)
+        if ctx.meta.get(HAS_FAILED):
+            sys.exit(1)
 
 
 @click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})

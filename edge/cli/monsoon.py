@@ -7,7 +7,7 @@ import click
 from rich.table import Table
 
 from edge.cli.client import majority_option, node_options, request
-from edge.cli.events import WAIT_S, applied_by, wait_until_applied
+from edge.cli.events import applied_by, send_order
 from edge.cli.examples import examples
 from edge.cli.numbers import parse_duration
 from edge.cli.output import clock, make_console, plain_table, print_json
@@ -119,8 +119,7 @@ def _scope(node: str | None, zone: str | None, cluster: bool) -> dict[str, Any]:
 def _override(body: dict[str, Any], options: dict[str, str | None]) -> None:
     admin = options["admin"] or ""
     token_file = options["token_file"]
-    result = request(admin, "/v1/monsoon", token_file, body)
-    result |= wait_until_applied(result, WAIT_S, admin, token_file)
+    result = send_order(admin, "/v1/monsoon", token_file, body)
     if options["output"] == "json":
         print_json(result)
         return

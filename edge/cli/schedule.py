@@ -7,7 +7,7 @@ import click
 from yarl import URL
 
 from edge.cli.client import majority_option, node_options, request
-from edge.cli.events import WAIT_S, applied_by, wait_until_applied
+from edge.cli.events import applied_by, send_order
 from edge.cli.examples import examples
 from edge.cli.numbers import format_count, parse_duration, parse_viewers, parse_zone_shares
 from edge.cli.output import date_and_clock, make_console, plain_table, print_json
@@ -81,8 +81,7 @@ def add(
     """Add or change the event NAME. Before it starts, all nodes prefetch its paths and gossip faster."""
     url_paths = [URL(path).raw_path_qs if "://" in path else path for path in paths]
     body = {key: value for key, value in options.items() if value is not None}
-    result = request(admin, _PATH, token_file, body | {"name": name, "paths": url_paths})
-    result |= wait_until_applied(result, WAIT_S, admin, token_file)
+    result = send_order(admin, _PATH, token_file, body | {"name": name, "paths": url_paths})
     if output == "json":
         print_json(result)
         return
@@ -98,8 +97,7 @@ def add(
 def remove(name: str, majority: bool, admin: str, token_file: str | None, output: str) -> None:
     """Remove the event NAME."""
     path = f"{_PATH}/{quote(name, safe='')}{'?majority=1' if majority else ''}"
-    result = request(admin, path, token_file, method="DELETE")
-    result |= wait_until_applied(result, WAIT_S, admin, token_file)
+    result = send_order(admin, path, token_file, method="DELETE")
     if output == "json":
         print_json(result)
         return

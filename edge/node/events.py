@@ -199,8 +199,10 @@ class DurableEvents:
             self._wait_for_turn(entries[-1].serial if entries else 0),
         )
         now = self._purges_json(entries) if entries else event_json(self._node, event) if event else {}
-        problem = "; ".join(filter(None, (stored, saved)))
-        return created | now | {"stored": not problem} | ({"not_stored": problem} if problem else {})
+        if not (problem := "; ".join(filter(None, (stored, saved)))):
+            return created | now | {"stored": True}
+        has_failed = bool(saved) or self._store.is_configured
+        return created | now | {"stored": False, "not_stored": problem, "store_failed": has_failed}
 
     async def finish(self) -> None:
         """Wait a moment until all purges so far are applied, at the end of the process."""
