@@ -8,13 +8,16 @@ import click
 from rich.table import Table
 from yarl import URL
 
-from edge.cli.client import majority_option, node_options, request
-from edge.cli.events import WAIT_S, applied_by, wait_until_applied
+from edge.cli.client import fail, majority_option, node_options, poll, request
+from edge.cli.events import applied_by, confirm, wait_option
 from edge.cli.examples import examples
 from edge.cli.numbers import parse_duration
 from edge.cli.output import date_and_clock, make_console, plain_table, print_json
+from edge.net.text import printable
 
-_POLL_S = 0.1
+_PATH = "/v1/prewarm"
+_FETCH_S = 30.0
+_LOOK_S = 0.01  # enough to ask for the state of an order once
 
 
 def parse_time(ctx: click.Context, param: click.Parameter, value: str | None) -> float | None:
@@ -49,48 +52,44 @@ def parse_time(ctx: click.Context, param: click.Parameter, value: str | None) ->
 )
 @click.option("--zone", metavar="NAME", help="Only nodes of this zone [default: all].")
 @click.option("--cancel", is_flag=True, help="Cancel the announcement.")
+@wait_option(_FETCH_S)
 @majority_option
 @node_options
 def prewarm(
-    urls: tuple[str, ...],
-    at: float | None,
-    zone: str | None,
-    cancel: bool,
-    majority: bool,
-    **options: str | None,
+    urls: tuple[str, ...], wait_s: float, admin: str, token_file: str | None, output: str, **options: Any
 ) -> None:
     """Make all nodes fetch URLs before viewers request them.
 
-    For a playlist or an MPD they fetch what a player requests first.
+    For a playlist or an MPD they fetch what a player requests first. The exit status is 1 if a node has not stored
+    all of it in time; with --at or --cancel, if it has not confirmed the order. --wait 0 returns at once.
     """
-    admin = options["admin"] or ""
-    token_file = options["token_file"]
-    results = []
-    for url in urls:
-        body: dict[str, Any] = {"path": _path_of_url(url), "majority": majority}
-        body |= {"at": at} if at is not None else {}
-        body |= {"zone": zone} if zone else {}
-        body |= {"cancel": True} if cancel else {}
-        result = request(admin, "/v1/prewarm", token_file, body)
-        results.append(result | wait_until_applied(result, WAIT_S, admin, token_file))
-    if at is None and not cancel:
-        _add_progress(results, admin, token_file)
-    if options["output"] == "json":
+    body = {name: value for name, value in options.items() if value is not None}
+    results = [request(admin, _PATH, token_file, body | {"path": _path_of_url(url)}) for url in urls]
+    if wait_s:
+        deadline = time.monotonic() + wait_s
+        results = [
+            confirm(result, max(deadline - time.monotonic(), _LOOK_S), admin, token_file)
+            for result in results
+        ]
+        if options["at"] is None and not options["cancel"]:
+            _add_progress(results, deadline - time.monotonic(), admin, token_file)
+    if output == "json":
         print_json(results)
         return
     for result in results:
         state = "cancelled" if result["at"] is None else f"at {date_and_clock(result['at'])}"
         zones_text = f"zone {result['zone']}" if result["zone"] else "all zones"
         click.echo(f"{result['path']}, {zones_text}: {state}; {applied_by(result)}")
-        if text := _progress_text(result.get("progress", {})):
-            click.echo(f"  {result['progress']['node']}: {text}")
+        for name, progress in result.get("nodes", {}).items():
+            text = _progress_text(progress) or "not begun" if progress else "no answer"
+            click.echo(printable(f"  {name}: {text}"))
 
 
 @click.command(epilog=examples("edge popular", "edge popular -o json"))
 @node_options
 def popular(admin: str, token_file: str | None, output: str) -> None:
     """List popular and announced content. Streams and segments are sorted by their score for this node."""
-    data = request(admin, "/v1/prewarm", token_file)
+    data = request(admin, _PATH, token_file)
     if output == "json":
         print_json(data)
         return
@@ -128,24 +127,32 @@ def _table(trends: list[dict[str, Any]], titles: tuple[str, str, str], state: st
     return table
 
 
-def _add_progress(results: list[dict[str, Any]], admin: str, token_file: str | None) -> None:
-    """Wait up to `WAIT_S` until the node has fetched what was announced, and add how far it has come."""
-    deadline = time.monotonic() + WAIT_S
-    while True:
-        status = request(admin, "/v1/prewarm", token_file)
+def _add_progress(results: list[dict[str, Any]], wait_s: float, admin: str, token_file: str | None) -> None:
+    """Wait until the nodes have tried all objects, and add what each has stored. The command fails if one lacks any."""
+
+    def entries(status: dict[str, Any]) -> list[dict[str, Any]]:
         known = {(entry["path"], entry["zone"]): entry for entry in status["announced"]}
-        entries = [known.get((result["path"], result["zone"]), {}) for result in results]
-        is_busy = any(entry.get("waiting") or entry.get("begun") is False for entry in entries)
-        if not is_busy or time.monotonic() >= deadline:
-            break
-        time.sleep(_POLL_S)
-    for result, entry in zip(results, entries, strict=True):
+        return [known.get((result["path"], result["zone"]), {}) for result in results]
+
+    def is_done(status: dict[str, Any]) -> bool:
+        answers = (node for entry in entries(status) for node in entry.get("nodes", {}).values() if node)
+        return all(node["begun"] and not node["waiting"] for node in answers)
+
+    status = poll(admin, f"{_PATH}?nodes", token_file, is_done, wait_s)
+    for result, entry in zip(results, entries(status), strict=True):
         counts = {name: entry[name] for name in ("stored", "waiting", "failed") if name in entry}
         result["progress"] = {"node": status["self"], **counts}
+        nodes = result["nodes"] = entry.get("nodes", {})
+        if not (nodes and all(map(_is_stored, nodes.values()))):
+            fail(f"not all nodes are known to have {result['path']}")
+
+
+def _is_stored(progress: dict[str, Any] | None) -> bool:
+    return bool(progress and progress["stored"] and not progress["waiting"] and not progress["failed"])
 
 
 def _progress_text(progress: dict[str, Any]) -> str:
-    """Empty if the node has nothing to fetch, or is too old to say."""
+    """Empty if the node has nothing to fetch."""
     others = {"waiting": progress.get("waiting", 0)}
     others |= {f"failed ({reason})": count for reason, count in progress.get("failed", {}).items()}
     if not (total := progress.get("stored", 0) + sum(others.values())):

@@ -62,7 +62,8 @@ class Announcements:
         """Announce `path`, perhaps with `at` (seconds since 1970) and `zone`; `cancel` withdraws the announcement.
 
         Raises:
-            ConfigError: the path is invalid, the time is too far away, or no member is in the zone.
+            ConfigError: the path is invalid, the time is too far away, no member is in the zone, or a
+                cancellation is for another zone than the announcement.
             EventRejectedError: the event log is full.
         """
         now = self._cluster_ms() / 1000
@@ -75,6 +76,10 @@ class Announcements:
         at_ms = None if fields.get("cancel", False) else int(1000 * at)
         announcement = create_announcement(path, zone, at_ms)
         self._check_zone(zone)
+        zones = {known.zone for known in self._announcements.values() if known.path == path}
+        if at_ms is None and zones and zone not in zones:
+            problem = f"{path} is announced for {f'zone {min(zones)}' if min(zones) else 'all zones'}"
+            raise ConfigError("zone", problem, "cancel it for the same")
         ttl_s = int(max(0, at - now)) + DELAY_MAX_S
         event = self._events.create_schedule(announcement.key, announcement.body, ttl_s)
         return event | {"path": path, "zone": zone, "at": None if at_ms is None else at}
@@ -82,15 +87,13 @@ class Announcements:
     def due(self) -> list[str]:
         """Paths that this node should fetch now; each is returned once."""
         cluster_ms = self._cluster_ms()
-        view = self._view()
         paths = []
-        node = view.node(view.self_name)
         for key, announcement in list(self._announcements.items()):
             if announcement.is_expired(cluster_ms):
                 self._remove(key)
             elif self._is_pending(announcement) and (announcement.at_ms or 0) <= cluster_ms:
                 self._started[key] = announcement.at_ms
-                if not announcement.zone or (node and node.member.zone == announcement.zone):
+                if self._is_for_this_node(announcement):
                     log.info(
                         "prewarming %s, announced by %s",
                         announcement.path,
@@ -98,6 +101,10 @@ class Announcements:
                     )
                     paths.append(announcement.path)
         return paths
+
+    def paths(self) -> set[str]:
+        """All paths that are announced for this node."""
+        return {known.path for known in self._announcements.values() if self._is_for_this_node(known)}
 
     def next_s(self) -> float | None:
         """Seconds until the next path is due; None without an announcement."""
@@ -124,6 +131,11 @@ class Announcements:
                 key=lambda announcement: (announcement.at_ms or 0, announcement.key),
             )
         ]
+
+    def _is_for_this_node(self, announcement: PrewarmAnnouncement) -> bool:
+        view = self._view()
+        node = view.node(view.self_name)
+        return announcement.zone in ("", node and node.member.zone)
 
     def _is_pending(self, announcement: PrewarmAnnouncement) -> bool:
         return self._started.get(announcement.key) != announcement.at_ms

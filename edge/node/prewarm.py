@@ -22,6 +22,8 @@ from functools import partial
 from itertools import chain
 from typing import Any
 
+from msgspec import Struct, convert, to_builtins
+
 from edge.cache.backend import Backend
 from edge.cache.base import DEFAULT_PREWARM, NodeCache, PrewarmOptions
 from edge.cache.linked_paths import Renditions
@@ -38,9 +40,10 @@ from edge.decide.popularity import (
     stream_of,
 )
 from edge.decide.prewarm import ReadyStreams, may_prefetch, select_prefetches
-from edge.model import Durable, EventKind
+from edge.model import Durable, EventKind, Status
 from edge.node.announcements import ANNOUNCED_MAX, Announcements
 from edge.node.events import DurableEvents
+from edge.node.member_queries import MemberQueries
 from edge.node.prefetch import WAITING, Job, JobRunner
 from edge.node.schedule import Schedule
 from edge.state.bounded import BoundedDict
@@ -56,6 +59,19 @@ _STARTED_MAX = 4096  # streams
 _JOBS_MAX = 128  # that are neither announced nor keep a stream ready
 _UNUSED_MAX = 3  # rewound segments of a rendition that nobody here plays
 _TRENDS_SHOWN = 20
+_QUESTION = "prewarm"
+_ANSWER_S = 3.0
+
+
+class Progress(Struct, frozen=True):
+    """The objects of an announcement at one node."""
+
+    path: str
+    zone: str
+    begun: bool
+    stored: int
+    waiting: int
+    failed: dict[str, int]  # by reason
 
 
 class Prewarmer:
@@ -79,6 +95,7 @@ class Prewarmer:
         traffic: Traffic,
         policy: Callable[[], DegradationPolicy],
         events: DurableEvents,
+        queries: MemberQueries,
         is_behind: Callable[[], bool] = bool,  # see `SessionRate`
         schedule: Schedule | None = None,
         wall: Callable[[], float] = time.time,  # this node's clock, seconds since 1970
@@ -89,6 +106,8 @@ class Prewarmer:
         self._backend = backend
         self._traffic = traffic
         self._policy = policy
+        self._queries = queries
+        self._asking = asyncio.Lock()  # one round at a time, because it makes every node work
         self._schedule = schedule
         self._config = config.prewarm
         self._peer_fill = config.cache.peer_fill
@@ -106,6 +125,7 @@ class Prewarmer:
         self._running = True
         self.counters = self._runner.counters
         events.subscribe(EventKind.SCHEDULE, "", self._on_event)
+        queries.handlers[_QUESTION] = self._answer
 
     @property
     def unused_bytes(self) -> int:
@@ -140,6 +160,9 @@ class Prewarmer:
         if schedule:
             due += schedule.due()
             self._runner.scale_budgets(schedule.budget_factor())
+        scheduled = (path for event in (schedule.events if schedule else ()) for path in event.paths)
+        for path in self._announced.keys() - self.announcements.paths().union(scheduled):
+            self._cancel(self._announced.pop(path))
         for path in dict.fromkeys(due):
             self._fetch_announced(path, now)
         if self._config.enabled:
@@ -167,11 +190,34 @@ class Prewarmer:
             "trending": [
                 _to_json(trend, 1) | {"held": self._backend.holds(trend.path)} for trend in segments
             ],
-            "announced": [entry | self._progress(entry) for entry in self.announcements.to_json()],
+            "announced": self._announced_json(),
             "counters": asdict(self.counters),
             "unused_bytes": self.unused_bytes,
             "retained": len(self._recently_popular),
         }
+
+    async def cluster_status(self) -> dict[str, Any]:
+        """As `status`. Each announcement also has `nodes`: its `Progress` at each member that it is for, or None."""
+        async with self._asking:
+            answers = await self._queries.ask(
+                self._queries.others(), _QUESTION, "all", list[Progress], _ANSWER_S
+            )
+        status = self.status()
+        answers[status["self"]] = convert(status["announced"], list[Progress])
+        known = {
+            (name, item.path, item.zone): to_builtins(item) for name in answers for item in answers[name]
+        }
+        members = [node.member for node in self._view().nodes if node.member.status is not Status.LEFT]
+        for entry in status["announced"]:
+            names = (member.name for member in members if entry["zone"] in ("", member.zone))
+            entry["nodes"] = {name: known.get((name, entry["path"], entry["zone"])) for name in names}
+        return status
+
+    async def _answer(self, _argument: str) -> list[dict[str, Any]]:
+        return self._announced_json()
+
+    def _announced_json(self) -> list[dict[str, Any]]:
+        return [entry | self._progress(entry) for entry in self.announcements.to_json()]
 
     def _progress(self, announcement: dict[str, Any]) -> dict[str, Any]:
         job = self._announced.get(announcement["path"]) if announcement["begun"] else None

@@ -123,6 +123,7 @@ def prewarmer(bench, events):
         traffic=Traffic(),
         policy=DegradationPolicy,
         events=events,
+        queries=_queries(bench),
     )
 
 

@@ -68,10 +68,10 @@ def holds_all(node, *paths):
     return all(node.backend.holds(path) for path in paths)
 
 
-async def edge(node, *arguments):
+async def edge(node, *arguments, status=0):
     """Run a command against a node."""
     done = await run_edge(*arguments, "--admin", node.member.admin)
-    assert done.exit_code == 0, done.output
+    assert done.exit_code == status, done.output
     return done.output
 
 
@@ -334,10 +334,65 @@ async def test_unused_prefetches_expire_and_never_block_an_announcement(running,
 async def test_command_says_what_has_failed_and_the_node_tries_again(running, origin):
     pune = await running.start("pune")
     origin.serve(HOT, b"", status=503)
-    assert "pune: 4 of 5 objects stored, 1 failed (status_503)" in await edge(pune, "prewarm", MAIN)
+    assert "pune: 4 of 5 objects stored, 1 failed (status_503)" in await edge(pune, "prewarm", MAIN, status=1)
     origin.serve(HOT, b"video", LONG)
     await asyncio.sleep(RETRY_S + 1)
     assert "5 of 5 objects stored" in await edge(pune, "popular")
+
+
+async def test_command_waits_for_each_node_of_the_zone(running, origin):
+    pune, delhi = await pair(running)
+    await edge(pune, "prewarm", HOT, "--zone=pune")
+    origin.serve(HOT, b"", status=404)
+    output = await edge(pune, "prewarm", HOT, status=1)
+    assert "pune: 1 of 1 objects stored\n" in output
+    assert "delhi: 0 of 1 objects stored, 1 failed (status_404)\n" in output
+    output = await edge(pune, "prewarm", MAIN, "--zone=delhi", "--output=json", status=1)
+    assert '"delhi": {' in output
+    assert '"pune": {' not in output
+    await edge(pune, "prewarm", "/live/v240/11.m4s", "--zone=delhi")
+    assert delhi.backend.holds("/live/v240/11.m4s")
+
+
+async def test_command_fails_if_the_origin_is_too_slow_unless_it_does_not_wait(running, origin):
+    pune = await running.start("pune")
+    origin.hold(HOT)
+    assert "1 waiting" in await edge(pune, "prewarm", HOT, "--wait=0.3", status=1)
+    await edge(pune, "prewarm", HOT, "--wait=0")
+
+
+async def test_command_fails_if_a_member_does_not_say_what_it_has(running):
+    pune, delhi = await pair(running)
+    del delhi.serving.queries.handlers["prewarm"]
+    assert "delhi: no answer" in await edge(pune, "prewarm", HOT, status=1)
+
+
+@pytest.mark.parametrize(
+    ("announce", "withdraw"),
+    [
+        (f"prewarm {HOT} --wait=0", f"prewarm {HOT} --cancel"),
+        (f"schedule add final --at=+1s --expected-peak=1 --path={HOT}", "schedule remove final"),
+    ],
+    ids=["prewarm", "schedule"],
+)
+async def test_withdrawal_ends_retries(running, origin, announce, withdraw):
+    pune = await running.start("pune")
+    origin.serve(HOT, b"", status=503)
+    await edge(pune, *announce.split())
+    await asyncio.sleep(5)
+    await edge(pune, *withdraw.split())
+    origin.serve(HOT, b"video", LONG)
+    requests = origin.counts[HOT]
+    await asyncio.sleep(2 * RETRY_S)
+    assert origin.counts[HOT] == requests > 0
+
+
+async def test_cancellation_for_another_zone_is_refused(running):
+    pune = await running.start("pune")
+    await edge(pune, "prewarm", HOT, "--zone=pune", "--at=+1h")
+    assert "is announced for zone pune" in await edge(pune, "prewarm", HOT, "--cancel", status=2)
+    for _ in range(2):
+        await edge(pune, "prewarm", HOT, "--zone=pune", "--cancel")
 
 
 async def test_popular_command_lists_streams(running, origin, http):
