@@ -239,6 +239,7 @@ class Node:
             policy=lambda: self.serving.audience.policy,
             is_behind=lambda: self.serving.audience.session_rate.is_behind,
             events=self.events,
+            queries=self.serving.queries,
             schedule=self.schedule,
             wall=self._clock.wall_s,
         )

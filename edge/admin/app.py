@@ -137,7 +137,7 @@ class AdminApi:
             ("/v1/route", self._route),
             ("/v1/dns", self._dns),
             ("/v1/monsoon", _json_handler(sources.monsoon.status)),
-            ("/v1/prewarm", _json_handler(sources.prewarm.status)),
+            ("/v1/prewarm", self._prewarm),
             ("/v1/quality", _json_handler(sources.quality)),
             (REPORT_PATH, partial(report_response, sources.report)),
             ("/v1/log", _json_handler(self._log_status)),
@@ -220,6 +220,10 @@ class AdminApi:
 
     async def _readiness(self, request: web.Request) -> web.Response:
         return _json(msgspec.to_builtins(await self._sources.readiness()))
+
+    async def _prewarm(self, request: web.Request) -> web.Response:
+        prewarm = self._sources.prewarm
+        return _json(await prewarm.cluster_status() if "nodes" in request.query else prewarm.status())
 
     async def _signing_keys(self, request: web.Request) -> web.Response:
         return _json(msgspec.to_builtins(await self._sources.signing_keys.status()))

@@ -184,7 +184,9 @@ RULES: dict[tuple[str, str], Rule] = {
         audited=("scope", "name", "level", "for_s"),
     ),
     ("GET", "/v1/prewarm"): Rule(
-        summary="Objects fetched before viewers request them.", response=responses.Prewarm
+        summary="Objects fetched before viewers request them.",
+        response=responses.Prewarm,
+        params=(Param("nodes", "If present, ask all members how far they are with each announcement."),),
     ),
     ("POST", "/v1/prewarm"): Rule(
         summary="Announce a path that viewers will request, or cancel that.",
