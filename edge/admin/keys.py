@@ -58,8 +58,10 @@ class KeysApi:
             "trouble": self._keyring.file_error,
             "unread": self._keyring.unreadable,
             "unsaved": self._keyring.unsaved,
+            "saving": self._keyring.is_saving,
             "waits": keys.blocked_by(),
             "members": len(names),
+            "unreachable": sorted(set(names).difference(self._live_names())),
             "silent": [name for name, ids in key_ids.items() if not ids],
             "keys": [
                 self._key_json(key, fingerprints.get(key, ""), key_ids) for key in [*fingerprints, *foreign]

@@ -4,15 +4,15 @@ from typing import Any
 
 import click
 
-from edge.cli.client import node_options, request
-from edge.cli.events import describe_progress, wait_until_applied
+from edge.cli.client import fail, node_options, poll, request
+from edge.cli.events import ORDER_WAIT_S, describe_progress, wait_until_applied
 from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json, shorten_names
 from edge.model import ConfigError
 from edge.wire.keys import parse_key
 
 _PATH = "/v1/keys"
-_WAIT_S = 5.0  # for all members to apply a command
+_WAIT_S = 10.0  # for all members to carry out a command; a removal has a grace period
 _FORCE = click.option("--force", is_flag=True, help="Ignore members that are unreachable.")
 
 
@@ -70,18 +70,34 @@ def remove(id: str, force: bool, admin: str, token_file: str | None, output: str
 
 
 def _send_command(body: dict[str, Any], admin: str, token_file: str | None, output: str) -> None:
-    event_data = request(admin, _PATH, token_file, body)
-    result = wait_until_applied(event_data, _WAIT_S, admin, token_file)
+    """Members acknowledge a command before they can carry it out, so their keys say whether it is done."""
+    action = next(iter(body))
+    order = wait_until_applied(request(admin, _PATH, token_file, body), ORDER_WAIT_S, admin, token_file)
+
+    def problem(data: dict[str, Any]) -> str:
+        behind = _members_behind(action, order["id"], data)
+        if names := sorted(behind.difference(data.get("unreachable", ()) if body.get("force") else ())):
+            return f"not carried out yet on {shorten_names(names)}; see `edge keys list`"
+        return f"{data['self']} has not saved the change in {data['file']}" if data.get("saving") else ""
+
+    data = poll(admin, _PATH, token_file, lambda data: not problem(data), _WAIT_S)
+    if text := problem(data):
+        fail(text)
     if output == "json":
-        result = {key: value for key, value in result.items() if key != "status"}
-        print_json(result | {"id": event_data["id"]})
+        print_json({key: value for key, value in order.items() if key != "status"})
         return
-    lines = describe_progress(result)
-    click.echo(
-        "\n".join([f"{next(iter(body))} {event_data['id']}: {lines[0].partition(': ')[2]}", *lines[1:]])
-    )
-    data = request(admin, _PATH, token_file)
+    lines = describe_progress(order)
+    click.echo("\n".join([f"{action} {order['id']}: {lines[0].partition(': ')[2]}", *lines[1:]]))
     _print_keys(data)
+
+
+def _members_behind(action: str, key_id: str, data: dict[str, Any]) -> set[str]:
+    key = next((key for key in data["keys"] if key["id"] == key_id), None)
+    if action == "remove":
+        return {*data["silent"], *(key["held"] if key else ())}
+    if key is None:
+        return {data["self"]}
+    return {*key["lacking"], *key["held"]}.difference(key["seals" if action == "use" else "held"])
 
 
 def _print_keys(data: dict[str, Any]) -> None:

@@ -87,6 +87,11 @@ class KeyringManager:
         text = ", ".join(keys)
         return f"cannot be decrypted: {text}, which this node does not have" if text else ""
 
+    @property
+    def is_saving(self) -> bool:
+        """Whether the file still lacks a change by command, although it is one that nodes write."""
+        return self._has_changes and not self._is_linked
+
     async def run(self) -> None:
         """Keep keys and file up to date until cancelled."""
         while True:
@@ -202,9 +207,13 @@ class KeyringManager:
 
     @property
     def _is_unsaved(self) -> bool:
-        """Whether commands have changed the keys, and the file is valid but does not contain the change."""
+        return self._has_changes and not self.file_error
+
+    @property
+    def _has_changes(self) -> bool:
+        """Whether commands have changed the keys, and the file does not contain the change."""
         has_commands = bool(self._installed or self._removed or self._primary)
-        return has_commands and not self.file_error and self.node.keys.target.keys != self._file_ring.keys
+        return has_commands and self.node.keys.target.keys != self._file_ring.keys
 
     def _warn_unsaved(self, reason: str) -> None:
         if reason != self.unsaved:

@@ -1,14 +1,17 @@
 """`edge keys` and `edge keygen`."""
 
 import base64
+import errno
 import subprocess
 import sys
 
 import pytest
 
 from edge.gossip import keys
+from edge.model import Status
 from edge.wire.keys import KEY_BYTES, KeyRing, key_id
 from programs import run_edge
+from running_node import joined
 from wait import until
 
 OLD, NEW = (bytes([number]) * KEY_BYTES for number in (1, 2))
@@ -42,6 +45,56 @@ async def test_key_rotation(running, tmp_path, monkeypatch):
     table = (await edge_keys("list")).output
     assert table.splitlines()[1].split()[0] == NEW_ID
     assert KeyRing((NEW,)).text().strip() not in table
+
+
+@pytest.fixture
+def start(running, tmp_path, monkeypatch):
+    """Starts nodes with these keys; returns a function that runs `edge keys` at the first one."""
+    monkeypatch.setattr(keys, "GRACE_S", 0.1)
+
+    async def start(names, *ring):
+        nodes = []
+        for name in names:
+            (tmp_path / name).write_text(KeyRing(ring).text())
+            nodes.append(await running.start(name, gossip__keys_file=str(tmp_path / name)))
+        await joined(*nodes)
+        admin = f"--admin={nodes[0].member.admin}"
+        return lambda *arguments: run_edge("keys", *arguments, admin, text=KeyRing((NEW,)).text())
+
+    return start
+
+
+async def test_command_ends_when_its_change_is_carried_out_and_saved(start, running, tmp_path):
+    edge_keys = await start(["pune", "delhi"], OLD)
+    for command, ring in (
+        (("install", "-"), (OLD, NEW)),
+        (("use", NEW_ID), (NEW, OLD)),
+        (("remove", OLD_ID), (NEW,)),
+    ):
+        assert (await edge_keys(*command)).exit_code == 0
+        assert [node.gossip.keys.ring.keys for node in running.nodes.values()] == [ring, ring]
+        assert KeyRing.parse((tmp_path / "pune").read_text(), "").keys == ring
+
+
+async def test_key_that_cannot_be_saved_fails(start, monkeypatch):
+    def full_disk(*_):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr("edge.cli.keys._WAIT_S", 0)
+    monkeypatch.setattr("edge.node.keyring.rewrite_file", full_disk)
+    edge_keys = await start(["pune"], OLD)
+    result = await edge_keys("install", "-")
+    assert (result.exit_code, "pune has not saved the change" in result.stderr) == (1, True)
+
+
+async def test_unreachable_member_fails_a_command_unless_it_is_forced(start, running, monkeypatch):
+    edge_keys = await start(["pune", "agra", "delhi"], OLD, NEW)
+    await running.crash("delhi")
+    await until(lambda: running.nodes["pune"].gossip.status_of("delhi") is Status.UNREACHABLE)
+    assert (await edge_keys("use", NEW_ID, "--force")).exit_code == 0
+    monkeypatch.setattr("edge.cli.keys._WAIT_S", 0)
+    result = await edge_keys("use", NEW_ID)
+    assert (result.exit_code, "not carried out yet on delhi;" in result.stderr) == (1, True)
 
 
 @pytest.mark.parametrize("text", ["", "hunter2\n", KeyRing((OLD, NEW)).text()])
