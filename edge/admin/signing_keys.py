@@ -100,9 +100,8 @@ class SigningKeysApi:
     async def _ask_all(self) -> dict[str, NodeKeys]:
         """By name of each member that has not left. One that is unreachable from here may still have viewers."""
         async with self._lock:
-            own, answers = await asyncio.gather(
-                self._own(), self._queries.ask(self._queries.others(), _QUESTION, "all", NodeKeys, _ANSWER_S)
-            )
+            answers = await self._queries.ask(self._queries.others(), _QUESTION, "all", NodeKeys, _ANSWER_S)
+            own = await self._own()  # last, so that a check sees each order that has arrived meanwhile
         view = self._view()
         silent: dict[str, NodeKeys] = {
             node.name: _NoAnswer(

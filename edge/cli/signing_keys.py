@@ -1,13 +1,11 @@
 """`edge signing-keys`: replaces the keys of signed URLs in a running cluster."""
 
-import sys
-import time
 from collections.abc import Callable
 from typing import Any
 
 import click
 
-from edge.cli.client import node_options, request
+from edge.cli.client import fail, node_options, poll, request
 from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json, shorten_names
 from edge.net.text import printable
@@ -15,7 +13,6 @@ from edge.public.signing.key_edits import public_keys
 from edge.public.signing.keys import read_keys_file
 
 WAIT_S = 5.0  # for all members to apply an order
-_POLL_S = 0.25
 _PATH = "/v1/signing-keys"
 _SERVICE = click.option(
     "--service", default="", metavar="NAME", help="A service with its own keys [default: signing.keys_file]."
@@ -50,11 +47,13 @@ def add(file: str, service: str, admin: str, token_file: str | None, output: str
         request(admin, _PATH, token_file, {"add": jwk, "service": service})
 
     def is_done(data: dict[str, Any]) -> bool:
-        everywhere = {(key["service"], key["id"]) for key in data["keys"] if not key["missing"]}
-        return all((service, key.ident) in everywhere for key, _ in keys)
+        everywhere = {
+            (key["service"], key["id"], key["fingerprint"]) for key in data["keys"] if not key["missing"]
+        }
+        return all((service, key.ident, key.fingerprint) in everywhere for key, _ in keys)
 
     problem = (
-        "not all members have confirmed the key; sign with it only when `edge signing-keys list` misses none"
+        "not all members have confirmed the key; sign with it only when a repetition of this command succeeds"
     )
     _confirm(is_done, problem, admin, token_file, output)
 
@@ -72,21 +71,20 @@ def remove(admin: str, token_file: str | None, output: str, **fields: Any) -> No
         held = {(key["service"], key["id"]) for key in data["keys"]}
         return not data["silent"] and (fields["service"], fields["remove"]) not in held
 
-    problem = "not all members have confirmed the removal; the others may still accept the key"
+    problem = (
+        "not all members have confirmed the removal; the others may still accept the key (see `edge events`)"
+    )
     _confirm(is_done, problem, admin, token_file, output)
 
 
 def _confirm(
     is_done: Callable[[dict[str, Any]], bool], problem: str, admin: str, token_file: str | None, output: str
 ) -> None:
-    """Print the keys once an order is applied. If it is not in time, end with `problem`."""
-    deadline = time.monotonic() + WAIT_S
-    while not is_done(data := request(admin, _PATH, token_file)) and time.monotonic() < deadline:
-        time.sleep(_POLL_S)
+    """Print the keys once an order is applied. If it is not in time, the command fails with `problem`."""
+    data = poll(admin, _PATH, token_file, is_done, WAIT_S)
     _print_keys(data, output)
     if not is_done(data):
-        click.echo(f"edge: {problem}. Nodes apply the order when they return.", err=True)
-        sys.exit(1)
+        fail(problem)
 
 
 def _print_keys(data: dict[str, Any], output: str) -> None:

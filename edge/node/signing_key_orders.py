@@ -1,8 +1,8 @@
 """Writes the orders of `edge signing-keys` into a keys file.
 
 An order is a durable event of kind OVERRIDE with the key `signing-keys/SERVICE/ID`. Its body is a public JWK, or empty
-for a removal. A node gets its events again after a restart. So a second file lists the orders that it has applied,
-and a later change by hand stays.
+for a removal, or `WITHDRAWN`. A node gets its events again after a restart. So a second file lists the orders that it
+has applied, and a later change by hand stays.
 """
 
 import os
@@ -14,6 +14,7 @@ from edge.model import ConfigError, Durable
 from edge.net.key_files import is_linked, replace_file, rewrite_file
 
 KEY_PREFIX = "signing-keys/"
+WITHDRAWN = "withdrawn"  # replaces a removal that was refused
 _RECORDED_MAX = 1024
 
 
@@ -39,15 +40,19 @@ def why_read_only(path: Path) -> str:
     return "" if os.access(path.parent, os.W_OK) else f"the node may not write to {path.parent}"
 
 
-def apply_orders(path: Path, orders: Sequence[Durable]) -> str:
-    """Apply those of a file's orders that are new. Return why one has failed; empty if none has. It blocks."""
-    from edge.public.signing.key_edits import with_key  # noqa: PLC0415  (see `edge.node.build`)
+def apply_orders(path: Path, orders: Sequence[Durable]) -> tuple[str, list[Durable]]:
+    """Apply those of a file's orders that are new, additions first. It blocks.
+
+    Returns:
+        Why one has failed, or "" if none has; and the removals that were refused because the file has no other key.
+    """
+    from edge.public.signing.key_edits import LastKeyError, with_key  # noqa: PLC0415  (see `edge.node.build`)
 
     record = path.with_name(f".{path.name}.applied")
-    by_name = {
-        f"{order.at}/{order.key}".encode(): order for order in sorted(orders, key=lambda order: order.rank)
-    }
+    in_turn = sorted(orders, key=lambda order: (not order.body, order.rank))
+    by_name = {f"{order.at}/{order.key}".encode(): order for order in in_turn}
     problem = ""
+    refused = []
     try:
         recorded = set(record.read_bytes().splitlines()) if record.exists() else set()
         applied = set[bytes]()
@@ -59,12 +64,14 @@ def apply_orders(path: Path, orders: Sequence[Durable]) -> str:
                 applied.add(name)
             except ConfigError as error:
                 problem = str(error)
+                if isinstance(error, LastKeyError):
+                    refused.append(order)
         if reason := why_read_only(path):
-            return problem if content == before else reason
+            return problem if content == before else reason, refused
         if content != before:
             rewrite_file(path, content)
         if applied:
             replace_file(record, b"\n".join(sorted(applied | recorded)[-_RECORDED_MAX:]))
     except OSError as error:
-        return f"{path} cannot be changed: {error.strerror}"
-    return problem
+        return f"{path} cannot be changed: {error.strerror}", refused
+    return problem, refused

@@ -14,8 +14,8 @@ from edge.config.signing import RFC_9246, KeysFile
 from edge.gossip import GossipNode
 from edge.model import Durable, EventKind, GossipEvent, UrgentEvent
 from edge.node.build import Serving
-from edge.node.events import DurableEvents
-from edge.node.signing_key_orders import KEY_PREFIX, apply_orders, service_of, why_read_only
+from edge.node.events import TTL_MAX_S, DurableEvents
+from edge.node.signing_key_orders import KEY_PREFIX, WITHDRAWN, apply_orders, service_of, why_read_only
 from edge.state.bounded import BoundedDict
 from edge.state.token_use import WINDOW_S
 
@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from edge.public.signing.verifier import TokenVerifier
 
 CHECK_EVERY_S = 1.0
+_ACKS_S = 2.0  # a removal does not wait longer for a member that is cut off
+_ACKS_POLL_S = 0.05
 _REFERENCES_MAX = 65_536
 
 
@@ -56,19 +58,22 @@ class SigningKeys:
     ) -> None:
         self._gossip = gossip
         self._serving = serving
+        self._events = events
         self._on_event = on_event
         self._started_at = time.monotonic()
         self._fingerprints = BoundedDict[str, str](_REFERENCES_MAX)  # by id of a secret, also a former one
         self._secrets: object = None
         self._has_orders = asyncio.Event()
+        self._applying = asyncio.Lock()
         self._problem = ""
         events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: self._has_orders.set())
 
     async def describe(self) -> NodeKeys:
-        """The keys and their use, as of now."""
+        """The keys and their use, with all orders that this node has by now."""
         if not (verifiers := self._verifiers()):
             return NodeKeys()
         sessions, doubt = await self._count_sessions()
+        await asyncio.shield(self._apply_new_orders())
         read_only = {
             service: why_read_only(Path(verifier.file.path))
             if verifier.file.format == RFC_9246
@@ -84,9 +89,9 @@ class SigningKeys:
             self._note_secrets()
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._has_orders.wait(), CHECK_EVERY_S)
-            if self._has_orders.is_set() or self._problem:
-                self._has_orders.clear()
-                await self._apply_orders()
+            if self._problem:
+                self._has_orders.set()
+            await self._apply_new_orders()
             before, held = held, self._held()
             services = {key.service for key in held}  # one that needs no tokens any more refuses nobody
             if removed := [key for key in before - held if key.service in services]:
@@ -137,17 +142,41 @@ class SigningKeys:
             return sessions, f"it has run for less than {WINDOW_S / 2:g} s"
         return sessions, ""
 
+    async def _apply_new_orders(self) -> None:
+        async with self._applying:
+            while self._has_orders.is_set():
+                await self._wait_for_earlier_removals()
+                self._has_orders.clear()
+                await self._apply_orders()
+
+    def _orders(self) -> list[Durable]:
+        events = (event for event in self._gossip.durables() if event.kind is EventKind.OVERRIDE)
+        return [event for event in events if event.key.startswith(KEY_PREFIX) and event.body != WITHDRAWN]
+
+    async def _wait_for_earlier_removals(self) -> None:
+        """Once all members have acknowledged a removal, this node has all earlier ones, and keeps the same key."""
+
+        def is_settled(order: Durable) -> bool:
+            return bool(order.body) or len(self._gossip.reached(order)) >= len(self._gossip.audience())
+
+        deadline = time.monotonic() + _ACKS_S
+        while time.monotonic() < deadline and not all(map(is_settled, self._orders())):  # noqa: ASYNC110  (no event says it)
+            await asyncio.sleep(_ACKS_POLL_S)
+
     async def _apply_orders(self) -> None:
         verifiers = self._verifiers()
         by_file = defaultdict[Path, list[Durable]](list)
-        for event in self._gossip.durables():
-            is_order = event.kind is EventKind.OVERRIDE and event.key.startswith(KEY_PREFIX)
-            if is_order and (verifier := verifiers.get(service_of(event))):
-                by_file[Path(verifier.file.path)].append(event)
-        problems = [await asyncio.to_thread(apply_orders, path, orders) for path, orders in by_file.items()]
+        for order in self._orders():
+            if verifier := verifiers.get(service_of(order)):
+                by_file[Path(verifier.file.path)].append(order)
+        results = [await asyncio.to_thread(apply_orders, path, orders) for path, orders in by_file.items()]
         assert self._serving.signing
         await asyncio.to_thread(self._serving.signing.verifiers.files.reload_changed)
-        problem = "; ".join(filter(None, problems))
+        for removal in (order for _, refused in results for order in refused):
+            # It would strike when the next key is added. Other nodes may just lack an addition, so they keep it.
+            if removal.origin == self._gossip.member.name and removal in self._orders():
+                self._events.create_override(removal.key, WITHDRAWN, TTL_MAX_S)
+        problem = "; ".join(problem for problem, _ in results if problem)
         if not problem:
             self._serving.on_event()  # workers get the keys at once
         elif problem != self._problem:

@@ -62,7 +62,8 @@ def _describe(event: Durable) -> str:
     if cdn := cdn_changes.parse_change(event):
         return f"{_DONE[cdn.action]} CDN {cdn.name}"
     if event.key.startswith(signing_key_orders.KEY_PREFIX):
-        return f"{'added' if event.body else 'removed'} signing key {signing_key_orders.key_id_of(event)}"
+        action = {"": "removed", signing_key_orders.WITHDRAWN: "could not remove"}.get(event.body, "added")
+        return f"{action} signing key {signing_key_orders.key_id_of(event)}"
     if forced := override.parse_override(event):
         if forced.level is None:
             return f"ended the forced monsoon level of {forced.target}"

@@ -3,11 +3,13 @@
 import asyncio
 import json
 import shutil
+from functools import partial
 
 import pytest
 
 from cache.fake_origin import SEGMENT
 from edge.config import TOKEN_FIELD
+from edge.node.signing_key_orders import order_key
 from edge.public.signing.keys import public_part, read_keys
 from edge.state.token_use import WINDOW_S
 from http_client import fetch
@@ -169,3 +171,64 @@ async def test_secrets_and_invalid_keys_are_refused(start, http, tmp_path, old, 
             assert new.jwk["d"] not in await answer.text()
     assert "no node has this key" in await edge(pune, "remove", "other", status=2)
     assert not pune.gossip.durables()
+
+
+def order(node, key_id, jwk=None):
+    """Create an order that has passed its checks."""
+    node.events.create_override(order_key("", key_id), json.dumps(jwk) if jwk else "", 600)
+
+
+async def test_key_that_another_with_its_id_has_replaced_is_not_confirmed(start, tmp_path, new, monkeypatch):
+    monkeypatch.setattr("edge.cli.signing_keys.WAIT_S", 0.5)
+    pune = await start("pune")
+    other = public_part(Signer(tmp_path, "ES256", "other.json").jwk) | {"kid": new.key.kid}
+    acknowledge = pune.events.acknowledge
+
+    async def after_another_order(created):
+        order(pune, new.key.kid, other)
+        return await acknowledge(created)
+
+    monkeypatch.setattr(pune.events, "acknowledge", after_another_order)
+    assert "not all members have confirmed the key" in await edge(pune, "add", new.file, status=1)
+
+
+async def test_key_that_arrives_during_the_check_keeps_its_id(start, tmp_path, new):
+    pune, delhi = await start("pune"), await start("delhi")
+    other = public_part(Signer(tmp_path, "ES256", "other.json").jwk) | {"kid": new.key.kid}
+
+    async def answer_late(_):
+        answer = await delhi._signing_keys.describe()
+        order(pune, new.key.kid, other)
+        return answer
+
+    delhi.serving.queries.handlers["signing-keys"] = answer_late
+    assert "another key has the same id" in await edge(pune, "add", new.file, status=2)
+
+
+async def test_of_two_removals_at_once_the_later_is_withdrawn(start, play, tmp_path, old, new, monkeypatch):
+    pune, delhi = await start("pune"), await start("delhi")
+    await edge(pune, "add", new.file)
+    for node in (pune, delhi):  # each node has its own order for a while, and not the other
+        later = partial(asyncio.get_running_loop().call_later, 0.3, node.gossip._events.on_event)
+        monkeypatch.setattr(node.gossip._events, "on_event", later)
+    order(pune, new.key.kid)
+    await asyncio.sleep(0.1)
+    order(delhi, old.key.kid)
+    await asyncio.sleep(5)
+    assert kids(pune) == kids(delhi) == [old.key.kid]
+    third = Signer(tmp_path, "ES256", "third.json")
+    assert "not applied" not in await edge(pune, "add", third.file)
+    await asyncio.sleep(5)
+    agra = await start("agra")
+    await asyncio.sleep(5)
+    assert [await play(node, old) for node in (pune, delhi, agra)] == [200] * 3
+
+
+async def test_removal_waits_at_a_node_that_lacks_the_other_key(start, tmp_path, old, new):
+    (tmp_path / "pune.json").write_text(json.dumps({"keys": [public_part(old.jwk), public_part(new.jwk)]}))
+    pune, delhi = await start("pune"), await start("delhi")
+    order(pune, old.key.kid)
+    await asyncio.sleep(5)
+    assert (kids(pune), kids(delhi)) == ([new.key.kid], [old.key.kid])
+    await edge(pune, "add", new.file)
+    assert kids(delhi) == [new.key.kid]

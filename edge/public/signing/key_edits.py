@@ -11,6 +11,10 @@ from edge.public.signing.keys import Key, is_for_encryption, parse_key, parse_ke
 _PUBLIC_FIELDS = ("kty", "crv", "x", "y", "kid", "alg", "use")
 
 
+class LastKeyError(ConfigError):
+    """A removal would leave a file without a key."""
+
+
 def public_keys(content: bytes, name: str, field: str) -> list[tuple[Key, dict[str, Any]]]:
     """The keys of a JWKS, each with the fields that nodes need.
 
@@ -32,6 +36,7 @@ def with_key(content: bytes, path: str, key_id: str, jwk: str) -> bytes:
     """The contents with a JWK in place of the key with an id; without that key if `jwk` is empty.
 
     Raises:
+        LastKeyError: it has no other key.
         ConfigError: the file is invalid, or would be.
     """
     field = f"signing key {key_id}"
@@ -45,6 +50,8 @@ def with_key(content: bytes, path: str, key_id: str, jwk: str) -> bytes:
         for listed in document["keys"]
         if is_for_encryption(listed) or parse_key(listed, path, field).ident != key_id
     ]
+    if not added and all(map(is_for_encryption, kept)):
+        raise LastKeyError(field, f"is the only key in {path}", "add another one first")
     document["keys"] = kept + [fields for _, fields in added]
     changed = msgspec.json.format(msgspec.json.encode(document)) + b"\n"
     parse_keys(changed, path, field)
