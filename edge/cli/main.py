@@ -1,5 +1,7 @@
 """The `edge` command: finds subcommands and reports users' mistakes."""
 
+import errno
+import signal
 import sys
 
 import click
@@ -92,6 +94,10 @@ class Commands(click.Group):
         except ConfigError as error:
             click.echo(f"edge: {printable(str(error))}", err=True)
             sys.exit(USAGE_ERROR)
+        except OSError as error:
+            if error.errno != errno.ENOSPC:
+                raise
+            sys.exit(f"edge: the output cannot be written: {error.strerror}")
         if ctx.meta.get(HAS_FAILED):
             sys.exit(1)
 
@@ -100,6 +106,7 @@ class Commands(click.Group):
 @click.version_option(package_name="edge-coordinator", prog_name="edge")
 def main() -> None:
     """Coordinates CDN edge caches that serve live video."""
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])  # see `edge.__main__`
 
 
 def _import_command(name: str) -> click.Command | None:

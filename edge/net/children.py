@@ -9,8 +9,8 @@ import signal
 import struct
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
+from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -32,10 +32,22 @@ _RESTART_MIN_S = 0.1
 _RESTART_MAX_S = 10.0
 _BLOCKED_CHECKS = 4
 _CHECK_EVERY_S = 0.5
+# These may go to all processes of a terminal or a service. A child ends with the main process, after the drain.
+_GROUP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 _SIZE = struct.Struct("=I")
 # Bodies come and go all the time. By default glibc returns their memory to the kernel, and then faults it in again in
 # pages of 4 KiB. Other C libraries ignore this, and an operator's own value has precedence.
 _MALLOC = f"glibc.malloc.hugetlb=1:glibc.malloc.top_pad={16 << 20}:glibc.malloc.mmap_threshold={8 << 20}"
+
+
+@contextmanager
+def signals_blocked(numbers: Sequence[signal.Signals]) -> Iterator[None]:
+    """A process that is started meanwhile never gets these signals, not even during its imports."""
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
 
 @asynccontextmanager
@@ -43,12 +55,13 @@ async def child_process(module: str, files: Sequence[int]) -> AsyncIterator[int]
     """Run a module with copies of these files, whose numbers are its arguments; gives its process id."""
     # It must find this very package, but nothing in the current folder.
     paths = (str(Path(edge.__file__).parents[1]), os.environ.get("PYTHONPATH", ""))
-    process = subprocess.Popen(  # noqa: ASYNC220, S603  (asyncio cannot wait for children of process 1)
-        (sys.executable, "-P", "-m", module, *map(str, files)),
-        stdin=subprocess.DEVNULL,
-        env={"GLIBC_TUNABLES": _MALLOC, **os.environ, "PYTHONPATH": os.pathsep.join(filter(None, paths))},
-        pass_fds=files,
-    )
+    with signals_blocked(_GROUP_SIGNALS):
+        process = subprocess.Popen(  # noqa: ASYNC220, S603  (asyncio cannot wait for children of process 1)
+            (sys.executable, "-P", "-m", module, *map(str, files)),
+            stdin=subprocess.DEVNULL,
+            env={"GLIBC_TUNABLES": _MALLOC, **os.environ, "PYTHONPATH": os.pathsep.join(filter(None, paths))},
+            pass_fds=files,
+        )
     try:
         yield process.pid
     finally:
@@ -94,9 +107,6 @@ async def kill_when_blocked(name: str, pid: int) -> None:
 
 def run_as_child(work: Coroutine[Any, Any, None]) -> None:
     """The main function of a child."""
-    # These may go to all processes of a terminal or a service. A child ends with the main process, after the drain.
-    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-        signal.signal(number, signal.SIG_IGN)
     gc.freeze()
     uvloop.run(work, loop_factory=EventLoop)
 

@@ -91,3 +91,26 @@ async def test_help_lists_settings_with_their_variables():
     assert "[debug, info, warning or error; default: info]" in text
     assert "[a whole number of bytes from 1MiB to 4TiB; default: 256MiB]" in text
     assert (await run_edge("--version")).output.startswith("edge, version ")
+
+
+@pytest.mark.parametrize("module", ["click", "aiohttp"])
+def test_ctrl_c_during_an_import_ends_a_command_without_a_traceback(module):
+    script = f"""
+import os, runpy, signal, sys
+signal.signal(signal.SIGINT, signal.default_int_handler)
+class Interrupt:  # Python ignores an exception here, and prints its traceback
+    def __del__(self):
+        os.kill(os.getpid(), signal.SIGINT)
+sys.addaudithook(lambda event, given: event == "import" and given[0] == {module!r} and Interrupt())
+runpy.run_module("edge", run_name="__main__")
+"""
+    command = [sys.executable, "-c", script, "members", "--admin=127.0.0.1:1"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    assert (done.returncode, done.stderr.strip()) == (1, "Aborted!")
+
+
+def test_full_disk_for_the_output_is_reported_in_a_line():
+    command = ["sh", "-c", '"$0" -m edge keygen > /dev/full', sys.executable]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    assert done.returncode
+    assert done.stderr.startswith("edge: the output cannot be written: No space left on device\n")

@@ -3,7 +3,6 @@
 import asyncio
 import gc
 import random
-import signal
 import time
 from collections import Counter
 from dataclasses import dataclass
@@ -48,7 +47,6 @@ def run_worker(settings: WorkerSettings, pipe: Connection) -> None:
 
     FINISH ends the run early.
     """
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent process ends its workers
     allow_open_files()
     sessions = create_sessions(settings.demand, settings.places, settings.seed)
     gc.freeze()

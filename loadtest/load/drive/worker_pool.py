@@ -3,10 +3,13 @@
 import asyncio
 import contextlib
 import multiprocessing
+import signal
 import time
 from collections.abc import Callable, Sequence
+from multiprocessing import resource_tracker
 from multiprocessing.connection import Connection
 
+from edge.net.children import signals_blocked
 from loadtest.load.drive.counters import SecondCounts, WorkerResult
 from loadtest.load.drive.worker import FINISH, READY, WorkerSettings, run_worker
 
@@ -28,10 +31,12 @@ class WorkerPool:
         self._all_done: asyncio.Future[None] = loop.create_future()
         self._pipes = list[Connection]()
         self._processes = []
+        resource_tracker.ensure_running()  # its start unblocks signals
         for one in settings:
             pipe, child_pipe = context.Pipe()
             process = context.Process(target=run_worker, args=(one, child_pipe), daemon=True)
-            process.start()
+            with signals_blocked([signal.SIGINT]):  # this process ends its workers
+                process.start()
             child_pipe.close()
             self._pipes.append(pipe)
             self._processes.append(process)
