@@ -9,8 +9,8 @@ from edge.cli.examples import examples
 from edge.failover.haproxy import AGENT_PORT, haproxy_config
 from edge.failover.keepalived import FIRST_ROUTER_ID, keepalived_config
 from edge.failover.tickets import update_ticket_keys
-from edge.model import ConfigError
 from edge.net.congestion import MAKE_BBR_DEFAULT
+from edge.net.key_files import write_output
 
 _PORT = click.IntRange(1, 65535)
 _to_option = click.option("--to", metavar="FILE", help="Write it to this file [default: standard output].")
@@ -221,9 +221,5 @@ def _output(text: str, to: str | None) -> None:
     if to is None:
         click.echo(text, nl=False)
         return
-    try:
-        Path(to).write_text(text, encoding="utf-8")
-    except OSError as error:
-        hint = "use sudo, or choose a file in a writable folder"
-        raise ConfigError("--to", f"{to} cannot be written: {error.strerror}", hint) from None
+    write_output(to, text, "--to")
     click.echo(f"wrote {to}", err=True)

@@ -4,7 +4,6 @@ import time
 from contextlib import suppress
 from datetime import datetime, timedelta
 from datetime import time as time_of_day
-from pathlib import Path
 from urllib.parse import urlencode
 
 import click
@@ -16,6 +15,7 @@ from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json
 from edge.config.quantities import read_number, unit_of
 from edge.model import ConfigError
+from edge.net.key_files import write_output
 from edge.net.text import printable
 from edge.report import sections
 from edge.report.page import create_page
@@ -60,7 +60,7 @@ def _parse_time(value: str, option: str, now_s: float) -> float:
 @click.option(
     "--html",
     "page",
-    type=click.Path(dir_okay=False, path_type=Path),
+    type=click.Path(dir_okay=False),
     help="Also write a page with plots to this file.",
 )
 @node_options
@@ -68,7 +68,7 @@ def report(
     event: str,
     since: str | None,
     until: str | None,
-    page: Path | None,
+    page: str | None,
     admin: str,
     token_file: str | None,
     output: str,
@@ -84,12 +84,7 @@ def report(
     except msgspec.ValidationError:
         raise ConfigError("--admin", f"{admin} gave no report", "use the admin port of a node") from None
     if page:
-        try:
-            page.write_text(create_page(found), "utf-8")
-        except OSError as error:
-            raise ConfigError(
-                "--html", f"{page} cannot be written: {error.strerror}", "use another file"
-            ) from None
+        write_output(page, create_page(found), "--html")
     if output == "json":
         print_json(data)
     else:
