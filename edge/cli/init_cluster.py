@@ -8,7 +8,7 @@ import click
 from edge.config import DnsConfig
 from edge.hosts.description import KEYS_FOLDER, MONITORING_FOLDER, Cluster
 from edge.hosts.files import INSTALL, NODE
-from edge.hosts.folders import Change, write_folders
+from edge.hosts.folders import Change, Written, write_folders
 from edge.hosts.keys import SIGNER
 from edge.hosts.node_settings import PUBLIC_PORT
 from edge.model import Address
@@ -17,7 +17,11 @@ from edge.monitoring import PROMETHEUS_FILE
 
 def init_cluster(description: Path, out: Path) -> None:
     """Write the folders of a described cluster."""
-    cluster, changes, removed = write_folders(description, out)
+    write_folders(description, out, lambda written: _print_changes(written, out))
+
+
+def _print_changes(written: Written, out: Path) -> None:
+    cluster, changes, removed = written
     lines = {name: _describe(change) for name, change in changes.items()}
     for name, services in removed.items():
         forget = f", then `edge members forget {name}`" if NODE in services else ""

@@ -1,18 +1,22 @@
 """Reads the description of a cluster, writes a folder for each host, and finds what has changed."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+import msgspec
+
 from edge.config.toml import line_of, read_toml
 from edge.hosts.description import KEYS_FOLDER, Cluster, parse_cluster
-from edge.hosts.files import INSTALL, MAIN_FILES, Files, cluster_files
+from edge.hosts.files import INSTALL, MAIN_FILES, File, Files, cluster_files
 from edge.hosts.keys import keys_of
 from edge.model import ConfigError
-from edge.net.key_files import create_key_file, replace_file
+from edge.net.key_files import create_key_file, lock_folder, replace_file
 from edge.net.text import printable
 from edge.net.text_files import read_text
+
+_UNREPORTED = ".unreported.json"  # in the output folder, until a run has ended: a `Change` for each folder
 
 
 class Change(NamedTuple):
@@ -24,6 +28,9 @@ class Change(NamedTuple):
     stops: list[str]
 
 
+_UNCHANGED = Change(is_new=False, has_changed=False, restarts=[], stops=[])
+
+
 class Written(NamedTuple):
     """The result of `write_folders`."""
 
@@ -32,11 +39,13 @@ class Written(NamedTuple):
     removed: dict[str, list[str]]  # hosts that the description no longer has, with their services
 
 
-def write_folders(description: Path, out: Path) -> Written:
+def write_folders(description: Path, out: Path, report: Callable[[Written], None] = lambda _: None) -> None:
     """Write the keys, the folders of hosts and that for monitoring. After a mistake, nothing is written.
 
+    If a run ends before `report` has returned, the next one reports its changes too.
+
     Raises:
-        ConfigError: the description has a mistake, or a file cannot be read or written.
+        ConfigError: the description has a mistake, another run writes, or a file cannot be read or written.
     """
     text = read_text(str(description), "--cluster")
     document = read_toml(
@@ -45,24 +54,37 @@ def write_folders(description: Path, out: Path) -> Written:
     try:
         with _with_lines(description, text):
             cluster = parse_cluster(document)
+        known_keys = set(out.glob(f"{KEYS_FOLDER}/*"))
         keys = keys_of(cluster, out)
         with _with_lines(description, text):
             folders = cluster_files(cluster, keys, description.parent)
-        _write_keys(out / KEYS_FOLDER, keys)
-        changes = {name: _write_folder(out / name, files) for name, files in folders.items()}
-        former = {
-            script.parent.name: _services_in(script.parent) for script in sorted(out.glob(f"*/{INSTALL}"))
-        }
+        out.mkdir(parents=True, exist_ok=True)
+        with lock_folder(out, "DIRECTORY"):
+            if known_keys != set(out.glob(f"{KEYS_FOLDER}/*")):
+                raise ConfigError(
+                    "DIRECTORY", f"another command has just written keys into {out}", "run this again"
+                )
+            _write_keys(out / KEYS_FOLDER, keys)
+            unreported = _read_unreported(out / _UNREPORTED)
+            changes = {
+                name: _change_of(out / name, files, unreported.get(name, _UNCHANGED))
+                for name, files in folders.items()
+            }
+            replace_file(out / _UNREPORTED, msgspec.json.encode(changes))
+            for name, files in folders.items():
+                _write_folder(out / name, files)
+            former = (
+                script.parent
+                for script in sorted(out.glob(f"*/{INSTALL}"))
+                if script.parent.name not in folders
+            )
+            removed = {folder.name: services for folder in former if (services := _services_in(folder))}
+            report(Written(cluster, changes, removed))
+            (out / _UNREPORTED).unlink()
     except OSError as error:
         problem = f"{error.filename or out} cannot be written: {error.strerror}"
-        # Another directory would get other keys, and the next run calls what was written now unchanged.
-        hint = "make that possible, run this again, and then install the folders of all hosts"
-        raise ConfigError("DIRECTORY", problem, hint) from None
-    return Written(
-        cluster,
-        changes,
-        {name: services for name, services in former.items() if services and name not in folders},
-    )
+        # Another directory would get other keys.
+        raise ConfigError("DIRECTORY", problem, "make that possible, and run this again") from None
 
 
 @contextmanager
@@ -76,28 +98,46 @@ def _with_lines(description: Path, text: str) -> Iterator[None]:
 
 
 def _write_keys(folder: Path, keys: dict[str, bytes]) -> None:
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    folder.mkdir(mode=0o700, exist_ok=True)
     for name, key in keys.items():
         if not (folder / name).exists():
             create_key_file(str(folder / name), key, "DIRECTORY")
 
 
-def _write_folder(folder: Path, files: Files) -> Change:
-    is_new = not folder.exists()
-    changed = []
+def _read_unreported(file: Path) -> dict[str, Change]:
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=dict[str, Change]) if file.exists() else {}
+    except msgspec.DecodeError:
+        raise ConfigError(
+            str(file), "is damaged", "delete it, run this again, and install all hosts"
+        ) from None
+
+
+def _change_of(folder: Path, files: Files, earlier: Change) -> Change:
+    """What `_write_folder` will change, together with an earlier change."""
+    changed = [file.service for path, file in files.items() if not _has(folder / path.relative_to("/"), file)]
+    services = {*_services_in(folder), *earlier.stops}
+    stops = [service for service, path in MAIN_FILES.items() if service in services and path not in files]
+    restarts = sorted({*changed, *earlier.restarts} - {"", *stops})
+    return Change(
+        earlier.is_new or not folder.exists(), earlier.has_changed or bool(changed), restarts, stops
+    )
+
+
+def _write_folder(folder: Path, files: Files) -> None:
     for path, file in files.items():
         target = folder / path.relative_to("/")
-        if target.exists() and target.read_bytes() == file.content:
-            continue
-        target.parent.mkdir(parents=True, exist_ok=True)
-        replace_file(target, file.content)
+        if not _has(target, file):
+            target.parent.mkdir(parents=True, exist_ok=True)
+            replace_file(target, file.content)
         if file.kind == "public":
             target.chmod(0o755 if path.name == INSTALL else 0o644)
-        changed.append(file.service)
-    stops = [service for service in _services_in(folder) if MAIN_FILES[service] not in files]
-    for service in stops:
-        (folder / MAIN_FILES[service].relative_to("/")).unlink()
-    return Change(is_new, bool(changed), sorted(set(changed) - {""}), stops)
+    for path in set(MAIN_FILES.values()).difference(files):
+        (folder / path.relative_to("/")).unlink(missing_ok=True)
+
+
+def _has(target: Path, file: File) -> bool:
+    return target.exists() and target.read_bytes() == file.content
 
 
 def _services_in(folder: Path) -> list[str]:

@@ -1,5 +1,6 @@
 """`edge init --cluster` writes a folder for each host. tests/processes/test_match.py installs such folders."""
 
+import pkgutil
 import shutil
 import subprocess
 from datetime import timedelta
@@ -11,6 +12,9 @@ from click.testing import CliRunner
 from certificates import Authority
 from edge.cli import main
 from edge.config import Source, load
+from edge.hosts.files import cluster_files
+from edge.hosts.folders import write_folders
+from edge.net.key_files import lock_folder
 from needs import needs
 
 FULL = """\
@@ -242,5 +246,51 @@ def test_full_disk_leaves_the_former_file_and_says_how_to_go_on():
     file.with_suffix(".new").symlink_to("/dev/full")
     output = init(FULL.replace("3000", "4000"), exit_code=2)
     assert "No space left on device" in output
-    assert "install the folders of all hosts" in output
+    assert "run this again" in output
     assert file.read_bytes() == before
+    file.with_suffix(".new").unlink()
+    assert changes(FULL.replace("3000", "4000")) == dict.fromkeys(["a-1", "a-2", "b-1"], RESTART)
+
+
+@pytest.mark.parametrize("step", ["edge.hosts.folders._write_folder", "edge.cli.init_cluster._describe"])
+def test_next_run_reports_the_changes_of_an_interrupted_one(step, monkeypatch):
+    text = (
+        FULL.replace("3000", "4000")
+        .replace(', lb-2 = "10.0.0.51"', "")
+        .replace('"10.0.0.2"', '"10.0.0.2", a-3 = "10.0.0.3"')
+    )
+    init()
+    shutil.copytree("hosts", "before")
+    expected = changes(text)
+    shutil.rmtree("hosts")
+    Path("before").rename("hosts")
+    function = pkgutil.resolve_name(step)
+
+    def interrupted(*arguments):
+        function(*arguments)
+        raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch:
+        patch.setattr(step, interrupted)
+        init(text, exit_code=1)
+    assert changes(text) == expected
+    assert changes(text).keys() == {"lb-2"}  # its folder is still there
+
+
+def test_run_is_refused_while_another_writes():
+    init()
+    before = all_files()
+    with lock_folder(Path("hosts"), "test"):
+        assert "another command writes into hosts" in init(FULL.replace("3000", "4000"), exit_code=2)
+    assert all_files() == before
+
+
+def test_keys_that_another_run_has_just_created_stay(monkeypatch):
+    def after_another_run(*arguments):
+        monkeypatch.setattr("edge.hosts.folders.cluster_files", cluster_files)
+        write_folders(Path("c.toml"), Path("hosts"))
+        return cluster_files(*arguments)
+
+    monkeypatch.setattr("edge.hosts.folders.cluster_files", after_another_run)
+    assert "has just written keys" in init(exit_code=2)
+    assert Path("hosts/a-1/etc/edge/cluster.key").read_text() == Path("hosts/keys/cluster.key").read_text()
