@@ -13,7 +13,7 @@ import click
 import orjson
 from click.core import ParameterSource
 
-from edge.cli.local_node import SETTINGS_FILE, read_local_admin
+from edge.cli.local_node import SETTINGS_FILE, read_local_admin, read_local_token
 from edge.cli.main import HAS_FAILED
 from edge.http_client import create_client
 from edge.model import PURGE_BATCH_MAX, Address, ConfigError
@@ -375,7 +375,9 @@ def _parameter_name(field: str) -> str:
 def _read_token(token_file: str | None) -> str:
     if not token_file:
         return ""
-    return read_text(token_file, "--token-file").strip()
+    command = click.get_current_context(silent=True)
+    is_local = command and command.get_parameter_source("token_file") is ParameterSource.DEFAULT
+    return (read_local_token(token_file) if is_local else read_text(token_file, "--token-file")).strip()
 
 
 async def _request_once(

@@ -30,7 +30,7 @@ from edge.hosts.rendering import (
     unit_text,
 )
 from edge.model import Address, ConfigError
-from edge.net.key_files import create_key_file, new_gossip_key
+from edge.net.key_files import create_key_file, lock_folder, new_gossip_key
 
 _LOOPBACK = "127.0.0.1"
 _NGINX_SETTINGS = Template("""\
@@ -214,48 +214,55 @@ def _write(folder: Path, files: dict[str, str], state: Path) -> None:
     """
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        if (folder / SETTINGS).exists():
-            hint = "edit them, or name another directory"
-            raise ConfigError("DIRECTORY", f"{folder} has settings already ({SETTINGS})", hint)
-        if state != SERVICE_STATE:
-            state.mkdir(mode=0o700, exist_ok=True)
-        for name, text in files.items():
-            path = folder / name
-            if path.exists():
-                click.echo(f"kept  {path}")
-                continue
-            if name == CLUSTER_KEY:
-                create_key_file(str(path), text.encode(), "DIRECTORY")
-            else:
-                with path.open("x", encoding="utf-8") as file:
-                    file.write(text)
-            click.echo(f"wrote {path}")
+        with lock_folder(folder, "DIRECTORY"):
+            if (folder / SETTINGS).exists():
+                hint = "edit them, or name another directory"
+                raise ConfigError("DIRECTORY", f"{folder} has settings already ({SETTINGS})", hint)
+            if state != SERVICE_STATE:
+                state.mkdir(mode=0o700, exist_ok=True)
+            for name, text in files.items():
+                _write_file(folder / name, text)
     except OSError as error:
         problem = f"{error.filename} cannot be created: {error.strerror}"
         raise ConfigError("DIRECTORY", problem, "use sudo, or name another directory") from None
 
 
+def _write_file(path: Path, text: str) -> None:
+    is_key = path.name == CLUSTER_KEY
+    if not path.exists():
+        create_key_file(str(path), text.encode(), "DIRECTORY", 0o600 if is_key else 0o644)
+        click.echo(f"wrote {path}")
+    elif is_key or path.lstat().st_uid in (0, os.geteuid()):
+        click.echo(f"kept  {path}")
+    else:  # root will install it, and the service may have put it there
+        raise ConfigError("DIRECTORY", f"{path} belongs to another user", "delete it")
+
+
 def _print_next_steps(folder: Path, state: Path, defaults: list[str], *, nginx: bool) -> None:
     """Say what to do, e.g. to set the settings that still have their defaults."""
-    directory, settings, unit, key = (
-        shlex.quote(str(folder / name)) for name in ("", SETTINGS, UNIT, CLUSTER_KEY)
+    directory, settings, sysctl, key = (
+        shlex.quote(str(folder / name)) for name in ("", SETTINGS, SYSCTL, CLUSTER_KEY)
     )
+    units = (UNIT, NGINX_UNIT) if nginx else (UNIT,)
+    unit_files = shlex.join(str(folder / unit) for unit in units)
     # With its content, which a trial in a terminal has left there.
     chown_state = "" if state == SERVICE_STATE else f"\n     sudo chown -R edge: {shlex.quote(str(state))}"
     terminal = f"edge run --config {settings}"
     if nginx:
-        unit += f" {shlex.quote(str(folder / NGINX_UNIT))}"
         terminal = f"edge nginx --config {settings} &\n     {terminal}"
+    # The service may write to the folder, so what root will read must leave it first.
     steps = [
         "Before a large event, set admission.kbps and node.capacity: by default, a node admits 1,000 viewers.",
         f"Copy {CLUSTER_KEY} to the same directory on every other node, then run `edge init` there.",
         f"""Turn on BBR, which keeps viewers' bitrate under packet loss:
-     sudo cp {shlex.quote(str(folder / SYSCTL))} /etc/sysctl.d/
+     sudo install -m 644 {sysctl} /etc/sysctl.d/
      sudo sysctl -p /etc/sysctl.d/{SYSCTL}""",
         f"""Start the node as a service, which also tunes this machine's TCP (edge tune-tcp --help):
+     sudo install -m 644 {unit_files} /etc/systemd/system/
+     sudo rm {unit_files} {sysctl}
      sudo useradd --system edge
      sudo chown edge: {directory} {key}{chown_state}
-     sudo systemctl enable --now {unit}
+     sudo systemctl enable --now {" ".join(units)}
    or, to try it in a terminal:
      {terminal}""",
         "Check that every node is alive: edge members",

@@ -7,6 +7,7 @@ import click
 
 from edge.app import Node
 from edge.cli.examples import examples
+from edge.cli.local_node import refuse_root
 from edge.cli.service import run_service
 from edge.cli.settings import load_node_settings, settings_options
 from edge.config import changed_settings
@@ -31,6 +32,7 @@ def run(file: str | None, exit_with_parent: bool, **flags: str | None) -> None:
     Settings come from flags, EDGE_* variables and a TOML file, in this order of strength. SIGHUP reads them again,
     applies changed services, and reports which changes need a restart.
     """
+    refuse_root(file)
     config = load_node_settings(file, flags)
     configure_logging(config.log)
     node: Node | None = None

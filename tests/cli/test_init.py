@@ -1,7 +1,10 @@
 """`edge init` writes the files of a production node."""
 
+import os
+import resource
 import stat
 import subprocess
+import sys
 import tomllib
 from pathlib import Path
 
@@ -10,6 +13,7 @@ from click.testing import CliRunner
 
 from edge.cli import main
 from edge.cli.init import _state_folder
+from edge.net.key_files import lock_folder
 from edge.wire.keys import KeyRing
 from needs import needs
 from programs import FREE_PORTS, Node, run_edge
@@ -122,9 +126,56 @@ def test_systemd_accepts_the_unit(tmp_path):
 
 async def test_nginx_gets_settings_and_a_unit_that_may_write_to_its_folder(tmp_path):
     result = await run_edge("init", str(tmp_path), "--nginx")
-    assert f"--now {tmp_path}/edge.service {tmp_path}/edge-nginx.service\n" in result.output
+    assert "--now edge.service edge-nginx.service\n" in result.output
     settings = tomllib.loads((tmp_path / "edge.toml").read_text())
     assert (settings["cache"]["backend"], settings["nginx"]["folder"]) == ("nginx", f"{tmp_path}/state/nginx")
     unit = (tmp_path / "edge-nginx.service").read_text()
     assert f" nginx --config {tmp_path}/edge.toml\n" in unit
     assert f"ReadWritePaths={tmp_path}/state\n" in unit
+
+
+def test_steps_leave_nothing_for_root_in_the_folder_of_the_service(tmp_path):
+    folder = tmp_path / "edge"
+    result = CliRunner().invoke(main, ["init", str(folder), "--nginx"])
+    for name in ("sysctl.d", "systemd/system"):
+        (tmp_path / name).mkdir(parents=True)
+    before_chown = result.output.partition("sudo chown")[0].replace(" /etc/", f" {tmp_path}/")
+    steps = [line.strip().removeprefix("sudo ") for line in before_chown.splitlines()]
+    subprocess.run(
+        ["sh", "-ec", "\n".join(step for step in steps if step.startswith(("install ", "rm ")))], check=True
+    )
+    assert sorted(path.name for path in folder.iterdir()) == ["cluster.key", "edge.toml", "state"]
+    for unit in ("edge.service", "edge-nginx.service"):
+        assert (
+            "AssertPathIsSymbolicLink=!/etc/systemd/system/%n"
+            in (tmp_path / "systemd/system" / unit).read_text()
+        )
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+async def test_unit_of_another_user_is_not_kept(tmp_path):
+    (tmp_path / "edge.service").write_text("[Service]\nExecStart=/bin/false\n")
+    os.chown(tmp_path / "edge.service", 65534, 65534)
+    result = await run_edge("init", str(tmp_path))
+    assert (result.exit_code, "edge.service belongs to another user" in result.output) == (2, True)
+
+
+async def test_second_run_at_once_is_refused(tmp_path):
+    with lock_folder(tmp_path, "test"):
+        result = await run_edge("init", str(tmp_path))
+    assert (result.exit_code, "another command writes into" in result.output) == (2, True)
+    assert not list(tmp_path.iterdir())
+
+
+def test_run_after_a_full_disk_keeps_no_half_file(tmp_path):
+    done = subprocess.run(
+        [sys.executable, "-B", "-m", "edge", "init", tmp_path],
+        capture_output=True,
+        check=False,
+        timeout=PATIENCE_S,
+        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (100, 100)),
+    )
+    assert done.returncode == 2
+    assert CliRunner().invoke(main, ["init", str(tmp_path)]).exit_code == 0
+    assert (tmp_path / "edge.service").read_text().endswith("WantedBy=multi-user.target\n")

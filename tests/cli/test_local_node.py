@@ -1,5 +1,10 @@
 """On a node's machine, commands need no flags."""
 
+import os
+import shutil
+import tempfile
+from pathlib import Path
+
 import pytest
 
 from edge.cli import local_node
@@ -68,3 +73,39 @@ async def test_key_from_another_machine_is_refused_with_advice(node, monkeypatch
     result = await run_edge("keys", "install", "-", text=KeyRing((bytes(KEY_BYTES),)).text())
     assert result.exit_code == 2
     assert result.output.endswith("run the command on the node's own machine, or use https\n")
+
+
+@pytest.fixture
+def folder_of_the_service(monkeypatch):
+    """A folder that another user owns and can reach."""
+    monkeypatch.setattr(local_node, "SERVICE_USER", "nobody")
+    with tempfile.TemporaryDirectory() as folder:
+        shutil.chown(folder, "nobody")
+        monkeypatch.setattr(local_node, "SETTINGS_FILE", f"{folder}/edge.toml")
+        yield Path(folder)
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+async def test_root_sends_only_a_token_that_the_service_can_read(running, folder_of_the_service):
+    token = folder_of_the_service / "token"
+    token.write_text("a-token-that-may-do-everything")
+    token.chmod(0o640)
+    node = await running.start("pune", admin__token_file=str(token))
+    token.with_name("edge.toml").write_text(
+        f'[admin]\nbind = "{node.config.admin.bind}"\ntoken_file = "{token}"\n'
+    )
+    result = await run_edge("members")
+    assert (result.exit_code, f"cannot read {token}" in result.output) == (2, True)
+    assert "1 of 1 alive" in (await run_edge("members", f"--token-file={token}")).output
+    shutil.chown(token, "nobody")
+    assert "1 of 1 alive" in (await run_edge("members")).output
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@pytest.mark.parametrize("command", ["run", "nginx"])
+async def test_root_does_not_run_with_the_settings_of_the_service(folder_of_the_service, command):
+    (file := folder_of_the_service / "edge.toml").write_text("[gossip]\nfanout = 0\n")
+    result = await run_edge(command, f"--config={file}")
+    assert (result.exit_code, "root must not run with it" in result.output) == (2, True)
