@@ -1,17 +1,18 @@
 """`edge nginx` runs nginx in front of a node; `edge nginx-config` only prints its configuration."""
 
 import os
-import pathlib
 import pwd
 from dataclasses import replace
 
 import click
 
 from edge.cli.examples import examples
+from edge.cli.local_node import refuse_root
 from edge.cli.settings import load_settings, settings_options
 from edge.config import Config
 from edge.decide.sizing import capacity_warning
 from edge.model import ConfigError
+from edge.net.key_files import write_output
 from edge.net.machine import read_machine
 from edge.net.sockets import has_ipv6
 from edge.nginx import launch
@@ -20,7 +21,9 @@ from edge.nginx.modules import for_build
 
 
 @click.command(epilog=examples("edge nginx --config edge.toml", "edge nginx --config edge.toml --reload"))
-@click.option("--reload", is_flag=True, help="Give the running nginx a new configuration, and end.")
+@click.option(
+    "--reload", is_flag=True, help="Give the running nginx a new configuration, and end when it has it."
+)
 @settings_options
 def nginx(file: str | None, reload: bool, **flags: str | None) -> None:
     """Run nginx in front of a node.
@@ -29,6 +32,7 @@ def nginx(file: str | None, reload: bool, **flags: str | None) -> None:
     keys or the certificate change, and sends viewers to another node while this one hangs. After SIGTERM it serves for
     node.drain_s, as the node does.
     """
+    refuse_root(file)
     config = load_settings(file, flags)
     if config.cache.backend != "nginx":
         hint = "set it to nginx, also for `edge run`, and set nginx.folder"
@@ -40,7 +44,7 @@ def nginx(file: str | None, reload: bool, **flags: str | None) -> None:
     if not reload:
         launch.run(config, text, _warn)
     is_new = launch.reload(config, text)
-    click.echo("nginx reloads within a second" if is_new else "nginx has this configuration already")
+    click.echo("nginx has the new configuration" if is_new else "nginx has this configuration already")
 
 
 @click.command("nginx-config", epilog=examples("edge nginx-config --config edge.toml --to nginx.conf"))
@@ -56,12 +60,8 @@ def nginx_config(file: str | None, to: str | None, **flags: str | None) -> None:
     text = _configuration(config, launch.nginx_version())
     if to is None:
         click.echo(text, nl=False)
-        return
-    try:
-        pathlib.Path(to).write_text(text, encoding="utf-8")
-    except OSError as error:
-        hint = "choose a file in a writable folder"
-        raise ConfigError("--to", f"{to} cannot be written: {error.strerror}", hint) from None
+    else:
+        write_output(to, text, "--to")
 
 
 def _configuration(config: Config, version: str) -> str:
@@ -90,7 +90,9 @@ def _check_user(user: str) -> None:
     if os.geteuid() != 0:
         return
     try:
-        pwd.getpwnam(user)
+        is_root = pwd.getpwnam(user).pw_uid == 0
     except KeyError:
         problem = f"{user!r} is not a user" if user else "is not set, and this command runs as root"
         raise ConfigError("nginx.user", problem, "name the node's user, or run it as that user") from None
+    if not is_root:
+        _warn(f"nginx runs as root with files that the user {user} can change; run this command as {user}")

@@ -1,5 +1,6 @@
 """Runs nginx with the chart's `nginx.sh`, and gives a running one a new configuration."""
 
+import asyncio
 import errno
 import fcntl
 import os
@@ -7,6 +8,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -14,14 +16,19 @@ from typing import NoReturn
 
 from edge.chart_files import NGINX_SCRIPT
 from edge.config import Config
+from edge.decide.sizing import size_nginx
 from edge.model import ConfigError
 from edge.net.congestion import use_bbr
-from edge.nginx.config import listen_addresses
+from edge.net.key_files import lock_folder, rewrite_file
+from edge.net.machine import read_machine
+from edge.nginx.config import digest_of_rules, listen_addresses
 from edge.nginx.shared_folder import FIELD
+from edge.nginx.status import StubStatus
 
 _CONF = "nginx.conf"
 _LOCK = "nginx.lock"
 _TIMEOUT_S = 10
+_POLL_S = 0.1
 # As in the chart: nginx stops accepting just after the node has drained, and then waits as long as the node does.
 _AFTER_DRAIN_S = 0.5
 _CLOSE_MIN_S = 2.0
@@ -70,28 +77,49 @@ def run(config: Config, text: str, warn: Callable[[str], None]) -> NoReturn:
 
 
 def reload(config: Config, text: str) -> bool:
-    """Replace the configuration of a running script, which then reloads nginx. False if it has this one already.
+    """Give the running nginx a configuration, and wait until it has it. False if it had this one already.
 
     Raises:
-        ConfigError: no script is running, the folder is not writable, or nginx refuses the configuration.
+        ConfigError: no script is running, the folder is not writable, or nginx does not take the configuration.
     """
     folder = Path(config.nginx.folder)
-    new = folder / f"{_CONF}.new"
     try:
         if not folder.exists() or _lock(folder):
             raise ConfigError(FIELD, f"no `edge nginx` uses {folder}", "start it without --reload")
-        if (folder / _CONF).read_text("utf-8") == text:
-            return False
-        new.write_text(text, "utf-8")
-        done = _run_nginx("-t", "-q", "-e", "stderr", "-p", str(folder), "-c", str(new))
-        if done.returncode:
-            new.unlink()
-            reason = done.stderr.strip().partition("\n")[0]
-            raise ConfigError("nginx", f"refuses the new configuration: {reason}", "it keeps the former one")
-        new.replace(folder / _CONF)
+        with lock_folder(folder, FIELD):
+            if (former := (folder / _CONF).read_text("utf-8")) != text:
+                _replace_configuration(folder, text)
+            if not asyncio.run(_has_rules(config)):  # `nginx -t` does not notice that a port is in use
+                rewrite_file(folder / _CONF, former.encode())
+                problem = f"has not taken the configuration within {_TIMEOUT_S} s"
+                raise ConfigError("nginx", problem, "its log says why; it keeps the former one")
     except OSError as error:
         raise _unusable(folder, error) from None
-    return True
+    return former != text
+
+
+def _replace_configuration(folder: Path, text: str) -> None:
+    """The script then reloads nginx."""
+    new = folder / f"{_CONF}.new"
+    new.write_text(text, "utf-8")
+    done = _run_nginx("-t", "-q", "-e", "stderr", "-p", str(folder), "-c", str(new))
+    if done.returncode:
+        new.unlink()
+        reason = done.stderr.strip().partition("\n")[0]
+        raise ConfigError("nginx", f"refuses the new configuration: {reason}", "it keeps the former one")
+    new.replace(folder / _CONF)
+
+
+async def _has_rules(config: Config) -> bool:
+    """Whether nginx reports the rules and sizes of these settings in time."""
+    wanted = (digest_of_rules(config), size_nginx(config, read_machine()))
+    status = StubStatus(config)
+    polling = asyncio.create_task(status.run())
+    deadline = time.monotonic() + _TIMEOUT_S
+    while (status.rules, status.sizing) != wanted and time.monotonic() < deadline:  # noqa: ASYNC110  (no event says it)
+        await asyncio.sleep(_POLL_S)
+    polling.cancel()
+    return (status.rules, status.sizing) == wanted
 
 
 def _bind_listeners(config: Config) -> list[socket.socket]:

@@ -3,6 +3,7 @@
 import asyncio
 import os
 import signal
+import socket
 import sys
 import time
 from contextlib import suppress
@@ -31,7 +32,7 @@ async def cache_status(site):
 
 @pytest.mark.integration
 @needs("nginx")
-async def test_nginx_starts_reloads_and_drains(origin, http, authority, running, tmp_path):
+async def test_nginx_starts_reloads_and_drains(origin, http, authority, running, tmp_path, monkeypatch):
     site = create_site(authority, http, tmp_path / "pune", origin.url)
     given = flags(site.settings | {"node__drain_s": DRAIN_S})
 
@@ -62,7 +63,15 @@ async def test_nginx_starts_reloads_and_drains(origin, http, authority, running,
         nginx.popen.send_signal(signal.SIGHUP)
         assert "has this configuration already" in await says("--reload")
         assert "refuses the new configuration" in await says("--reload", "--public-tls-key-file=/missing")
-        assert "reloads" in await says("--reload", "--node-name=delhi")
+        with socket.create_server(("127.0.0.1", 0)) as taken, monkeypatch.context() as patch:
+            patch.setattr("edge.nginx.launch._TIMEOUT_S", 3)
+            former = (site.folder / "nginx.conf").read_text()
+            result = await run_edge(
+                "nginx", *given, "--reload", f"--public-bind=127.0.0.1:{taken.getsockname()[1]}"
+            )
+            assert (result.exit_code, "has not taken the configuration" in result.output) == (2, True)
+            assert (site.folder / "nginx.conf").read_text() == former
+        assert "has the new configuration" in await says("--reload", "--node-name=delhi")
         await until(lambda: serves_as("delhi"))
 
         serial, _ = await connect(site)
@@ -89,6 +98,7 @@ async def test_nginx_starts_reloads_and_drains(origin, http, authority, running,
         ({"cache__backend": "embedded"}, "cache.backend: is embedded; set it to nginx"),
         ({}, "nginx.user: is not set, and this command runs as root"),
         ({"nginx__user": "no-such-user"}, "nginx.user: 'no-such-user' is not a user"),
+        ({"nginx__user": "nobody"}, "warning: nginx runs as root with files that the user nobody can change"),
         ({"nginx__user": "root"}, "nginx: is not installed"),
     ],
 )
