@@ -13,8 +13,8 @@ import click
 import orjson
 from click.core import ParameterSource
 
+from edge.cli.ending import fail, print_at_end
 from edge.cli.local_node import SETTINGS_FILE, read_local_admin, read_local_token
-from edge.cli.main import HAS_FAILED
 from edge.http_client import create_client
 from edge.model import PURGE_BATCH_MAX, Address, ConfigError
 from edge.net.text import printable
@@ -195,12 +195,6 @@ def poll(admin: str, path: str, token_file: str | None, is_done: Callable[[Any],
     return data
 
 
-def fail(problem: str) -> None:
-    """Let the running command print its result, and then end with this line and exit status 1."""
-    click.get_current_context().meta[HAS_FAILED] = True
-    _print_at_end(problem)
-
-
 def in_batches(values: Iterable[str]) -> Iterator[list[str]]:
     """Split values into lists that each fit into one request."""
     batch = list[str]()
@@ -266,14 +260,7 @@ def _warn_once(text: str) -> None:
     """Print a warning at the end of the running command. JSON output has it as a field instead."""
     command = click.get_current_context(silent=True)
     if command and command.params.get("output") != "json":
-        _print_at_end(text)
-
-
-def _print_at_end(text: str) -> None:
-    command = click.get_current_context()
-    if text not in (texts := command.meta.setdefault(f"{_META}at_end", set())):
-        texts.add(text)
-        command.call_on_close(lambda: click.echo(f"edge: {printable(text)}", err=True))
+        print_at_end(text)
 
 
 def open_session(token_file: str | None, timeout: aiohttp.ClientTimeout) -> aiohttp.ClientSession:

@@ -13,7 +13,8 @@ import orjson
 from rich.table import Table
 from rich.text import Text
 
-from edge.cli.client import fail, majority_option, node_options, open_session, request
+from edge.cli.client import majority_option, node_options, open_session, request
+from edge.cli.ending import fail
 from edge.cli.examples import examples
 from edge.cli.follow import STREAM_TIMEOUT, EventFollower
 from edge.cli.output import clock, make_console, plain_table, print_json

@@ -4,7 +4,8 @@ from typing import Any
 
 import click
 
-from edge.cli.client import fail, node_options, poll, request
+from edge.cli.client import node_options, poll, request
+from edge.cli.ending import fail
 from edge.cli.events import ORDER_WAIT_S, describe_progress, wait_until_applied
 from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json, shorten_names

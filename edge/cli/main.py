@@ -6,12 +6,12 @@ import sys
 
 import click
 
+from edge.cli.ending import HAS_FAILED
 from edge.cli.process_1 import act_as_init
 from edge.model import ConfigError
 from edge.net.text import printable
 
 USAGE_ERROR = 2  # exit status for mistakes of the user, as for click's own usage errors
-HAS_FAILED = "edge.has_failed"  # in click's `meta`: the command ends with exit status 1
 _SUMMARY_MAX = 60  # characters
 NAMES = (
     "cdns",

@@ -8,7 +8,8 @@ import click
 from rich.table import Table
 from yarl import URL
 
-from edge.cli.client import fail, majority_option, node_options, poll, request
+from edge.cli.client import majority_option, node_options, poll, request
+from edge.cli.ending import fail
 from edge.cli.events import applied_by, confirm, wait_option
 from edge.cli.examples import examples
 from edge.cli.numbers import parse_duration

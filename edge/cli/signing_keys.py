@@ -5,7 +5,8 @@ from typing import Any
 
 import click
 
-from edge.cli.client import fail, node_options, poll, request
+from edge.cli.client import node_options, poll, request
+from edge.cli.ending import fail
 from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json, shorten_names
 from edge.net.text import printable
