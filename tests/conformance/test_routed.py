@@ -97,7 +97,7 @@ async def test_media_without_a_mark_have_one_node_for_each_viewer(subject, origi
 
 async def test_tags_must_leave_room_for_that_of_the_protocol(running):
     tags = [f"t{number}=1" for number in range(TAGS_MAX)]
-    with pytest.raises(ConfigError, match=r"node\.tags.*15"):
+    with pytest.raises(ConfigError, match=r"node-tags.*up to 15"):
         await running.start("pune", node__tags=",".join(tags))
     node = await running.start("pune", node__tags=",".join(tags[1:]))
     assert node.member.tags[PROTOCOL_TAG] == "2"

@@ -2,15 +2,18 @@
 
 import asyncio
 import os
+import socket
 import time
 from functools import partial
 
 import pytest
 
 from cache.conftest import clock  # noqa: F401
-from edge.demo.reserved_ports import reserve_ports
+from cluster import reserve_address
+from edge.nginx.shared_folder import SharedFolder
 from encoders.packager import Packager, Viewer
 from http_client import fetch
+from nginx.mock_nginx import run_mock_nginx
 from nginx.site import nodes_for_viewers
 from wait import until
 
@@ -38,29 +41,34 @@ def workers():
 
 
 @pytest.fixture
-def processes(workers, tmp_path, monkeypatch):
-    """Gives the settings for `workers`. nginx has no virtual time, so its status is a mock, and requests bypass it."""
+async def processes(workers, tmp_path_factory, monkeypatch):
+    """Gives the settings for `workers`. nginx has no virtual time, so it is a mock."""
+    mocks = []
 
     async def is_up(status):
         status.is_up = True
         await asyncio.Event().wait()
 
     def settings():
-        own, public = reserve_ports(2)
+        own, public = (reserve_address() for _ in range(2))
+        folder = SharedFolder(tmp_path_factory.mktemp("nginx"))
+        sockets = [folder.root / folder.worker_socket(number) for number in range(workers)]
+        listener = socket.create_server((public.host, public.port))
+        mocks.append(asyncio.create_task(run_mock_nginx(listener, f"http://{own}", sockets)))
         return {
             "cache__backend": "nginx",
             "node__workers": str(workers),
-            "nginx__folder": str(tmp_path / str(own)),
-            "nginx__bind": f"127.0.0.1:{own}",
-            "public__bind": f"127.0.0.1:{public}",
-            "public__advertise": f"http://127.0.0.1:{own}",
+            "nginx__folder": str(folder.root),
+            "nginx__bind": str(own),
+            "public__bind": str(public),
         }
 
-    if not workers:
-        return dict
-    monkeypatch.setattr("edge.nginx.status.StubStatus.run", is_up)
-    monkeypatch.setattr("edge.public.peers.is_loopback", lambda _: True)  # nginx would name the address
-    return settings
+    if workers:
+        monkeypatch.setattr("edge.nginx.status.StubStatus.run", is_up)
+    yield settings if workers else dict
+    for mock in mocks:
+        mock.cancel()
+    await asyncio.gather(*mocks, return_exceptions=True)
 
 
 @pytest.fixture

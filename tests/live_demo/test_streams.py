@@ -11,7 +11,7 @@ pytestmark = needs(CHROMIUM)
 _DRAW = """async (view) => {
   const { drawStreams } = await import("/page/streams.js");
   window.list ??= document.querySelector("main").appendChild(document.querySelector("#streams").cloneNode());
-  drawStreams(window.list, view);
+  drawStreams(window.list, { viewers: { streams: { stuck: [] } }, ...view });
   return window.list.hidden ? null : [...window.list.children].map((item) => item.innerText);
 }"""
 
