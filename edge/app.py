@@ -30,6 +30,7 @@ from edge.decide.sizing import capacity_warning
 from edge.dns.explain import explain
 from edge.dns.supervisor import NameServer
 from edge.gossip import GossipNode
+from edge.gossip.joiner import SeedState
 from edge.http.observer import NO_OBSERVER
 from edge.http_client import ClientTls
 from edge.kubernetes.platform import AttachedNode, Kubernetes
@@ -51,6 +52,7 @@ from edge.node.contact import ContactMonitor
 from edge.node.event_handlers import EventHandlers
 from edge.node.events import DurableEvents
 from edge.node.identity import create_identity
+from edge.node.joining import PATIENCE_S, Joining
 from edge.node.keyring import KeyringManager
 from edge.node.listeners import bind_sockets, create_member, public_address
 from edge.node.load_visits import LoadVisitor
@@ -81,7 +83,6 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("edge")
 
-JOIN_PATIENCE_S = 3.0  # a node that no seed answers for this long becomes ready alone
 LINGER_S = 0.7  # for gossip to repeat that this node leaves
 CLOSE_S = 2.0  # for requests in flight at the end, or `node.drain_s` if that is longer
 
@@ -147,7 +148,9 @@ class Node:
             )
             self._event_handlers = EventHandlers(config.node.event_handlers, self.events)
             self._origin_registry = self._create_origin_registry()
-            self._cdn_registry = CdnRegistry(self.gossip, self.events, self.cdns)
+            self._cdn_registry = CdnRegistry(
+                self.gossip, self.events, self.cdns, lambda: self.serving.services.protection
+            )
             purge = PurgeMethod(self.events, self._admin.authorizer).handle
             self._server = serving.create_server(purge, self._takes_no_viewers)
 
@@ -177,11 +180,20 @@ class Node:
         self._backup = BackupSocket(self.gossip.backup, self._sockets.backup, send)
         self._bulk = BulkClient(self.gossip, time.monotonic, send, self._admin.peers)
         seeds = [Address.parse(seed, "gossip.seeds") for seed in config.gossip.seeds]
-        self._discovery = Discovery(seeds, self._on_seeds, config.gossip.reseed_s, self._is_alone)
+        self._discovery = Discovery(seeds, self._on_seeds, config.gossip.reseed_s, self._lacks_members)
 
     def _set_up_keys(self) -> None:
         self._keys = KeyringManager(self.gossip, self.config, self.events, self._on_event)
         self._signing_keys = SigningKeys(self.gossip, self.serving, self.events, self._on_event)
+        self._joining = Joining(
+            gossip=self.gossip,
+            serving=self.serving,
+            revoker=self.revoker,
+            signing_keys=self._signing_keys,
+            store=self.store,
+            seeds=self._seed_states,
+            lacks_orders=lambda: self._kubernetes is not None and self._kubernetes.lacks_orders,
+        )
 
     def _create_viewer_connections(self) -> ViewerConnections:
         if self.serving.front:  # it ends TLS, and has all connections
@@ -269,7 +281,7 @@ class Node:
             monsoon=self.monsoon,
             audience=self.serving.audience,
             pump=self._transport.pump,
-            has_started=lambda: self._purges.is_current and not self._is_delayed(),
+            has_started=lambda: self._purges.is_current and not (self._joining.problem or self._is_delayed()),
         )
 
     def _create_name_server(self) -> NameServer | None:
@@ -281,7 +293,7 @@ class Node:
             self._sockets.dns,
             self.zones,
             locator,
-            lambda: not self._is_joining(),
+            lambda: not self._joining.problem,
             reroutes=self.serving.reroutes,
         )
 
@@ -352,7 +364,7 @@ class Node:
         self._history.restore(await self.recorder.open(EVENTS_MAX))
         stack.push_async_callback(self.store.close)
         restored = await self.store.open()
-        self._former_peers = [] if self._expects_others else restored.peers
+        self._former_peers = restored.peers
         has_objects = self.backend.has_earlier_objects
         self._purges.start(restored, has_objects=has_objects, expects_others=self._expects_others)
         stack.push_async_callback(self._bulk.close)
@@ -368,19 +380,29 @@ class Node:
         for name, job in self._jobs().items():
             self._tasks.start(name, job)
         if self._kubernetes:
-            self._kubernetes.attach(AttachedNode(self.gossip, self._on_pods, self._transport.pump))
+            self._kubernetes.attach(
+                AttachedNode(self.gossip, self._on_pods, self._transport.pump, self.serving.revocations)
+            )
 
     async def _catch_up(self) -> None:
-        """Apply the purges and revocations that this node has missed. Without seeds it asks its former peers."""
-        if self._former_peers:
-            self._on_seeds(self._former_peers)
-        if self.serving.signing and (self._expects_others or self._former_peers):
-            await self.revoker.catch_up()
+        """Apply the purges that this node has missed. Viewers also wait a moment for it to join."""
+        self._on_seeds(self._discovery.addresses())
+        joining = self._tasks.start("joining", self._join)
+        if self.serving.signing:
+            await asyncio.wait([joining], timeout=PATIENCE_S + LINGER_S)
         await self._purges.catch_up()
         if self.serving.front:
+            self.serving.front.open()
+        self._publisher.publish()
+
+    async def _join(self) -> None:
+        await self._joining.run(expects_others=self._expects_others or bool(self._former_peers))
+        self.store.has_joined = True
+        if self.serving.signing:
+            self.serving.signing.is_informed = True
+        if self.serving.front:
             self.serving.front.vouch()
-        if self._former_peers:
-            self._on_seeds([])
+        self._on_seeds(self._discovery.addresses())
         self._publisher.publish()
 
     def _jobs(self) -> dict[str, Job]:
@@ -414,6 +436,9 @@ class Node:
             "census": self.serving.census.run,
             "unknown-tracks": self.serving.unknown_tracks.run,
             "load-visits": LoadVisitor(self.gossip, self.serving.routes.last_paths, self._peer_tls).run,
+            "contact": ContactMonitor(
+                self.gossip, self._is_alone, self._discovery.addresses, lambda: self._joining.problem
+            ).run,
             "places-file": self.serving.routes.locator.places.files.run,
             **(front.jobs if front else {}),
         }
@@ -432,7 +457,6 @@ class Node:
             jobs["signing-key-changes"] = self._signing_keys.run
         if self._expects_others:
             jobs["seeds"] = self._discovery.run
-            jobs["contact"] = ContactMonitor(self.gossip, self._is_alone, self._discovery.addresses).run
         return jobs
 
     async def _renew_changes(self) -> None:
@@ -465,7 +489,7 @@ class Node:
         )
         sources = AdminSources(
             view=self._view,
-            metrics=lambda: exposition(self._collector),
+            metrics=lambda named: exposition(self._collector if named else self._collector.without_streams()),
             not_ready=self._not_ready,
             readiness=readiness.check,
             events=self.events,
@@ -536,8 +560,24 @@ class Node:
         self._backup.flush()
 
     def _on_seeds(self, seeds: list[Address]) -> None:
+        """A node without other seeds than itself asks its former peers at the start."""
+        has_others = self._discovery.unresolved() or set(seeds) - {self.member.address}
+        if self._joining.problem and not has_others:
+            seeds = self._former_peers
         self.gossip.set_seeds(seeds, time.monotonic())
         self._transport.pump()
+
+    def _seed_states(self) -> dict[Address, SeedState]:
+        """Of a name with addresses of both families, only those count that this node can reach."""
+        addresses = self._discovery.addresses() if self._expects_others else [self.member.address]
+        usable = [seed for seed in addresses if (":" in seed.host) == (":" in self.member.host)] or addresses
+        states = {seed: self.gossip.seed_state(self._transport.near.recorded(seed)) for seed in usable}
+        if (
+            self._kubernetes and self._kubernetes.has_orders
+        ):  # pods share their keys, so a silent one is no doubt
+            silent = (pod for pod in self._discovery.listed if states.get(pod) is SeedState.SILENT)
+            states |= dict.fromkeys(silent, SeedState.ABSENT)
+        return states | dict.fromkeys(self._discovery.unresolved(), SeedState.SILENT)
 
     def _on_pods(self, addresses: list[Address]) -> None:
         self._transport.near.set_pods(addresses)
@@ -584,8 +624,8 @@ class Node:
             return "draining"
         if not self._purges.is_current:
             return "catching up on purges"
-        if self._is_joining():
-            return "joining"
+        if self._joining.problem:
+            return self._joining.problem
         if self._is_delayed():
             return "waiting for node.ready_delay_s"
         return self.serving.front.trouble if self.serving.front else ""
@@ -598,16 +638,12 @@ class Node:
         """As `_not_ready`, for the load balancer of viewers. A full node or one in a partition still takes them."""
         return self._not_ready() or ("" if self.config.node.capacity else "node.capacity is 0")
 
-    def _is_joining(self) -> bool:
-        is_alone = self._is_alone() and self._expects_others
-        return is_alone and time.monotonic() - self._started_at < JOIN_PATIENCE_S
-
     def _is_delayed(self) -> bool:
         """Whether `node.ready_delay_s` lasts. It ends for good once no other node can take the viewers."""
         if time.monotonic() >= self._delayed_until:
             return False
         others = (node for node in self.gossip.view().alive if node.name != self.member.name)
-        if self._is_joining() or any(node.takes_viewers for node in others):
+        if self._joining.problem or any(node.takes_viewers for node in others):
             return True
         self._delayed_until = self._started_at
         return False
@@ -622,6 +658,9 @@ class Node:
 
     def _is_alone(self) -> bool:
         return len(self.gossip.view().alive) <= 1
+
+    def _lacks_members(self) -> bool:
+        return self._is_alone() or self._joining.problem != ""
 
 
 def _create_tracing(config: Config) -> "Tracing":

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from urllib.parse import urlsplit
 
 from edge import chart_files
+from edge.admin.tokens import metrics_token
 
 ALERTS_FILE = "edge-alerts.yaml"
 PROMETHEUS_FILE = "edge-prometheus.yaml"
@@ -42,18 +43,28 @@ def dashboards(runbook_url: str = RUNBOOK_URL) -> dict[str, str]:
     }
 
 
-def prometheus_config(admin_urls: Mapping[str, str], job: str = JOB, interval_s: int = 15) -> str:
-    """A configuration that evaluates `ALERTS_FILE`, and scrapes the admin port of each node under the node's name."""
+def prometheus_config(
+    admin_urls: Mapping[str, str], job: str = JOB, interval_s: int = 15, token: str = ""
+) -> str:
+    """A configuration that evaluates `ALERTS_FILE`, and scrapes the admin port of each node under the node's name.
+
+    It has the metrics token that is derived from `token`, never that one itself.
+    """
     lines = [
         f"global: {{scrape_interval: {interval_s}s, evaluation_interval: {interval_s}s}}",
         f"rule_files: [{ALERTS_FILE}]",
         "scrape_configs:",
         f"  - job_name: {json.dumps(job)}",
     ]
+    if token:
+        lines += [
+            "    # Shows the paths of streams in the metrics, and opens nothing else.",
+            f'    authorization: {{credentials: "{metrics_token(token)}"}}',
+        ]
     urls = {name: urlsplit(url) for name, url in sorted(admin_urls.items())}
     if any(url.scheme == "https" for url in urls.values()):
         lines += [
-            "    # The certificates need not cover the addresses of the nodes. Metrics are not secret.",
+            "    # The certificates need not cover the addresses of the nodes.",
             "    tls_config: {insecure_skip_verify: true}",
         ]
     lines.append("    static_configs:")

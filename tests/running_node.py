@@ -41,9 +41,8 @@ class Running:
             task.result()  # raises the error of a failed start
         self.tasks[name], self._stops[name], self.nodes[name] = task, stop, created.result()
         await asyncio.wait_for(ready.wait(), PATIENCE_S)
-        if self.nodes[name].serving.signing:  # it has joined before it was healthy, to fetch revocations
-            with suppress(TimeoutError):  # a test may have cut it off
-                await until(lambda: self._is_health_known(name), within_s=10)
+        with suppress(TimeoutError):  # a test may have cut it off
+            await until(lambda: self._is_known(name), within_s=5)
         return self.nodes[name]
 
     async def start_nodes(self, *names, **settings):
@@ -67,7 +66,10 @@ class Running:
         """Crash all nodes."""
         await asyncio.gather(*(self.crash(name) for name in self.tasks))
 
-    def _is_health_known(self, name):
+    def _is_known(self, name):
+        """Whether it has joined, and the others know whether it takes viewers."""
+        if self.nodes[name]._joining.problem:
+            return False
         views = [one.gossip.view() for key, one in self.nodes.items() if not self.tasks[key].done()]
         return len({node.takes_viewers for view in views if (node := view.node(name))}) <= 1
 

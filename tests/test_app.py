@@ -5,7 +5,6 @@ import asyncio
 import pytest
 
 from cache.fake_origin import SEGMENT
-from edge import app
 from edge.model import ConfigError, Status
 from http_client import fetch, metric_lines, metric_value
 from wait import until
@@ -16,13 +15,13 @@ def status(at, name):
     return held.member.status if held else None
 
 
-async def test_node_becomes_ready_if_no_seed_responds(running, http, monkeypatch):
-    monkeypatch.setattr(app, "JOIN_PATIENCE_S", 0.5)
+@pytest.mark.sim
+async def test_node_is_not_ready_while_no_seed_responds(running, http):
     alone = await running.start("pune", gossip__seeds="127.0.0.1:9,nowhere..:7700")
+    await asyncio.sleep(60)
     async with http.get(alone.member.admin + "/readyz") as answer:
-        assert (answer.status, await answer.text()) == (503, "joining\n")
-    await asyncio.sleep(0.6)
-    assert (await fetch(http, alone.member.admin + "/readyz")).status == 200
+        assert answer.status == 503
+        assert (await answer.text()).startswith("it has not reached its seeds (127.0.0.1:9, nowhere..:7700)")
     text = (await fetch(http, alone.member.admin + "/metrics")).body.decode()
     assert 'edge_members{status="alive"} 1.0' in text
     assert metric_value(text, "edge_seed_lookup_failures_total") >= 1

@@ -18,7 +18,7 @@ from wait import until
 MAIN, PLAYLIST = "/live/main.m3u8", "/live/media.m3u8"
 SEGMENT_S, KBPS = 3, 400
 PLACES = "10.1.0.0/16 mumbai jio\n10.2.0.0/16 mumbai airtel\n"
-CDNS = '[[cdns]]\nname = "other"\nurl = "https://cdn.example.com/"\nrole = "failover"\n'
+CDNS = '[[cdns]]\nname = "other"\nurl = "https://cdn.example.com/"\n'
 JIO = ("mumbai", "jio")
 MOVED = Reroute(
     JIO, "mumbai", 16, 0, 2**40, 80, Phase.MOVED, (Target("pune", (*range(1, 16),), True, 900, 200),)
@@ -132,6 +132,14 @@ async def test_viewers_leave_a_bad_path_and_return(scene, zones, cdns, target):
     await until(lambda: scene.at(target) == 0, within_s=300)
     assert scene.moves == {f"10.1.0.{number}": 2 for number in range(1, 16)}
     assert not scene.nodes["mumbai"].serving.audience.quality.changes
+
+
+async def test_a_cdn_for_failover_gets_nobody_while_the_nodes_run(scene):
+    await scene.start("mumbai", cdns=CDNS + 'role = "failover"\n')
+    await scene.watch()
+    scene.is_thin = bad_peering
+    await asyncio.sleep(90)
+    assert not scene.moves
 
 
 async def test_a_bad_last_mile_gets_a_cap_after_the_trial(scene):

@@ -12,7 +12,7 @@ from edge.config import TOKEN_FIELD
 from edge.node import revocations
 from edge.node.revocations import CHECK_EVERY_S
 from edge.public.peers import PeerAuth
-from edge.state.revocations import REVOKED_FOR_S, subscriber_id, token_id
+from edge.state.revocations import NO_END, subscriber_id, token_id
 from http_client import fetch
 from programs import run_edge
 from public.signing.signer import HOST, Signer
@@ -122,7 +122,7 @@ async def test_revocation_ends_and_lasts_as_long_as_its_token(start, http, statu
     week = await revoke(http, pune, tokens=[signer.token(exp=int(now) + 7 * 86_400)])
     by_id = await revoke(http, pune, tokens=["0123456789abcdef"])
     assert week["until"] > now + 7 * 86_400
-    assert by_id["until"] == pytest.approx(now + REVOKED_FOR_S, abs=5)
+    assert by_id["until"] == NO_END
     assert await status(pune, "alice") == 403
     await asyncio.sleep(10 + CHECK_EVERY_S)
     assert await status(pune, "alice") == 200

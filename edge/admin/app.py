@@ -76,7 +76,7 @@ class AdminSources:
     """The parts of the node that the admin port shows and controls."""
 
     view: Callable[[], dict[str, Any]]
-    metrics: Callable[[], bytes]
+    metrics: Callable[[bool], bytes]  # gets whether they may name streams
     not_ready: Callable[[], str]  # why the node should get no viewers; empty if it is ready
     readiness: Callable[[], Awaitable[Readiness]]
     events: DurableEvents
@@ -230,7 +230,9 @@ class AdminApi:
 
     async def _metrics(self, request: web.Request) -> web.Response:
         headers = {"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}
-        return web.Response(body=self._sources.metrics(), headers=headers)
+        return web.Response(
+            body=self._sources.metrics(self._authorizer.may_see_streams(request)), headers=headers
+        )
 
     def _audit(self) -> dict[str, Any]:
         audit_log = self._authorizer.audit_log

@@ -95,6 +95,15 @@ class Authorizer:
             return refusal
         return None
 
+    def may_see_streams(self, request: web.BaseRequest) -> bool:
+        """Whether the metrics for a request may name streams. A wrong token counts as none, so that scrapes go on."""
+        token = _bearer_token(request)
+        if self._tokens.find(token) or self._tokens.is_metrics_token(token):
+            return True
+        if certificate := _client_certificate(request):
+            return caller_of(certificate, None if self.has_tokens else Role.OPERATE) is not None
+        return not (self.has_tokens or self.tls.requires_client_certificate) and _is_address(request.host)
+
     def write_audit_entry(self, request: web.BaseRequest, rule: Rule, response: web.StreamResponse) -> None:
         """Record an authenticated write request and its response."""
         caller = request.get(_CALLER, None)
@@ -137,9 +146,8 @@ class Authorizer:
         if self.tls.requires_client_certificate and not certificate:
             return self._refuse(request, "certificate", 401, "wants a client certificate\n", {})
         callers = [caller_of(certificate, None if self.has_tokens else Role.OPERATE)] if certificate else []
-        header = request.headers.get("Authorization", "")
-        if self.has_tokens and header:
-            caller = self._tokens.find(header.removeprefix(_BEARER).encode(errors="surrogateescape"))
+        if self.has_tokens and request.headers.get("Authorization"):
+            caller = self._tokens.find(_bearer_token(request))
             if caller is None:
                 return self._unauthorized(request)
             callers.append(caller)
@@ -175,6 +183,10 @@ def rule_of(request: web.Request) -> Rule | None:
 def has_logged_in(request: web.BaseRequest) -> bool:
     """Whether an allowed request has a token or a client certificate. A port without either allows all requests."""
     return request.get(_CALLER, _ANONYMOUS) is not _ANONYMOUS
+
+
+def _bearer_token(request: web.BaseRequest) -> bytes:
+    return request.headers.get("Authorization", "").removeprefix(_BEARER).encode(errors="surrogateescape")
 
 
 def _client_certificate(request: web.BaseRequest) -> Mapping[str, Any]:

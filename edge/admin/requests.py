@@ -243,6 +243,10 @@ class CdnRequest(EventRequest):
         Annotated[list[Name], Meta(max_length=64, description="a list of names of services")] | UnsetType
     ) = UNSET
     check_path: Path | UnsetType = UNSET
+    checks_access: Annotated[bool, Meta(description="true or false")] | UnsetType = UNSET
+    purge: (
+        Annotated[Literal["none", "http", "external"], Meta(description="none, http or external")] | UnsetType
+    ) = UNSET
 
 
 class LogRequest(Struct, forbid_unknown_fields=True):

@@ -80,7 +80,11 @@ RULES: dict[tuple[str, str], Rule] = {
         content_type=TEXT,
         errors=(503,),
     ),
-    ("GET", "/metrics"): Rule(summary="Metrics in the Prometheus format.", role=None, content_type=TEXT),
+    ("GET", "/metrics"): Rule(
+        summary="Metrics in the Prometheus format. They name streams only for a token.",
+        role=None,
+        content_type=TEXT,
+    ),
     ("GET", SYNC): Rule(
         summary="Sync between nodes; the request must be encrypted with a gossip key.",
         role=None,

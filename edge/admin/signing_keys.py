@@ -12,10 +12,9 @@ from edge.model import BODY_MAX_BYTES, ConfigError, Status
 from edge.node.events import TTL_MAX_S, DurableEvents
 from edge.node.member_queries import MemberQueries
 from edge.node.signing_key_orders import order_key
-from edge.node.signing_keys import HeldKey, NodeKeys
+from edge.node.signing_keys import KEYS_QUESTION, HeldKey, NodeKeys
 from edge.state.view import ClusterView
 
-_QUESTION = "signing-keys"
 _ANSWER_S = 3.0
 
 
@@ -63,7 +62,7 @@ class SigningKeysApi:
         self._own = own
         self._events = events
         self._lock = asyncio.Lock()  # one round at a time, because it makes every node work
-        queries.handlers[_QUESTION] = lambda _: own()
+        queries.handlers[KEYS_QUESTION] = lambda _: own()
 
     async def status(self) -> KeyList:
         """The keys of all members."""
@@ -100,7 +99,9 @@ class SigningKeysApi:
     async def _ask_all(self) -> dict[str, NodeKeys]:
         """By name of each member that has not left. One that is unreachable from here may still have viewers."""
         async with self._lock:
-            answers = await self._queries.ask(self._queries.others(), _QUESTION, "all", NodeKeys, _ANSWER_S)
+            answers = await self._queries.ask(
+                self._queries.others(), KEYS_QUESTION, "all", NodeKeys, _ANSWER_S
+            )
             own = await self._own()  # last, so that a check sees each order that has arrived meanwhile
         view = self._view()
         silent: dict[str, NodeKeys] = {

@@ -7,6 +7,8 @@
     purge   ci        9dQk…
 
 Both files are reloaded when they change, so a token can be revoked without a restart. Only digests stay in memory.
+
+A metrics token is derived from each token. It shows the paths of streams in /metrics, and opens nothing else.
 """
 
 import hashlib
@@ -71,6 +73,7 @@ class Tokens:
         self._config = config
         self._salt = secrets.token_bytes(32)
         self._callers: list[tuple[bytes, Caller]] = []  # with the digest of each token
+        self._metrics_digests: set[bytes] = set()
         self.configured = bool(config.token_file or config.tokens_file)
         files.add((config.token_file, config.tokens_file), self._read)
 
@@ -82,6 +85,10 @@ class Tokens:
             if hmac.compare_digest(known, digest):
                 match = caller
         return match
+
+    def is_metrics_token(self, token: bytes) -> bool:
+        """Whether it is derived from one of the tokens."""
+        return self._digest(token) in self._metrics_digests
 
     def _read(self) -> None:
         tokens: list[tuple[str, Caller]] = []
@@ -96,9 +103,15 @@ class Tokens:
                 _TOKENS_FIELD, "contains the same token twice", "give each caller its own token"
             )
         self._callers = callers
+        self._metrics_digests = {self._digest(metrics_token(token).encode()) for token, _ in tokens}
 
     def _digest(self, token: bytes) -> bytes:
         return hashlib.blake2b(token, key=self._salt, digest_size=32).digest()
+
+
+def metrics_token(token: str) -> str:
+    """What Prometheus gets in place of a token. The chart derives it in the same way."""
+    return hashlib.sha256(f"edge metrics {token}".encode()).hexdigest()
 
 
 def read_token(path: str) -> str:

@@ -40,7 +40,7 @@ _ANY = "\n"  # ends a URI that stands for all with this beginning; no real one h
 
 
 @dataclass(slots=True)
-class _Broadcast:
+class Broadcast:
     """What one playlist has listed since its numbers began. Times are those at which its origin had a version."""
 
     timeline: Timeline
@@ -53,9 +53,10 @@ class _Broadcast:
     uris: BoundedDict[str, str] = field(default_factory=lambda: BoundedDict(_FORMS_MAX))
 
     def unseen_until(self, at: float) -> float:
+        """`unseen_s` if the next version is of this time."""
         return max(self.unseen_s, at - self.seen_at)
 
-    def follow(self, old: "_Broadcast") -> None:
+    def follow(self, old: "Broadcast") -> None:
         """It is a later version of the same broadcast."""
         self.uris = old.uris
         is_same = (self.origin, self.timeline.is_live) == (old.origin, old.timeline.is_live)
@@ -64,6 +65,7 @@ class _Broadcast:
             self.unseen_s = old.unseen_until(self.seen_at)
 
     def remember(self, uris: Iterable[str]) -> None:
+        """It has listed these."""
         for uri in (path for path in map(path_of, uris) if len(path) <= _URI_MAX):
             known = self.uris.get(form := _DIGITS.sub("0", uri), uri)
             if known.endswith(_ANY) and uri.startswith(known[:-1]):  # as for nearly every segment
@@ -78,9 +80,10 @@ class Broadcasts:
 
     def __init__(self) -> None:
         # By target and variant. Viewers can invent queries, which must not displace the others.
-        self._plain = BoundedDict[tuple[str, str], _Broadcast](2 * PATTERNS_MAX)
-        self._with_query = BoundedDict[tuple[str, str], _Broadcast](PATTERNS_MAX)
-        self._latest = BoundedDict[str, _Broadcast](PATTERNS_MAX)  # by path, for whichever viewer
+        self.plain = BoundedDict[tuple[str, str], Broadcast](2 * PATTERNS_MAX)
+        self._with_query = BoundedDict[tuple[str, str], Broadcast](PATTERNS_MAX)
+        self._latest = BoundedDict[str, Broadcast](PATTERNS_MAX)  # by path, for whichever viewer
+        self.changes = 0  # of `plain`
 
     def outdated_by(
         self, key: CacheKey, response: StoredResponse, at: float, *, is_exclusive: bool
@@ -95,7 +98,8 @@ class Broadcasts:
         """
         name = (without_directives(key.target), response.digest)
         playlist = response.playlist
-        table = self._plain if name[0] == key.path else self._with_query
+        table = self.plain if name[0] == key.path else self._with_query
+        self.changes += table is self.plain
         old = table.get(name)
         timeline = timeline_of(playlist)
         if not isinstance(playlist, MediaPlaylist | Mpd) or timeline.is_empty:
@@ -104,7 +108,7 @@ class Broadcasts:
             return []
         if is_exclusive and not old and (latest := self._latest.get(key.path)):
             old = latest if latest.origin not in ("", response.origin) else None
-        new = _Broadcast(timeline, response.origin, at, at)
+        new = Broadcast(timeline, response.origin, at, at)
         version = _compare(new, old, is_exclusive=is_exclusive) if old else Version.NEWER
         if version is Version.OUTDATED or (isinstance(playlist, Mpd) and playlist.is_patch):
             return []
@@ -124,7 +128,7 @@ class Broadcasts:
         return list(dict.fromkeys(purge for uri in changed for purge in _purges(key, uri)))
 
 
-def _compare(new: _Broadcast, old: _Broadcast, *, is_exclusive: bool) -> Version:
+def _compare(new: Broadcast, old: Broadcast, *, is_exclusive: bool) -> Version:
     """As `timelines.compare`. But in doubt it is a restart, which costs only revalidations."""
     stalled_s = new.seen_at - old.advanced_at
     is_other = "" not in (new.origin, old.origin) and new.origin != old.origin
@@ -142,7 +146,7 @@ def _compare(new: _Broadcast, old: _Broadcast, *, is_exclusive: bool) -> Version
     return Version.RESTARTED if is_new else Version.NEWER
 
 
-def _has_resumed(new: _Broadcast, old: _Broadcast) -> bool:
+def _has_resumed(new: Broadcast, old: Broadcast) -> bool:
     """Whether a live playlist goes on after it was seen to stand still, or with less than it should have by now."""
     if new.origin != old.origin or not (new.timeline.is_live and new.timeline.is_after(old.timeline)):
         return False

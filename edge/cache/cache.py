@@ -5,11 +5,13 @@ import math
 import time
 from collections.abc import Callable, Container
 from contextlib import nullcontext, suppress
+from pathlib import Path
 
 from msgspec.structs import replace
 
 from edge.cache.backend import Figures
 from edge.cache.base import DEFAULT_PREWARM, NodeCache, PrewarmOptions, PrewarmResult
+from edge.cache.broadcast_file import BroadcastFile
 from edge.cache.collapse import Fills
 from edge.cache.fill import Filler
 from edge.cache.linked_paths import linked_paths
@@ -57,6 +59,7 @@ class EdgeCache(NodeCache):
         wall: seconds since 1970, for what is on disk.
         observer: of fills.
         monsoon: when remedies begin and end.
+        broadcast_path: see `BroadcastFile`; None: no object outlives the process.
     """
 
     def __init__(
@@ -66,11 +69,16 @@ class EdgeCache(NodeCache):
         wall: Callable[[], float] = time.time,
         observer: Observer = NO_OBSERVER,
         monsoon: MonsoonConfig | None = None,
+        *,
+        broadcast_path: Path | None = None,
     ) -> None:
         super().__init__(origins, monsoon or MonsoonConfig(), wall)
         self._wall = wall
         self.store = TieredStore(origins.settings, self.counters, self._clock, wall)
         self._versions = Versions(self.store, self.live, self.streams, self._clock, self._purge_front)
+        self._broadcast_file = broadcast_path and BroadcastFile(
+            broadcast_path, self._versions.broadcasts, self._clock
+        )
         self._sources = Sources(
             origins, self.counters, self.purges, cluster, self.remedies, streams=self.streams
         )
@@ -346,6 +354,8 @@ class EdgeCache(NodeCache):
             ConfigError: the folder on disk cannot be used, or another process uses it.
         """
         await self.store.start()
+        if self._broadcast_file:
+            await self._broadcast_file.open()
         await self.origins.client.start()
 
     async def close(self) -> None:
@@ -354,6 +364,8 @@ class EdgeCache(NodeCache):
         await self._sources.playlists.close()
         await self.remedies.links.close()
         await self.origins.close()
+        if self._broadcast_file:
+            await self._broadcast_file.close()
         await self.store.close()
 
 

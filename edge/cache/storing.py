@@ -28,7 +28,7 @@ from edge.cache.upstream.fetch import MISSING, Fetch, UpstreamResponse
 from edge.cache.upstream.peer import is_stale_copy
 from edge.cache.windows import Content
 from edge.decide.timelines import has_advanced
-from edge.http.cors import CORS, credentials_fields
+from edge.http.cors import CORS, keep_policy
 from edge.http.fields import field_lines, joined_field, unmodified_s
 from edge.http.request import Forwarded, has_credentials
 from edge.http.response import Completeness, Lifetime, StoredResponse
@@ -202,7 +202,7 @@ def _viewer_headers(
 
     The fields of a response that a 304 renews stay if the 304 does not have them.
     """
-    headers = {**CORS, **(renewed.headers if renewed else {}), "Accept-Ranges": "bytes"}
+    headers = {**(renewed.headers if renewed else CORS), "Accept-Ranges": "bytes"}
     for name in (*_KNOWN_FIELDS, *_KNOWN_LISTS):
         value = joined_field(received, name) if name in _KNOWN_LISTS else received.get(name)
         if value and not (renewed and name == "Content-Encoding"):
@@ -212,9 +212,5 @@ def _viewer_headers(
         lowered = name.lower()
         if not (lowered in _OWN_FIELDS or lowered in for_connection or lowered.startswith(_OWN_PREFIXES)):
             headers[name.title()] = joined_field(received, name)
-    allowed = credentials_fields(forwarded)
-    if allowed and all(received.get(name) == value for name, value in allowed.items()):
-        headers |= allowed
-    if allowed and allowed.items() <= headers.items() and "origin" not in headers.get("Vary", "").lower():
-        headers["Vary"] = ", ".join(filter(None, (headers.get("Vary"), "Origin")))
+    keep_policy(headers, received, has_seen_site=renewed is None and "Origin" in forwarded)
     return headers

@@ -50,7 +50,7 @@ class Versions:
         self._store = store
         self._clock = clock
         self._purge_front = purge_front
-        self._broadcasts = Broadcasts()
+        self.broadcasts = Broadcasts()
 
     def describe(self, fetch: Fetch) -> Fetch:
         """A request with what playlists say of its object. What another node has said counts if that knows more."""
@@ -98,7 +98,7 @@ class Versions:
         streams = self.streams
         now = self._clock()
         stream, _, is_exclusive = streams.media_source(streams.name_of(key.path), playlist.origin)
-        purges = self._broadcasts.outdated_by(
+        purges = self.broadcasts.outdated_by(
             key, playlist, now - playlist.age_s(now), is_exclusive=is_exclusive
         )
         if not (purges and streams.claim_restart(key, is_moved=is_exclusive)):

@@ -1,5 +1,6 @@
 """`edge cdns`: other CDNs as one node sees them, and their changes while the cluster runs."""
 
+from collections.abc import Iterable
 from typing import Any
 
 import click
@@ -8,6 +9,7 @@ from edge.cli.client import majority_option, node_options, request
 from edge.cli.examples import examples
 from edge.cli.listing import ListingGroup, has_subcommand, send_change
 from edge.cli.output import make_console, plain_table, print_json
+from edge.net.text import printable
 
 _PATH = "/v1/cdns"
 
@@ -38,6 +40,12 @@ def cdns(admin: str, token_file: str | None, output: str) -> None:
         figures = (str(item[name]) for name in ("viewers", "sent", "refused"))
         table.add_row(item["name"], _state(item), role, str(item["max_mbps"] or "-"), *figures, item["url"])
     make_console().print(table)
+    _warn(data["cdns"])
+
+
+def _warn(items: Iterable[dict[str, Any]]) -> None:
+    for warning in filter(None, (item.get("warning") for item in items)):
+        click.echo(f"warning: {printable(warning)}", err=True)
 
 
 def _state(item: dict[str, Any]) -> str:
@@ -65,11 +73,24 @@ def _state(item: dict[str, Any]) -> str:
     "--service", "services", multiple=True, metavar="NAME", help="Service that uses it; repeatable."
 )
 @click.option("--check-path", metavar="PATH", help="Path for health checks.")
+@click.option(
+    "--checks-access/--no-checks-access",
+    default=None,
+    help="It checks viewers' tokens, countries and networks itself, so it may get viewers of protected streams.",
+)
+@click.option(
+    "--purge",
+    type=click.Choice(["none", "http", "external"]),
+    help="How purges reach it: as PURGE requests (http), or you purge it yourself (external) [default: none, with "
+    "which `edge purge --wait` fails].",
+)
 @majority_option
 @node_options
 def add(name: str, **options: Any) -> None:
     """Add the CDN NAME on all nodes, or change its settings. This also ends a drain."""
-    send_change(_PATH, "add", name, options)
+    send_change(_PATH, "add", name, dict(options))
+    listed = request(options["admin"], _PATH, options["token_file"])["cdns"]
+    _warn(item for item in listed if item["name"] == name)
 
 
 @cdns.command()

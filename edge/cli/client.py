@@ -269,7 +269,7 @@ def open_session(token_file: str | None, timeout: aiohttp.ClientTimeout) -> aioh
     Raises:
         ConfigError: a file cannot be read.
     """
-    token = _read_token(token_file)
+    token = read_token(token_file)
     headers = {"Authorization": f"Bearer {token}"} if token else {}
     connector = aiohttp.TCPConnector(ssl=_tls_context())
     return create_client(timeout=timeout, headers=headers, connector=connector)
@@ -359,7 +359,8 @@ def _parameter_name(field: str) -> str:
     return ""
 
 
-def _read_token(token_file: str | None) -> str:
+def read_token(token_file: str | None) -> str:
+    """That in the file of `--token-file`; empty without one."""
     if not token_file:
         return ""
     command = click.get_current_context(silent=True)

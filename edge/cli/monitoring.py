@@ -8,7 +8,7 @@ import click
 from yarl import URL
 
 from edge import monitoring as files
-from edge.cli.client import connection_options, request
+from edge.cli.client import connection_options, read_token, request
 from edge.cli.examples import examples
 from edge.model import ConfigError
 from edge.net.text import printable
@@ -55,7 +55,7 @@ def monitoring(
     step += str(folder / files.ALERTS_FILE)
     if scrape:
         urls = admin_urls(request(admin, "/v1/view", token_file))
-        texts[files.PROMETHEUS_FILE] = files.prometheus_config(urls, job)
+        texts[files.PROMETHEUS_FILE] = files.prometheus_config(urls, job, token=read_token(token_file))
         step = f"Start Prometheus: prometheus --config.file={folder / files.PROMETHEUS_FILE}"
     _write(folder, texts)
     click.echo(f"\nNext steps:\n1. {step}")

@@ -15,7 +15,7 @@ from edge.model import ConfigError
 from edge.net.text import printable
 from edge.node.revocations import read_subscriber, read_token
 from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
-from edge.state.revocations import REVOCATIONS_MAX, REVOKED_FOR_MAX_S
+from edge.state.revocations import NO_END, REVOCATIONS_MAX, REVOKED_FOR_MAX_S
 
 _PATH = "/v1/revocations"
 _KINDS = click.Choice(["token", "subscriber"])
@@ -37,7 +37,7 @@ _KINDS = click.Choice(["token", "subscriber"])
     "ttl_s",
     callback=parse_duration,
     metavar="TIME",
-    help="For how long [default: a day, or until a token that is given whole expires; plus signing_session_s].",
+    help="For how long [default: until it is undone; a token that is given whole, until it has expired].",
 )
 @click.option("--undo", is_flag=True, help="Accept them again.")
 @wait_option(WAIT_S)
@@ -82,7 +82,7 @@ def revoke(
     if output == "json":
         print_json(last)
     else:
-        until = f"refused until {date_and_clock(last['until'])}" if last["until"] else "accepted again"
+        until = f"refused until {_end(last['until'])}" if last["until"] else "accepted again"
         click.echo("\n".join(map(printable, (*describe_progress(last), until))))
     if wait_s and not is_confirmed(last):
         sys.exit(1)
@@ -107,7 +107,7 @@ def revocations(kind: str | None, value: str | None, admin: str, token_file: str
         return
     table = plain_table(("ID", "UNTIL"))
     for revocation in data["revocations"]:
-        table.add_row(revocation["id"], date_and_clock(revocation["until"]))
+        table.add_row(revocation["id"], _end(revocation["until"]))
     if data["revocations"]:
         make_console().print(table)
     if not ident:
@@ -145,6 +145,10 @@ def shared_tokens(addresses: int, admin: str, token_file: str | None, output: st
         click.echo(f"no token was used from {addresses} or more addresses")
     if data["missing"]:
         click.echo(f"edge: no answer from {printable(', '.join(data['missing']))}", err=True)
+
+
+def _end(until_s: int) -> str:
+    return "it is undone" if until_s >= NO_END else date_and_clock(until_s)
 
 
 def _read_subscribers(file: str) -> list[tuple[str, str]]:

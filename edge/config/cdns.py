@@ -88,6 +88,13 @@ class Cdn:
     check_timeout_s: Annotated[
         float, setting("Time after which a health check has failed, seconds.", ge=0.1, le=60)
     ] = 3
+    checks_access: Annotated[
+        bool,
+        setting(
+            "Whether it checks viewers' tokens, countries and networks itself. Without this or signing, it gets "
+            "no viewers of streams that need a token or are restricted."
+        ),
+    ] = False
     signing: Annotated[
         Literal["none", "cloudfront", "akamai", "rfc9246", "rfc9246-path"],
         setting(
@@ -118,9 +125,10 @@ class Cdn:
         14_400
     )
     purge: Annotated[
-        Literal["none", "http", "fastly"],
+        Literal["none", "http", "fastly", "external"],
         setting(
-            "How purges reach it: not at all (none), as PURGE requests (http), or by Fastly's API (fastly)."
+            "How purges reach it: as PURGE requests (http), by Fastly's API (fastly), or not through the nodes, "
+            "because you purge it yourself (external). With none, each purge is reported as missing there."
         ),
     ] = "none"
     purge_url: Annotated[
@@ -159,6 +167,11 @@ class Cdn:
             examples=["SU1Z0isxPaozGVKXdv0eY"],
         ),
     ] = ""
+
+    @property
+    def protects(self) -> bool:
+        """Whether it refuses viewers who may not have a stream."""
+        return self.checks_access or self.signing != "none"
 
     def serves(self, service: str) -> bool:
         """Whether it gets viewers of a service; `service` is empty if none has the request."""

@@ -30,11 +30,19 @@ class LogConfig:
     access_max_bytes: Annotated[
         int,
         setting(
-            "Size at which the access log is rotated, bytes; four older files are kept. 0: never.",
+            "Size at which the access log is rotated, bytes; four older files are always kept. 0: never.",
             ge=0,
             le=1 << 50,
         ),
     ] = 256 << 20
+    access_keep_s: Annotated[
+        int,
+        setting(
+            "How long further files of the access log are kept while a quarter of their volume is free, seconds.",
+            ge=0,
+            le=366 * 86_400,
+        ),
+    ] = 7 * 86_400
     access_sample: Annotated[
         float, setting("Share of the viewers whose requests are in the access log.", gt=0, le=1)
     ] = 1.0

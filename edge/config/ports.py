@@ -182,8 +182,8 @@ class AdminConfig:
     metrics_streams_max: Annotated[
         int,
         setting(
-            "For how many of the largest streams the metrics have the viewers, with the path as a label. Metrics need "
-            "no token, so set 0 if the paths are secret.",
+            "For how many of the largest streams the metrics have the viewers, with the path as a label. Only a "
+            "request with a token gets the paths.",
             ge=0,
             le=50,
         ),

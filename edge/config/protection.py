@@ -4,10 +4,10 @@ An object can have several paths: services may share an origin, and origins acce
 at one of them, it is guarded at each, unless a service opens it explicitly, as with `signing = false`.
 """
 
-import re
 from abc import ABC, abstractmethod
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping
+from functools import lru_cache
 from typing import ClassVar, NamedTuple, Self
 
 from edge.config.cdns import Cdn
@@ -15,12 +15,10 @@ from edge.config.country_codes import COUNTRIES
 from edge.config.origins import OriginServer, parse_origins
 from edge.config.sections import Config
 from edge.config.services import Service, ServiceTable, answers_host, service_origins
+from edge.config.spellings import fold, plain_path
 from edge.model import ConfigError
 
 _CACHE = Service(name="")  # section cache, which has the paths that no service has
-_PARAMETERS = re.compile(";[^/]*")
-_ESCAPE = re.compile("%([0-9A-Fa-f]{2})")
-_SLASHES = re.compile("//+")
 
 
 class Requirement(NamedTuple):
@@ -31,11 +29,6 @@ class Requirement(NamedTuple):
 
 
 Rules = Mapping[str, Requirement | None]  # by path prefix without scope, the longest first; None: not guarded
-
-
-def plain_path(path: str) -> str:
-    """A raw path as a lenient origin reads it: decoded, without `;parameters` and empty segments."""
-    return _SLASHES.sub("/", _ESCAPE.sub(lambda match: chr(int(match[1], 16)), _PARAMETERS.sub("", path)))
 
 
 class GuardedPaths(ABC):
@@ -86,7 +79,12 @@ class GuardedPaths(ABC):
         if not any(rules.values()):
             return None
         path = path.removeprefix(service.scope)
-        return _find(rules, plain_path(path)) or _find(rules, path)
+        folded = fold(path)
+        for prefix, found in rules.items():
+            # Any spelling of a prefix guards a path. Only the exact one opens it: the origin may tell them apart.
+            if path.startswith(prefix) or (found and folded.startswith(_fold_prefix(prefix))):
+                return found
+        return None
 
     def prefixes_below(self, folder: str) -> list[str]:
         """A folder inside the cluster, and the prefixes below it at which the requirement may change."""
@@ -204,17 +202,21 @@ class GuardedPaths(ABC):
         base = plain_path(service.origin_path)
         is_opened = service.name in self._opened
         at_origin = {
-            plain_path(requirement.service.origin_path + requirement.prefix): requirement
+            _plain_prefix(requirement.service.origin_path + requirement.prefix): requirement
             for requirement in others
         }
-        for protected, other in sorted(at_origin.items()):  # so that the longest one counts
+        for protected in sorted(at_origin, key=len):  # so that the longest one counts
+            other = at_origin[protected]
             # With a longer prefix, a service without hosts takes these paths from the other one at every host.
             takes_over = not service.hosts and service.origin_path == other.service.origin_path
+            theirs = _fold_prefix(protected)
             for own in service.prefixes:
-                if (base + own).startswith(protected):
-                    if not is_opened and not (takes_over and base + own != protected):
+                ours = _fold_prefix(base + own)
+                if ours.startswith(theirs):
+                    is_below = (base + own).startswith(protected) and ours != theirs
+                    if not is_opened and not (takes_over and is_below):
                         yield own, other
-                elif protected.startswith(base + own) and protected[len(base) :] not in service.prefixes:
+                elif theirs.startswith(ours) and protected[len(base) :] not in service.prefixes:
                     yield protected[len(base) :], other
 
     def _service_of(self, path: str) -> Service:
@@ -287,6 +289,26 @@ class Protection(GuardedPaths):
             table, config.signing.required_prefixes, parse_origins(config.cache.origin, config.cache.origins)
         )
 
+    def withholds(self, path: str, cdn: Cdn) -> bool:
+        """Whether a CDN would give to anyone what is guarded at a path inside the cluster, or in its folder."""
+        folder = path[: path.rfind("/") + 1]
+        return not cdn.protects and any(
+            guarded.requirement(prefix)
+            for guarded in (self, self.restricted)
+            for prefix in (path, *guarded.prefixes_at_cdn(folder, cdn))
+        )
+
+    def cdn_warning(self, cdn: Cdn) -> str:
+        """A sentence if a CDN is meant for guarded paths that it does not get; else empty."""
+        paths = (*self.prefixes, *self.restricted.prefixes)
+        served = (path for path in paths if cdn.serves(self._service_of(path).name))
+        if not any(self.withholds(path, cdn) for path in served):
+            return ""
+        return (
+            f"CDN {cdn.name} gets no viewers of streams that need a token or are restricted; "
+            "set its signing, or checks_access if it refuses the same viewers as the nodes"
+        )
+
     def closed_since(self, former: Self) -> list[str]:
         """The prefixes inside the cluster that need a token, or are restricted, only now."""
         return sorted({*super().closed_since(former), *self.restricted.closed_since(former.restricted)})
@@ -309,8 +331,14 @@ class Protection(GuardedPaths):
         return self.table.unsigned
 
 
-def _find(rules: Rules, path: str) -> Requirement | None:
-    return next((found for prefix, found in rules.items() if path.startswith(prefix)), None)
+def _plain_prefix(prefix: str) -> str:
+    """The last name of a prefix goes on in a path, so a dot at its end counts."""
+    return plain_path(f"{prefix}x")[:-1]
+
+
+@lru_cache(maxsize=4096)
+def _fold_prefix(prefix: str) -> str:
+    return _plain_prefix(prefix).lower()
 
 
 def _bare_host(name: str) -> str:

@@ -17,7 +17,10 @@ from edge.decide.origin_changes import Action
 from edge.model import ConfigError, Durable, EventKind
 
 KEY_PREFIX = "cdns/"
-SETTINGS = ("url", "role", "percent", "max_mbps", "viewer_kbps", "session_s", "services", "check_path")
+SETTINGS = (
+    *("url", "role", "percent", "max_mbps", "viewer_kbps", "session_s", "services"),
+    *("check_path", "checks_access", "purge"),
+)
 
 
 class _Body(Struct, frozen=True):

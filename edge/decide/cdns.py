@@ -82,7 +82,7 @@ class CdnState:
         self.failed_in_row = 0
         self.sent = dict.fromkeys(Need, 0)  # viewers that this node sent there
         self.full = 0  # viewers who did not get it, because this node's part of the bound is used up
-        self.denied = 0  # viewers who did not get it, because they may not have its token
+        self.denied = 0  # viewers who did not get it, because they may not have its token or stream
         self.reports = ThroughputReports()
         self.kbps: int | None = None  # median of the players; None: too few have reported
         self.slow = False  # whether players get much less there than elsewhere

@@ -375,7 +375,7 @@ class ReroutePlanner:
         cdns: Iterable[str],
         now: float,
     ) -> list[Reroute]:
-        """The new states to publish. `cdns` are those that steered players may use. Call it about once a second."""
+        """The new states to publish. `cdns` are those that may get rerouted players. Call it about once a second."""
         bad = bad_paths(paths)
         was_due, self._due_since = self._due_since, {}
         if not (planned := self._planned(paths, bad, reroutes, now)):

@@ -4,6 +4,8 @@ Partitions heal without an operator because both sides keep trying: unreachable 
 they are forgotten, and seeds are contacted for as long as the process runs.
 """
 
+from enum import Enum, auto
+
 from msgspec import structs
 
 from edge.gossip.core import Core
@@ -12,6 +14,7 @@ from edge.gossip.membership import Membership
 from edge.gossip.name_guard import NameGuard
 from edge.gossip.sync import Sync
 from edge.model import Address, Member, Status, generation_of
+from edge.state.bounded import BoundedDict
 from edge.wire.messages import Announce, Join, JoinReply, encode, encode_record
 
 _SEEDS_AT_ONCE = 8
@@ -19,6 +22,18 @@ _RETRY_MIN_S = 0.25
 _RETRY_MAX_S = 5.0
 _CHECK_EVERY_S = 0.1
 _PRESENT = (Status.ALIVE, Status.SUSPECT)
+_SEEDS_MAX = 1024
+
+
+class SeedState(Enum):
+    """What is known of the address of a seed."""
+
+    OWN = auto()
+    """It leads to this node."""
+    ANSWERS = auto()
+    ABSENT = auto()
+    """Its machine has said that no process listens there."""
+    SILENT = auto()
 
 
 class Joiner:
@@ -30,6 +45,7 @@ class Joiner:
         self._membership = membership
         self._sync = sync
         self._seeds: list[Address] = []
+        self._states = BoundedDict[Address, SeedState](_SEEDS_MAX)
         self._retry_s = _RETRY_MIN_S
         self._seed_answered = True
         self._next_pings: dict[str, tuple[float, float]] = {}  # unreachable member: time, and pause after it
@@ -50,12 +66,25 @@ class Joiner:
         """Whether every seed is in the member table, with any status."""
         return all(self._core.members.by_address(seed) for seed in self._seeds)
 
+    def state_of(self, seed: Address) -> SeedState:
+        """What the latest attempt to contact a seed has shown, unless it is a member."""
+        if seed == self._core.me.address:
+            return SeedState.OWN
+        peer = self._core.members.by_address(seed)
+        is_member = peer is not None and peer.member.status in _PRESENT
+        return SeedState.ANSWERS if is_member else self._states.get(seed, SeedState.SILENT)
+
+    def on_refused(self, address: Address) -> None:
+        """No process listens at an address."""
+        self._states.put(address, SeedState.ABSENT)
+
     def on_join(self, message: Join, source: Address, now: float) -> None:
         """Add a joining node, or tell it that its name is known with a higher incarnation."""
         core = self._core
         member = message.member
         if member.name == core.name and member.address == core.me.address:
-            return  # this node's own message: one of its seeds is itself
+            self._states.put(source, SeedState.OWN)
+            return
         peer = core.members.get(member.name)
         known = peer.member.incarnation if peer and _is_older_run(member, peer) else 0
         if peer and not known and peer.member.status in _PRESENT and peer.member.address != member.address:
@@ -92,6 +121,7 @@ class Joiner:
     def on_join_reply(self, message: JoinReply, source: Address, now: float) -> None:
         """Fetch the records of a seed. If it knows a newer incarnation of this node's name, raise ours first."""
         self._seed_answered = True
+        self._states.put(source, SeedState.ANSWERS)
         self._core.keys.on_seed_result(answered=True)
         me = self._core.me
         if message.known_incarnation >= me.incarnation:
@@ -112,6 +142,7 @@ class Joiner:
             self._seed_answered = False
             message = encode(Join(core.me))
             for seed in core.rng.sample(seeds, min(_SEEDS_AT_ONCE, len(seeds))):
+                self._states.pop(seed, None)
                 core.outbox.send(seed, message)
         pause_s = self._retry_s if alone else core.config.reseed_s
         self._retry_s = min(_RETRY_MAX_S, 2 * self._retry_s) if alone else _RETRY_MIN_S

@@ -32,7 +32,7 @@ from edge.gossip.events import Events
 from edge.gossip.forgotten import ForgottenMembers
 from edge.gossip.gauges import read_gauges
 from edge.gossip.identity import Identity
-from edge.gossip.joiner import Joiner
+from edge.gossip.joiner import Joiner, SeedState
 from edge.gossip.keys import Keys
 from edge.gossip.members import MemberTable, check_record_size
 from edge.gossip.membership import Membership
@@ -225,6 +225,7 @@ class GossipNode:
         self.counters.refusals += 1
         self._names.on_refused(address, now)
         self._prober.on_refused(address, now)
+        self._joiner.on_refused(address)
 
     def report_deleted(self, address: Address, now: float) -> bool:
         """Report that the platform has deleted the process at `address`.
@@ -243,6 +244,10 @@ class GossipNode:
     def set_seeds(self, seeds: list[Address], now: float) -> None:
         """Set the gossip addresses through which this node joins the cluster."""
         self._joiner.set_seeds(seeds, now)
+
+    def seed_state(self, seed: Address) -> SeedState:
+        """Return what is known of the address of a seed."""
+        return self._joiner.state_of(seed)
 
     def update_load(self, load: Load, now: float) -> None:
         """Set this node's load. It is published if it has changed."""

@@ -8,7 +8,7 @@ from edge import monitoring
 from edge.failover.haproxy import haproxy_config
 from edge.failover.keepalived import keepalived_config
 from edge.hosts.description import MONITORING_FOLDER, Cluster, Setting, Settings, Zone, as_setting, errors_at
-from edge.hosts.keys import SIGNER, read_certificate
+from edge.hosts.keys import ADMIN_TOKEN, SIGNER, read_certificate
 from edge.hosts.node_settings import (
     ADMIN_PORT,
     FOLDER,
@@ -76,7 +76,7 @@ def cluster_files(cluster: Cluster, keys: dict[str, bytes], folder: Path) -> dic
                         _keepalived(cluster, zone, name).encode(), KEEPALIVED
                     )
             hosts[name] = files | {Path("/", INSTALL): File(_install_script(zone, name, files).encode())}
-    return hosts | {MONITORING_FOLDER: _monitoring_files(cluster)}
+    return hosts | {MONITORING_FOLDER: _monitoring_files(cluster, keys[ADMIN_TOKEN].decode().strip())}
 
 
 def _node_files(cluster: Cluster, settings: Settings, keys: dict[str, bytes], folder: Path) -> Files:
@@ -179,10 +179,10 @@ def _install_script(zone: Zone, name: str, files: Files) -> str:
     return "\n".join([(SAMPLES / "install.sh").read_text("utf-8"), *map(shlex.join, steps), ""])
 
 
-def _monitoring_files(cluster: Cluster) -> Files:
+def _monitoring_files(cluster: Cluster, token: str) -> Files:
     urls = {name: f"http://{Address(address, ADMIN_PORT)}" for name, address in cluster.nodes.items()}
     texts = {
-        monitoring.PROMETHEUS_FILE: monitoring.prometheus_config(urls),
+        monitoring.PROMETHEUS_FILE: monitoring.prometheus_config(urls, token=token),
         monitoring.ALERTS_FILE: monitoring.alert_rules(),
     }
     files = {Path("/", name): File(text.encode(), "prometheus") for name, text in texts.items()}

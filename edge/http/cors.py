@@ -1,7 +1,7 @@
-"""CORS: pages of all sites may read responses, unless a service lists some in `cors_sites`.
+"""CORS: which pages may read a response.
 
-Browsers refuse `*` for requests with credentials. These work for listed sites, and for those that the origin of a
-service that forwards Origin names.
+Those of the sites in `cors_sites` of the service, if it has any. Otherwise those that the origin names, or all if it
+says nothing. Browsers refuse `*` for requests with credentials.
 """
 
 import re
@@ -9,7 +9,6 @@ from collections.abc import Mapping
 from functools import lru_cache
 
 from edge.http.fields import joined_field
-from edge.http.request import Forwarded
 
 ALLOW_ORIGIN = "Access-Control-Allow-Origin"
 ALLOW_CREDENTIALS = "Access-Control-Allow-Credentials"
@@ -44,10 +43,20 @@ def preflight_fields(headers: Mapping[str, str]) -> dict[str, str]:
     return PREFLIGHT | ({ALLOW_HEADERS: wanted} if _HEADER_NAMES.fullmatch(wanted) else {})
 
 
-def credentials_fields(forwarded: Forwarded) -> dict[str, str]:
-    """The fields that allow credentials for the site of a viewer; none if the origin does not learn the site."""
-    site = forwarded.get("Origin")
-    return {ALLOW_ORIGIN: site, ALLOW_CREDENTIALS: "true"} if site else {}
+def keep_policy(fields: dict[str, str], received: Mapping[str, str], *, has_seen_site: bool) -> None:
+    """Change the fields of a response to be stored, so that they say what the origin's do.
+
+    `has_seen_site`: the origin got the viewer's Origin, and has sent all its fields, which a 304 need not have.
+    """
+    if site := received.get(ALLOW_ORIGIN):
+        fields[ALLOW_ORIGIN] = site
+        fields.pop(ALLOW_CREDENTIALS, None)
+        if site != "*" and received.get(ALLOW_CREDENTIALS) == "true":
+            fields[ALLOW_CREDENTIALS] = "true"
+    elif has_seen_site and _varies_by_origin(received):
+        del fields[ALLOW_ORIGIN]  # it allows only other sites
+    if fields.get(ALLOW_ORIGIN) != "*":
+        _vary_by_origin(fields)
 
 
 def allow(fields: dict[str, str], origin: str) -> None:
@@ -60,21 +69,38 @@ def site_pattern(site: str) -> str:
     return site.replace(".", r"\.").replace("*", "[a-z0-9.-]+")
 
 
-def restrict(fields: dict[str, str], request: Mapping[str, str], sites: tuple[str, ...]) -> None:
-    """Change the fields of a response so that only pages of these sites may read it.
+def page_of(request: Mapping[str, str]) -> str:
+    """The site of the page that has sent a request.
 
     After a redirect to another host, such as a node, browsers send `Origin: null`. Then the Referer names the site.
     """
-    origin = page = request.get("Origin", "")
-    if origin == "null" and (found := _REFERRING_SITE.match(request.get("Referer", ""))):
-        page = found[0]
+    origin = request.get("Origin", "")
+    found = _REFERRING_SITE.match(request.get("Referer", "")) if origin == "null" else None
+    return found[0] if found else origin
+
+
+def restrict(fields: dict[str, str], request: Mapping[str, str], sites: tuple[str, ...]) -> None:
+    """Change the fields of a response so that only pages of these sites may read it; without any, of the origin's."""
+    page = page_of(request)
+    if not sites:
+        if page and page == fields.get(ALLOW_ORIGIN):
+            fields[ALLOW_ORIGIN] = request["Origin"]
+        return
     if _any_of(sites).fullmatch(page):
-        allow(fields, origin)
+        allow(fields, request["Origin"])
     else:
         fields.pop(ALLOW_ORIGIN, None)
         fields.pop(ALLOW_CREDENTIALS, None)
-    if "origin" not in (vary := fields.get("Vary", "")).lower().replace(",", " ").split():
-        fields["Vary"] = f"{vary}, Origin" if vary else "Origin"
+    _vary_by_origin(fields)
+
+
+def _varies_by_origin(fields: Mapping[str, str]) -> bool:
+    return "origin" in joined_field(fields, "Vary").lower().replace(",", " ").split()
+
+
+def _vary_by_origin(fields: dict[str, str]) -> None:
+    if not _varies_by_origin(fields):
+        fields["Vary"] = f"{fields['Vary']}, Origin" if fields.get("Vary") else "Origin"
 
 
 @lru_cache(maxsize=256)

@@ -25,6 +25,7 @@ from msgspec.structs import replace
 
 from edge.config import TOKEN_FIELD
 from edge.config.services import Service
+from edge.config.spellings import plain_path
 from edge.playlists import variables
 
 TARGET_MAX_BYTES = 4096
@@ -222,9 +223,7 @@ def normal_path(path: str) -> str:
         plain = unquote(path, errors="replace")
     if _CONTROL.search(plain):
         raise BadTargetError(400, "the path must not have control characters or backslashes")
-    if "/." in plain and not {".", ".."}.isdisjoint(
-        segment.partition(";")[0] for segment in plain.split("/")
-    ):
+    if ("/." in path or "%" in path) and not {".", ".."}.isdisjoint(plain_path(path).split("/")):
         raise BadTargetError(400, "the path must not have dot segments")
     return path
 

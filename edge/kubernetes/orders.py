@@ -1,4 +1,4 @@
-"""Keeps scheduled events, origins, CDNs and monsoon overrides in a ConfigMap, which survives the loss of all pods.
+"""Keeps scheduled events, origins, CDNs, overrides and revocations in a ConfigMap, which outlives all pods.
 
 Every access is the same: read the ConfigMap, merge it into the node's events, and write it back if the node knows more.
 The API server refuses the write if another pod has written since the read, and the access then starts again.
@@ -16,11 +16,15 @@ from typing import NamedTuple, Protocol
 
 from edge.gossip import GossipNode
 from edge.kubernetes.orders_format import (
+    BOTH_MAX_BYTES,
     DATA_KEY,
     ORDERS_MAX,
+    REVOCATIONS_KEY,
     ContentError,
     decode_orders,
+    decode_revocations,
     encode_orders,
+    encode_revocations,
     is_order,
     newest_orders,
     within_limits,
@@ -29,12 +33,14 @@ from edge.kubernetes.resources import ApiError, ConfigMap
 from edge.model import Durable
 from edge.net.backoff import Backoff
 from edge.state.events import AHEAD_MAX_MS
+from edge.state.revocations import Revocations
 
 log = logging.getLogger(__name__)
 
 SAVE_S = 2.5  # an operator's command waits this long for the write
 CHECK_S = 15.0  # ± 20 %; the first live member reads this often, other pods if they have new orders
 READ_S = 600.0  # every pod reads at least this often, because the first live member may not be one of them
+PAUSE_S = 2.0  # between two writes of revocations, which may come many times a second; other pods wait longer
 RETRY_S = (0.5, 30.0)  # shortest and longest pause after a failure
 WRITES_MAX = 8  # attempts while other pods write at the same time
 REASONS = ("damaged", "denied", "failed", "full", "missing", "newer")  # of errors
@@ -64,26 +70,48 @@ class OrdersConfigMap:
         api: the API server.
         name: of the ConfigMap, which must exist.
         gossip: has the node's durable events.
+        revocations: those of the node.
         pump: must be called after a change of `gossip`.
         errors: counts failed accesses, by one of `REASONS`.
     """
 
     def __init__(
-        self, api: ConfigMapApi, name: str, gossip: GossipNode, pump: Callable[[], None], errors: Counter[str]
+        self,
+        api: ConfigMapApi,
+        name: str,
+        gossip: GossipNode,
+        revocations: Revocations,
+        *,
+        pump: Callable[[], None],
+        errors: Counter[str],
     ) -> None:
         self._api = api
         self._name = name
         self._gossip = gossip
+        self._revocations = revocations
+        self._compared = ("", 0)  # their text in the ConfigMap, and their version here
+        self._all_fit = True
         self._pump = pump
         self._errors = errors
         self._lock = asyncio.Lock()
-        self._has_failed = asyncio.Event()  # a command's write; `run` then retries it
+        self._has_work = asyncio.Event()  # a command's write has failed, or a revocation has come
         self._merged: set[Durable] = set()  # the events of the last successful access
         self._dropped: set[Durable] = set()  # those of them that did not fit
         self._merged_at = -math.inf
         # Kept even after they expire: otherwise a withdrawn order that is still in the ConfigMap would return.
         self._unsaved: list[Durable] = []
         self._last_reason = ""
+        revocations.subscribe(lambda _: self._has_work.set())
+
+    @property
+    def is_read(self) -> bool:
+        """Whether the node has all orders that were in it at some time."""
+        return self._merged_at > -math.inf
+
+    @property
+    def is_pending(self) -> bool:
+        """Whether it has not been read yet, and only for a reason that passes."""
+        return not self.is_read and self._last_reason in ("", "failed")
 
     async def save(self, event: Durable) -> str:
         """Write an event within `SAVE_S`. Return "" if it is saved or need not be, else what the operator must know."""
@@ -96,7 +124,7 @@ class OrdersConfigMap:
         except TimeoutError:
             problem = self._report(self._problem_of(ApiError(0, f"no response within {SAVE_S:g} s")))
         if problem:
-            self._has_failed.set()
+            self._has_work.set()
         elif event in self._dropped:
             problem = self._full()
         if problem is None:
@@ -107,7 +135,7 @@ class OrdersConfigMap:
         """Restore the orders, then save those that no command has saved, such as renewed ones; until cancelled."""
         backoff = Backoff(*RETRY_S)
         while True:
-            self._has_failed.clear()
+            self._has_work.clear()
             self._note_unsaved()
             async with self._lock:
                 problem = await self._reconcile() if self._is_due() else None
@@ -117,15 +145,20 @@ class OrdersConfigMap:
             backoff.reset()
             with suppress(TimeoutError):
                 async with asyncio.timeout(CHECK_S * random.uniform(0.8, 1.2)):
-                    await self._has_failed.wait()
+                    await asyncio.sleep(PAUSE_S if self._is_first() else 4 * PAUSE_S)
+                    await self._has_work.wait()
 
     def _is_due(self) -> bool:
-        view = self._gossip.view()
         return (
             bool(self._last_reason or self._unsaved)
             or time.monotonic() - self._merged_at > READ_S
-            or min((node.name for node in view.alive), default="") == view.self_name
+            or self._compared[1] != self._revocations.version
+            or self._is_first()
         )
+
+    def _is_first(self) -> bool:
+        view = self._gossip.view()
+        return min((node.name for node in view.alive), default="") == view.self_name
 
     def _note_unsaved(self, *more: Durable) -> None:
         current = [event for event in self._gossip.durables() if event not in self._merged]
@@ -161,12 +194,36 @@ class OrdersConfigMap:
         newest = newest_orders([*stored, *own], future_s)
         self._restore(set(newest).intersection(stored))
         kept = within_limits(newest)
-        if set(kept) != set(stored):
-            await self._api.update_config_map(self._name, config_map, {DATA_KEY: encode_orders(kept)})
+        text = encode_orders(kept)
+        data = {DATA_KEY: text} if set(kept) != set(stored) else {}
+        revoked = config_map.data.get(REVOCATIONS_KEY, "")
+        compared = await self._merge_revocations(revoked, BOTH_MAX_BYTES - len(text.encode()), bool(data))
+        data |= {REVOCATIONS_KEY: compared[0]} if compared[0] != revoked else {}
+        if data:
+            await self._api.update_config_map(self._name, config_map, data)
+        self._compared = compared
         self._merged = {*stored, *own}
         self._merged_at = time.monotonic()
         self._dropped = {event for event in newest[len(kept) :] if event.expires_ms > 1000 * wall_s}
         self._unsaved = [event for event in self._unsaved if event not in self._merged]
+
+    async def _merge_revocations(self, text: str, room_bytes: int, has_other_room: bool) -> tuple[str, int]:
+        """Take over those in the ConfigMap. Return its new text, and the version of the table that this has."""
+        table = self._revocations
+        if (text, table.version) == self._compared and not has_other_room:
+            return self._compared
+        if text != self._compared[0]:
+            for _ in table.merge_all(await asyncio.to_thread(decode_revocations, text), self._wall_s()):
+                await asyncio.sleep(0)
+        version = table.version
+        text, all_fit = await asyncio.to_thread(encode_revocations, dict(table.entries), room_bytes)
+        if self._all_fit and not all_fit:
+            log.warning(
+                "kubernetes: ConfigMap %s has no room for older revocations; only volumes keep them",
+                self._name,
+            )
+        self._all_fit = all_fit
+        return text, version
 
     def _restore(self, stored: set[Durable]) -> None:
         before = set(self._gossip.durables())
@@ -197,10 +254,10 @@ class OrdersConfigMap:
     def _problem_of(self, error: ApiError | ContentError) -> _Problem:
         what = f"ConfigMap {self._name}"
         if isinstance(error, ContentError) and error.is_newer:
-            hint = f"update edge, or remove the key {DATA_KEY} from it"
+            hint = f"update edge, or remove the key {error.key} from it"
             return _Problem("newer", f"a newer version has written {what} ({error}); {hint}")
         if isinstance(error, ContentError):
-            hint = f"correct or remove its key {DATA_KEY}, and the pods write their orders again"
+            hint = f"correct or remove its key {error.key}, and the pods write their orders again"
             return _Problem("damaged", f"{what} is damaged ({error}); {hint}")
         if error.is_denied:
             hint = "grant it `get` and `update` on that ConfigMap"

@@ -1,17 +1,22 @@
 """The content of the ConfigMap with operators' orders. The chart's README describes the format."""
 
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from typing import TypeVar
 
 import msgspec
 from msgspec import Struct
 
 from edge.decide import cdn_changes, origin_changes, override, scheduled
 from edge.model import Durable, EventKind
+from edge.state.revocations import Id, Revocation
 
 DATA_KEY = "orders.json"
+REVOCATIONS_KEY = "revocations.json"
 VERSION = 1
 ORDERS_MAX = 1024  # as many as the event log holds
-SIZE_MAX_BYTES = 768 << 10  # a ConfigMap holds 1 MiB
+SIZE_MAX_BYTES = 768 << 10  # of the events
+BOTH_MAX_BYTES = 960 << 10  # a ConfigMap holds 1 MiB
 # Only these events are saved and restored. Many people can read a ConfigMap, so key commands must never be listed here.
 _KEY_PREFIXES = {
     EventKind.SCHEDULE: (scheduled.KEY_PREFIX,),
@@ -23,12 +28,14 @@ class ContentError(Exception):
     """The content cannot be used. This error is handled within the package.
 
     Args:
+        key: of the ConfigMap.
         message: what is wrong.
         is_newer: whether a later version wrote it; otherwise it is damaged.
     """
 
-    def __init__(self, message: str, *, is_newer: bool = False) -> None:
+    def __init__(self, key: str, message: str, *, is_newer: bool = False) -> None:
         super().__init__(message)
+        self.key = key
         self.is_newer = is_newer
 
 
@@ -38,6 +45,13 @@ class _Header(Struct):
 
 class _Content(_Header):
     events: list[Durable]
+
+
+class _Revocations(_Header):
+    orders: list[tuple[Revocation, list[Id]]]
+
+
+_Value = TypeVar("_Value", bound=_Header)
 
 
 def is_order(event: Durable) -> bool:
@@ -51,21 +65,47 @@ def decode_orders(text: str) -> list[Durable]:
     Raises:
         ContentError: the text is damaged, or has a newer format.
     """
-    if not text.strip():
-        return []
+    return _decode(DATA_KEY, text, _Content).events if text.strip() else []
+
+
+def decode_revocations(text: str) -> dict[str, Revocation]:
+    """As `decode_orders`, for `REVOCATIONS_KEY`."""
+    orders = _decode(REVOCATIONS_KEY, text, _Revocations).orders if text.strip() else []
+    return {ident: order for order, ids in orders for ident in ids}
+
+
+def _decode(key: str, text: str, kind: type[_Value]) -> _Value:
     try:
         version = msgspec.json.decode(text, type=_Header).version
         if version != VERSION:
-            raise ContentError(f"format {version} instead of {VERSION}", is_newer=version > VERSION)
-        return msgspec.json.decode(text, type=_Content).events
+            raise ContentError(key, f"format {version} instead of {VERSION}", is_newer=version > VERSION)
+        return msgspec.json.decode(text, type=kind)
     except (msgspec.DecodeError, RecursionError) as error:
-        raise ContentError(str(error)) from None
+        raise ContentError(key, str(error)) from None
+
+
+def encode_revocations(entries: Mapping[str, Revocation], room_bytes: int) -> tuple[str, bool]:
+    """The value of `REVOCATIONS_KEY`, with the latest orders that fit; and whether all have."""
+    ids = defaultdict[Revocation, list[str]](list)
+    for ident, order in entries.items():
+        ids[order].append(ident)
+    lines = []
+    for order in sorted(ids, key=msgspec.structs.astuple, reverse=True):
+        line = msgspec.json.encode((order, sorted(ids[order]))).decode()
+        if (room_bytes := room_bytes - len(line) - len(",\n")) < 0:
+            break
+        lines.append(line)
+    return _document("orders", lines) if entries else "", len(lines) == len(ids)
 
 
 def encode_orders(events: Iterable[Durable]) -> str:
     """The value of `DATA_KEY`, with one event in each line."""
-    lines = ",\n".join(msgspec.json.encode(event).decode() for event in events)
-    return f'{{"version": {VERSION}, "events": [\n{lines}\n]}}\n'
+    return _document("events", (msgspec.json.encode(event).decode() for event in events))
+
+
+def _document(name: str, lines: Iterable[str]) -> str:
+    items = ",\n".join(lines)
+    return f'{{"version": {VERSION}, "{name}": [\n{items}\n]}}\n'
 
 
 def newest_orders(events: Iterable[Durable], future_s: float) -> list[Durable]:

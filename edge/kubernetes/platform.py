@@ -27,6 +27,7 @@ from edge.kubernetes.watch import SliceWatcher
 from edge.model import Address, ConfigError, Durable, GossipEvent
 from edge.net.sockets import resolve
 from edge.net.tasks import TaskSupervisor
+from edge.state.revocations import Revocations
 
 if TYPE_CHECKING:
     from edge.kubernetes.api import Api
@@ -48,6 +49,7 @@ class AttachedNode:
     # Called with the gossip addresses of all pods after each change.
     on_addresses: Callable[[list[Address]], None]
     pump: Callable[[], None]  # must be called after a change of `gossip`
+    revocations: Revocations
 
 
 class Kubernetes:
@@ -79,8 +81,20 @@ class Kubernetes:
         self._node = node
         self._on_pods_changed([])
         if name := self._config.orders_config_map:
-            self._orders = OrdersConfigMap(self._api, name, node.gossip, node.pump, self.order_errors)
+            self._orders = OrdersConfigMap(
+                self._api, name, node.gossip, node.revocations, pump=node.pump, errors=self.order_errors
+            )
             self.tasks.start("kubernetes-orders", self._orders.run)
+
+    @property
+    def lacks_orders(self) -> bool:
+        """Whether the ConfigMap may have orders that the node has not read yet."""
+        return self._orders is not None and self._orders.is_pending
+
+    @property
+    def has_orders(self) -> bool:
+        """Whether the node has read the ConfigMap. Then other pods have nothing that it needs to start."""
+        return self._orders is not None and self._orders.is_read
 
     async def save_orders(self, event: Durable) -> str:
         """Write an operator's event to `kubernetes.orders_config_map`, within 3 s.

@@ -1,7 +1,7 @@
 """Collects the metrics of one node for Prometheus, read from the node's state at each scrape."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from prometheus_client import CollectorRegistry, generate_latest
@@ -83,6 +83,10 @@ class NodeCollector(Collector):
 
     def __init__(self, sources: MetricSources) -> None:
         self._sources = sources
+
+    def without_streams(self) -> "NodeCollector":
+        """One whose metrics have no path."""
+        return NodeCollector(replace(self._sources, streams_max=0))
 
     def collect(self) -> Iterator[Metric]:
         """The current values."""

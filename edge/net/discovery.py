@@ -44,7 +44,7 @@ class Discovery:
         self._retry_s = _RETRY_S
         self._errors: dict[Address, str] = {}  # of seeds that do not resolve
         self._resolved: dict[Address, list[Address]] = {}  # by seed; the last successful result
-        self._listed: list[Address] = []
+        self.listed: list[Address] = []
         self.failures = 0
 
     async def run(self) -> None:
@@ -57,16 +57,20 @@ class Discovery:
 
     def set_listed(self, addresses: list[Address]) -> None:
         """Replace the addresses from another source."""
-        if addresses != self._listed:
-            self._listed = addresses
+        if addresses != self.listed:
+            self.listed = addresses
             self._report()
 
     def addresses(self) -> list[Address]:
         """All addresses that are known now, sorted."""
-        addresses = dict.fromkeys(self._listed)
+        addresses = dict.fromkeys(self.listed)
         for seed in self._seeds:
             addresses |= dict.fromkeys(self._resolved.get(seed, ()))
         return sorted(addresses)[:_ADDRESSES_MAX]
+
+    def unresolved(self) -> list[Address]:
+        """The seeds of which no address is known."""
+        return [seed for seed in self._seeds if seed not in self._resolved]
 
     def _report(self) -> None:
         self._on_addresses(self.addresses())

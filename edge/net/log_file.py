@@ -9,6 +9,7 @@ import logging
 import math
 import os
 import select
+import shutil
 import stat
 import threading
 import time
@@ -24,8 +25,10 @@ log = logging.getLogger(__name__)
 STDOUT = "-"
 WRITTEN, SLOW, ERROR = RESULTS = ("written", "slow", "error")
 WAITING_MAX = 32_768  # lines, of about 350 bytes
-OLDER_FILES = 4  # NAME.1, the newest, to NAME.4
-FILE_MIN_S = 3600.0  # if a file is full sooner, the older ones do not hold a match of four hours
+OLDER_FILES = 4  # are always kept: NAME.1, the newest, to NAME.4
+OLDER_FILES_MAX = 1000
+FREE_SHARE = 0.25  # of the volume; further files are deleted to leave this much
+MATCH_S = 4 * 3600.0  # deleting lines that are younger causes a warning
 _WARN_EVERY_S = 600.0
 _WRITE_EVERY_S = 0.1
 _CLOSE_S = 0.5
@@ -53,10 +56,12 @@ class LogFile:
         path: of the file, or `STDOUT`.
         max_bytes: a file is rotated before it would become larger; 0: never.
         counts: gets the numbers of lines, by `RESULTS`.
+        keep_s: for how long more than `OLDER_FILES` are kept, while the volume has room.
     """
 
-    def __init__(self, path: str, max_bytes: int, counts: dict[str, int]) -> None:
+    def __init__(self, path: str, max_bytes: int, counts: dict[str, int], keep_s: float = 0) -> None:
         self._path = path
+        self._keep_s = keep_s
         self._max_bytes = max_bytes
         self._counts = counts
         self._waiting = deque[bytes]()
@@ -129,8 +134,8 @@ class LogFile:
         data = b"".join(lines)
         found = self._lock()
         if stat.S_ISREG(found.st_mode) and found.st_size and 0 < self._max_bytes < found.st_size + len(data):
-            self._warn_if_full_early()
-            self._rotate()
+            with suppress(FileNotFoundError):  # somebody moves the files away; the next lines try again
+                self._rotate()
             found = self._lock()
         if not stat.S_ISREG(found.st_mode):
             yield from self._write_stream(self._fd, lines)
@@ -155,29 +160,29 @@ class LogFile:
                     return found
             self._close_file()
 
-    def _warn_if_full_early(self) -> None:
-        """The file began when the one before it was last written, by whichever process."""
-        try:
-            lasted_s = max(1.0, time.time() - Path(f"{self._path}.1").stat().st_mtime)
-        except FileNotFoundError:
-            return
-        if lasted_s < FILE_MIN_S and time.monotonic() >= self._warn_at:
-            self._warn_at = time.monotonic() + _WARN_EVERY_S
-            log.warning(
-                "the access log %s was full after %.0f s, so its lines are deleted after about %.0f min; "
-                "to keep %.0f hours, set log.access_max_bytes to %dMiB or more, or to 0 and use logrotate",
-                self._path,
-                lasted_s,
-                OLDER_FILES * lasted_s / 60,
-                OLDER_FILES * FILE_MIN_S / 3600,
-                math.ceil(self._max_bytes * FILE_MIN_S / lasted_s / 2**20),
-            )
-
     def _rotate(self) -> None:
-        names = [self._path, *(f"{self._path}.{number + 1}" for number in range(OLDER_FILES))]
-        for number in reversed(range(OLDER_FILES)):
-            with suppress(FileNotFoundError):
-                Path(names[number]).replace(names[number + 1])
+        """Delete the oldest files that are not kept, and give each other one the next number."""
+        files = [Path(self._path)]
+        while (older := Path(f"{self._path}.{len(files)}")).exists():
+            files.append(older)
+        while len(files) > OLDER_FILES and not self._is_kept(files[-1], len(files)):
+            files.pop().unlink()
+        for number, file in reversed(list(enumerate(files, 1))):
+            file.replace(f"{self._path}.{number}")
+
+    def _is_kept(self, oldest: Path, files: int) -> bool:
+        age_s = time.time() - oldest.stat().st_mtime
+        volume = shutil.disk_usage(oldest)
+        has_room = files <= OLDER_FILES_MAX and volume.free - self._max_bytes >= FREE_SHARE * volume.total
+        if has_room and age_s < self._keep_s:
+            return True
+        if age_s < MATCH_S and time.monotonic() >= self._warn_at:
+            self._warn_at = time.monotonic() + _WARN_EVERY_S
+            remedy = (
+                "raise log.access_keep_s" if has_room else "give it more room, or raise log.access_max_bytes"
+            )
+            log.warning("the access log %s keeps only the last %.0f min; %s", self._path, age_s / 60, remedy)
+        return False
 
     def _close_file(self) -> None:
         fd, self._fd = self._fd, -1

@@ -49,6 +49,8 @@ def answer(authorizer: Authorizer, services: ServiceIndex, question: Request, *,
     if not _means_the_same(authorizer, request, question):
         return Answer(_response(403, {protocol.REFUSAL: "uri"}))
     token = authorizer.authorize(request)
+    if isinstance(token, Response) and token.is_failure:
+        return Answer(_response(token.status, {}))
     if isinstance(token, Response):
         assert isinstance(token.body, bytes)
         reasons = {protocol.REFUSAL: token.refusal, protocol.REFUSAL_TEXT: token.body.decode().strip()}

@@ -207,10 +207,15 @@ class NginxBackend:
             self._start_purge(EVERYTHING)
             self._purger.call_when_idle(self._on_emptied)
 
-    def vouch(self) -> None:
-        """Let workers and nginx serve, as soon as the purges and revocations so far are complete."""
-        self._revoked.when_current(self._on_revocations)
+    def open(self) -> None:
+        """See `FrontCache`."""
+        self._revoked.when_current(self._on_started)
         self.when_recorded(partial(self._vouching.remove, Doubt.MISSED_PURGES))
+
+    def vouch(self) -> None:
+        """Let workers accept tokens and nginx serve, as soon as the revocations so far have their files."""
+        self.files.update()  # the signing keys may have changed
+        self._revoked.when_current(self._on_revocations)
 
     def stop_vouching(self) -> None:
         """Let nginx serve nothing that it has stored, until the next process has caught up."""
@@ -351,6 +356,10 @@ class NginxBackend:
     def _on_new_content(self, purge: Purge) -> None:
         """Remove the objects of a restarted stream, because nginx would serve each stale one once more."""
         self._purger.start(replace(purge, soft=False))
+
+    def _on_started(self) -> None:
+        self._vouching.has_started = True
+        self.workers.inform()
 
     def _on_revocations(self) -> None:
         self._vouching.remove(Doubt.MISSED_REVOCATIONS)

@@ -15,7 +15,7 @@ class Doubt(Enum):
     """A reason not to vouch."""
 
     MISSED_REVOCATIONS = auto()
-    """Those from before this process do not all have their files yet. Workers take no request either."""
+    """The node has not joined, or some have no files yet. Workers accept no token either."""
     MISSED_PURGES = auto()
     """Those from before this process are not complete yet."""
     FIRST_SCAN = auto()
@@ -32,6 +32,7 @@ class Vouching:
         self._flags = flags
         self._status = status
         self.doubts = {Doubt.MISSED_REVOCATIONS, Doubt.MISSED_PURGES}
+        self.has_started = False  # see `Rules`
 
     @property
     def has_revocations(self) -> bool:

@@ -17,6 +17,7 @@ from edge.decide.announced import (
     create_announcement,
     parse_announcement,
 )
+from edge.http.copied_urls import without_secrets
 from edge.http.keys import BadTargetError, normal_target
 from edge.model import ConfigError, Durable, EventKind
 from edge.node.events import TTL_MAX_S, DurableEvents
@@ -96,7 +97,7 @@ class Announcements:
                 if self._is_for_this_node(announcement):
                     log.info(
                         "prewarming %s, announced by %s",
-                        announcement.path,
+                        without_secrets(announcement.path),
                         announcement.accepted_by or "the settings",
                     )
                     paths.append(announcement.path)
@@ -154,7 +155,7 @@ class Announcements:
         if announcement is None:
             log.warning(
                 "announcement %s by %s is ignored; it may need a newer version: %s",
-                *(event.key, event.origin, event.body),
+                *(without_secrets(event.key), event.origin, event.body),
             )
         elif announcement.at_ms is None:
             self._remove(announcement.key)

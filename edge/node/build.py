@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from edge.cache.backend import Backend
+from edge.cache.broadcast_file import broadcast_path
 from edge.cache.cache import EdgeCache
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.client import UpstreamClient
@@ -270,7 +271,11 @@ class Serving:
             return WorkerCaches(origins, config, WorkerPool(setup))
         cluster = self.fill_sources.as_cluster(config.node.zone, self.peer_auth, self._node.peer_tls)
         return EdgeCache(
-            origins, cluster if config.cache.peer_fill else None, observer=observer, monsoon=config.monsoon
+            origins,
+            cluster if config.cache.peer_fill else None,
+            observer=observer,
+            monsoon=config.monsoon,
+            broadcast_path=broadcast_path(config.cache_folders, 0),
         )
 
     def _create_routes(self, rng: random.Random, locator: Locator, cdns: CdnRedirects) -> Routes:
@@ -345,7 +350,7 @@ class Serving:
         return CdnRedirects(
             cdns.selector,
             view,
-            lambda: cdns.services,
+            lambda: self.services.protection,
             lambda: cdns.signers,
             self.signing,
             places=self.places,

@@ -22,6 +22,7 @@ from edge.config.cdns import Cdn
 from edge.gossip import GossipNode
 from edge.gossip.events import EventRejectedError
 from edge.gossip.purges import Order
+from edge.http.copied_urls import without_secrets
 from edge.http_client import create_client
 from edge.model import CDN_OUTCOME, ConfigError, PurgeRecord
 from edge.node.cdn_requests import DONE, DROPPED, FAILED, OUTCOMES, TIMEOUT_S, Attempt, concerns, send, worse
@@ -155,7 +156,7 @@ class CdnPurges:
 
     def _purging(self) -> dict[str, Cdn]:
         return {
-            state.cdn.name: state.cdn for state in self._cdns.selector.states if state.cdn.purge != "none"
+            state.cdn.name: state.cdn for state in self._cdns.selector.states if state.cdn.purge != "external"
         }
 
     def _queue(self, name: str) -> _Queue:
@@ -259,6 +260,6 @@ class CdnPurges:
     def _count(self, name: str, record: PurgeRecord, attempt: Attempt) -> None:
         self._results[name, attempt.outcome] += 1
         if attempt.outcome == DONE:
-            log.info("purged %s at CDN %s", record.key, name)
+            log.info("purged %s at CDN %s", without_secrets(record.key), name)
         else:
-            log.warning("%s may be left at CDN %s: %s", record.key, name, attempt.problem)
+            log.warning("%s may be left at CDN %s: %s", without_secrets(record.key), name, attempt.problem)

@@ -1,9 +1,11 @@
 """Other CDNs that operators add, drain or remove while the cluster runs."""
 
 import time
+from collections.abc import Callable
 from typing import Any
 
 from edge.config.cdns import CDNS_MAX
+from edge.config.protection import Protection
 from edge.decide.cdn_changes import (
     KEY_PREFIX,
     SETTINGS,
@@ -28,10 +30,13 @@ class CdnRegistry:
         cdns: the CDNs to change.
     """
 
-    def __init__(self, node: GossipNode, events: DurableEvents, cdns: Cdns) -> None:
+    def __init__(
+        self, node: GossipNode, events: DurableEvents, cdns: Cdns, protection: Callable[[], Protection]
+    ) -> None:
         self.changes = OperatorChanges(node, events, parse_change, self._lasts)
         self._name = node.member.name
         self._cdns = cdns
+        self._protection = protection
         events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: cdns.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:
@@ -65,7 +70,14 @@ class CdnRegistry:
         states = sorted(
             self._cdns.selector.states, key=lambda state: (is_drained(state.cdn), not state.healthy)
         )
-        listed = [_state_json(state) | {"changed_at": changed_at.get(state.cdn.name, "")} for state in states]
+        listed = [
+            _state_json(state)
+            | {
+                "changed_at": changed_at.get(state.cdn.name, ""),
+                "warning": self._protection().cdn_warning(state.cdn),
+            }
+            for state in states
+        ]
         return {"self": self._name, "cdns": listed}
 
     def _lasts(self, change: CdnChange) -> bool:

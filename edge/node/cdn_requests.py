@@ -51,9 +51,9 @@ def worse(first: dict[str, str] | None, second: dict[str, str]) -> dict[str, str
 
 
 def concerns(cdn: Cdn, purge: Purge, services: ServiceTable) -> bool:
-    """Whether a CDN takes purges, and may have objects that this one matches."""
-    if cdn.purge == "none" or purge.what == "tag":
-        return cdn.purge != "none"
+    """Whether a CDN may have objects that a purge matches."""
+    if purge.what == "tag":
+        return True
     path, left_out = split_prefix(purge.value) if purge.what == "prefix" else (purge.value, ())
     if cdn.serves(_service_name(path, services)):
         return True
@@ -74,6 +74,8 @@ def purge_request(cdn: Cdn, purge: Purge, services: ServiceTable, token: str) ->
     Raises:
         UnsupportedError: there is none, or only one that would empty the CDN although that was not asked for.
     """
+    if cdn.purge == "none":
+        raise UnsupportedError('its setting purge is not set; use "external" if you purge it yourself')
     path = "" if purge.what == "tag" else _as_viewers_see_it(purge, services)
     is_everything = purge.what == "prefix" and path == "/"
     if is_everything and (purge.soft or not _covers(purge, cdn, services)):

@@ -12,6 +12,7 @@ import aiohttp
 from yarl import URL
 
 from edge.config.cdns import Cdn, parse_cdns
+from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.decide.cdns import CdnSelector, CdnState
 from edge.http_client import create_client
@@ -65,12 +66,13 @@ class Cdns:
             await asyncio.to_thread(self.key_files.reload_changed)
             self.refresh()
 
-    def read(self, text: str, where: str, services: ServiceTable) -> None:
+    def read(self, text: str, where: str, protection: Protection) -> None:
         """Read the `[[cdns]]` in the services file, which is named `where`. `refresh` uses them.
 
         Raises:
             ConfigError: a CDN is invalid, or its key file cannot be used.
         """
+        services = protection.table
         cdns = parse_cdns(text, where, frozenset(service.name for service in services.services))
         key_files = FileWatcher()
         key_files.reloads = self.key_files.reloads
@@ -79,6 +81,8 @@ class Cdns:
 
         for cdn in cdns:
             key_files.add([cdn.signing_key_file], partial(_read_key, cdn, signers))
+        for warning in filter(None, map(protection.cdn_warning, cdns)):
+            log.warning("%s", warning)
         self.configured = cdns
         self.services = services
         self.signers = signers

@@ -1,4 +1,4 @@
-"""Warns while no other node answers, and says what to check."""
+"""Warns while this node has not joined or no other node answers, and says what to check."""
 
 import asyncio
 import logging
@@ -25,14 +25,20 @@ class ContactMonitor:
         gossip: the cluster.
         is_alone: whether no other node is known to be alive.
         seeds: the addresses at which other nodes are expected.
+        not_joined: why this node has not joined; empty if it has.
     """
 
     def __init__(
-        self, gossip: GossipNode, is_alone: Callable[[], bool], seeds: Callable[[], list[Address]]
+        self,
+        gossip: GossipNode,
+        is_alone: Callable[[], bool],
+        seeds: Callable[[], list[Address]],
+        not_joined: Callable[[], str],
     ) -> None:
         self._gossip = gossip
         self._is_alone = is_alone
         self._seeds = seeds
+        self._not_joined = not_joined
 
     async def run(self) -> None:
         """Watch until cancelled. Warnings are repeated with growing pauses."""
@@ -41,24 +47,28 @@ class ContactMonitor:
         while True:
             await asyncio.sleep(CHECK_EVERY_S)
             now = time.monotonic()
-            seeds = [str(seed) for seed in self._seeds() if seed != self._gossip.member.address]
+            seeds = [seed for seed in self._seeds() if seed != self._gossip.member.address]
             others_answer = not self._is_alone() or self._gossip.signatures.waits_for_name(now)
-            if not seeds or others_answer:
+            problem = self._not_joined()
+            if not problem and (not seeds or others_answer):
                 since = now
                 pause_s = FIRST_AFTER_S
             elif now - since >= pause_s:
-                log.warning("%s", self._describe(seeds, now - since))
+                silence = f"no other node has answered for {now - since:.0f} s {describe_silence(self._gossip, seeds)}"
+                log.warning("%s", f"this node takes no viewers: {problem}" if problem else silence)
                 pause_s = now - since + min(pause_s, _PAUSE_MAX_S)
 
-    def _describe(self, seeds: list[str], alone_s: float) -> str:
-        more = f" and {len(seeds) - _SHOWN_MAX} more" if len(seeds) > _SHOWN_MAX else ""
-        names = ", ".join(seeds[:_SHOWN_MAX]) + more
-        dropped = sum(self._gossip.counters.dropped[reason] for reason in _OTHER_CLUSTER)
-        if dropped:
-            hint = (
-                f"{dropped} datagrams were dropped because they are encrypted with another key or for another cluster: "
-                "compare gossip.keys_file and node.cluster"
-            )
-        else:
-            hint = "check that they run, that UDP reaches them, and that gossip.keys_file and node.cluster are the same"
-        return f"no other node has answered for {alone_s:.0f} s ({names}); {hint}"
+
+def describe_silence(gossip: GossipNode, seeds: list[Address]) -> str:
+    """Some seeds that do not answer, and what to check."""
+    more = f" and {len(seeds) - _SHOWN_MAX} more" if len(seeds) > _SHOWN_MAX else ""
+    names = ", ".join(map(str, seeds[:_SHOWN_MAX])) + more
+    dropped = sum(gossip.counters.dropped[reason] for reason in _OTHER_CLUSTER)
+    if dropped:
+        hint = (
+            f"{dropped} datagrams were dropped because they are encrypted with another key or for another cluster: "
+            "compare gossip.keys_file and node.cluster"
+        )
+    else:
+        hint = "check that they run, that UDP reaches them, and that gossip.keys_file and node.cluster are the same"
+    return f"({names or 'none is listed'}); {hint}"

@@ -34,6 +34,7 @@ CLOSE_S = 2.0
 NGINX_SETTLE_S = 35.0
 _PEERS_MAX = 8
 _JOBS_MAX = 4
+_HOUR_S = 3600
 _OUTDATED_MIN = 1024  # revocations in the file, from which on all are written anew if they are the majority
 _WAITING_MAX = 16_384  # callbacks; more than the largest event log needs
 
@@ -83,13 +84,13 @@ class OrderStore:
         self._confirmed: deque[tuple[float, int]] = deque()  # serials that have not settled, with their times
         self._applied = 0
         self._peers: list[Address] = []
+        self.contact_s = 0  # see `Summary`
+        self.has_joined = False
         self._shift_s = -time.monotonic()  # the file's time minus the monotonic one
         self._events: dict[tuple[EventKind, str], Durable] = {}  # in the file
-        self._written: tuple[object, int] = (
-            None,
-            0,
-        )  # versions of events and revocations; serial of the purges
-        self._written_summary: tuple[int, list[Address]] | None = None
+        # Versions of events and revocations, and the serial of the purges.
+        self._written: tuple[object, int] = (None, 0)
+        self._written_summary: tuple[int, list[Address], int] | None = None
         self._replaces_all = True
         self._callbacks: list[Callback] = []
         self._changed = asyncio.Event()
@@ -183,6 +184,10 @@ class OrderStore:
         self._events = {(event.kind, event.key): event for event in contents.events}
         self._applied = summary.applied
         self._peers = summary.peers
+        if summary.contact_s is not None:
+            self.contact_s = summary.contact_s
+        elif summary.peers:
+            self._note_contact()
         self._written = (None, contents.last)
         self._replaces_all = bool(self.problem)
         for row in contents.revocations:
@@ -197,7 +202,7 @@ class OrderStore:
     async def _write(self, file: StateFile, settle_s: float) -> None:
         self._update_summary(settle_s)
         version = self._version
-        summary = (self._applied, self._peers)
+        summary = (self._applied, self._peers, self.contact_s)
         callbacks, self._callbacks = self._callbacks, []
         try:
             if self.problem or (version, summary) != (self._written, self._written_summary):
@@ -231,6 +236,11 @@ class OrderStore:
         view = self._node.view()
         others = [node.member.address for node in view.alive if node.name != view.self_name]
         self._peers = others[:_PEERS_MAX] or self._peers
+        if others and self.has_joined:
+            self._note_contact()
+
+    def _note_contact(self) -> None:
+        self.contact_s = int(self._node.wall_s(time.monotonic())) // _HOUR_S * _HOUR_S
 
     def _changes(self) -> Changes:
         streams = self._node.purges.streams
@@ -255,6 +265,7 @@ class OrderStore:
             applied=self._applied,
             now=time.monotonic() + shift_s,
             trimmed_at=streams.trimmed_at + shift_s if math.isfinite(streams.trimmed_at) else None,
+            contact_s=self.contact_s,
         )
         rows = [(entry.record, entry.ordered_at + shift_s) for entry in entries]
         table = self.revocations.entries

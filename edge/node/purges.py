@@ -9,6 +9,7 @@ from functools import partial
 from edge.cache.backend import Purges
 from edge.cache.purge import Purge, revalidate_all
 from edge.gossip import GossipNode
+from edge.http.copied_urls import without_secrets
 from edge.model import HARD, SOFT, ConfigError, Durable, PurgeRecord
 from edge.node.order_store import OrderStore, Restored
 from edge.state.bounded import BoundedDict
@@ -89,7 +90,8 @@ class PurgeRunner:
         """Apply a purge that came as a durable event, and call `then` once it would survive a restart."""
         if (count := self._apply(event, self._node.wall_s(time.monotonic()) - event.created_s)) is not None:
             log.info(
-                "purged %s (%s): %d objects, requested at %s", event.key, event.body, count, event.origin
+                "purged %s (%s): %d objects, requested at %s",
+                *(without_secrets(event.key), event.body, count, event.origin),
             )
         self._cache.when_recorded(then)
 
@@ -157,7 +159,8 @@ class PurgeRunner:
             purge = purge_of(order)
         except ConfigError as error:
             log.warning(
-                "purge %s by %s is ignored; it may need a newer version: %s", order.key, order.origin, error
+                "purge %s by %s is ignored; it may need a newer version: %s",
+                *(without_secrets(order.key), order.origin, error),
             )
             return None
         return self._cache.purge(purge, ident, issued_s)
@@ -168,7 +171,7 @@ class PurgeRunner:
             more = len(self._unlogged) - 1
             log.info(
                 "purged %s (%s)%s: %d objects, requested at %s",
-                *(record.key, record.body, f" and {more} more" if more else ""),
+                *(without_secrets(record.key), record.body, f" and {more} more" if more else ""),
                 *(sum(count for _, count in self._unlogged), record.origin),
             )
             self._unlogged = []

@@ -5,7 +5,6 @@ import heapq
 import logging
 import math
 import re
-import time
 import unicodedata
 from collections.abc import Callable
 from contextlib import suppress
@@ -18,12 +17,11 @@ from edge.gossip.purges import Order
 from edge.model import ConfigError
 from edge.net.backoff import Backoff
 from edge.node.events import DurableEvents
-from edge.node.member_queries import MemberQueries, is_serving
+from edge.node.member_queries import MemberQueries
 from edge.state.revocations import (
     ID_PATTERN,
+    NO_END,
     REVOCATIONS_MAX,
-    REVOKED_FOR_MAX_S,
-    REVOKED_FOR_S,
     Id,
     Revocation,
     Revocations,
@@ -39,13 +37,11 @@ log = logging.getLogger(__name__)
 
 _QUESTION = "revocations"
 CHECK_EVERY_S = 60.0  # for revocations that have ended, and for those that another node has
-PATIENCE_S = 3.0  # at the start, for a first member
 LISTED_MAX = 1000
 _ASKED_AT_ONCE = 3
 _FETCH_S = 3.0
 _RETRY_S = 1.0
-_MERGED_AT_ONCE = 1000
-_LEEWAY_MAX_S = 300
+_OUTLASTS_MAX_S = 86_700  # a token works after its expiry, for `signing_session_s` and `signing.leeway_s`
 _TOKEN_MIN = 48  # characters
 _ID = re.compile(ID_PATTERN)
 
@@ -78,30 +74,39 @@ class Revoker:
         queries.handlers[_QUESTION] = self._table_for
 
     async def order(self, fields: dict[str, Any]) -> dict[str, Any]:
-        """Revoke `tokens` or `subscribers` on all nodes, perhaps for `ttl_s`; or `undo` that.
+        """Revoke `tokens` or `subscribers` on all nodes; or `undo` that.
+
+        Without `ttl_s`, it lasts as long as any of their tokens can be valid. Only a whole token says how long that is.
 
         Raises:
             ConfigError: a token is malformed.
             EventRejectedError: too many are revoked, or this node cannot take the order now.
         """
         now_s = self._events.wall_s()
-        services = self._services().services
         # A token does not tell its service.
-        session_s = max((service.signing_session_s for service in services), default=0)
-        options = AkamaiOptions(ignores_data=any(service.signing_ignore_data for service in services))
+        options = AkamaiOptions(
+            ignores_data=any(service.signing_ignore_data for service in self._services().services)
+        )
         subscribers = enumerate(fields.get("subscribers", ()))
         ends = {
-            ident: 0.0
+            ident: math.inf
             for at, text in subscribers
             for ident in read_subscriber(text, f"subscribers[{at}]", options)
         }
         ends |= (read_token(text, f"tokens[{at}]") for at, text in enumerate(fields.get("tokens", ())))
-        valid_s = max(REVOKED_FOR_S, max(ends.values()) + _LEEWAY_MAX_S - now_s)
-        default_s = min(valid_s + session_s, REVOKED_FOR_MAX_S)
-        until_s = 0 if fields.get("undo") else math.ceil(now_s + fields.get("ttl_s", default_s))
-        added = sum(ident not in self.table.entries for ident in ends)
-        if added and len(self.table.entries) + added > REVOCATIONS_MAX:
-            raise EventRejectedError(f"at most {REVOCATIONS_MAX:,} ids can be revoked; wait until some end")
+        if fields.get("undo"):
+            until_s = 0
+        elif "ttl_s" in fields:
+            until_s = math.ceil(now_s + fields["ttl_s"])
+        else:
+            until_s = math.ceil(min(max(now_s, *ends.values()) + _OUTLASTS_MAX_S, NO_END))
+        added = sum(ident not in self.table for ident in ends) if until_s else 0
+        unknown = sum(ident not in self.table.entries for ident in ends)
+        has_room = len(self.table.entries) + unknown <= 2 * REVOCATIONS_MAX
+        if not has_room or (added and self.table.revoked + added > REVOCATIONS_MAX):
+            raise EventRejectedError(
+                f"at most {REVOCATIONS_MAX:,} ids can be revoked; undo those that are no longer needed"
+            )
         orders = [Order(key, str(until_s)) for key in record_keys(list(ends))]
         return await self._events.append(orders) | {"ids": list(ends), "until": until_s}
 
@@ -118,18 +123,6 @@ class Revoker:
             ],
         }
 
-    async def catch_up(self) -> None:
-        """Fetch the revocations of other members, if there are any. A new node must not serve without them."""
-        end = time.monotonic() + PATIENCE_S
-        while time.monotonic() < end:
-            others = self._queries.others()
-            if others and (is_serving(others[0]) or all(node.load for node in others)):
-                break
-            await asyncio.sleep(0.02)
-        # Those that start as well would answer only after they have stopped waiting for this node.
-        if not await self._fetch(list(filter(is_serving, self._queries.others()[:_ASKED_AT_ONCE]))):
-            self._has_gap.set()
-
     async def run(self) -> None:
         """Work until cancelled."""
         backoff = Backoff(_RETRY_S, CHECK_EVERY_S)
@@ -144,7 +137,7 @@ class Revoker:
             turn = turn + 1
             self._has_gap.clear()
             asked = members[:_ASKED_AT_ONCE] if has_gap else members[turn % max(1, len(members)) :][:1]
-            if await self._fetch(asked) or not has_gap:
+            if await self.fetch(asked) or not has_gap:
                 backoff.reset()
                 continue
             self._has_gap.set()
@@ -154,30 +147,26 @@ class Revoker:
         """The answer to a member whose table has this digest."""
         return {} if digest == str(self.table.digest) else self.table.entries
 
-    async def _fetch(self, members: list[NodeView]) -> bool:
+    async def fetch(self, members: list[NodeView]) -> bool:
         """Merge the tables of some members; return whether any has answered."""
         version = self.table.version
         tables = await self._queries.ask(members, _QUESTION, str(self.table.digest), Table, _FETCH_S)
         for table in tables.values():
-            now_s = self._events.wall_s()
-            for number, (ident, order) in enumerate(table.items(), 1):
-                if order.keep_s > now_s:
-                    self.table.merge(ident, order)
-                if not number % _MERGED_AT_ONCE:
-                    await asyncio.sleep(0)
+            for _ in self.table.merge_all(table, self._events.wall_s()):
+                await asyncio.sleep(0)
         if self.table.version != version:
             log.info("fetched revocations from other nodes; %d ids are revoked", self.table.revoked)
         return bool(tables)
 
 
 def read_token(text: str, where: str) -> tuple[str, float]:
-    """The id of a token that is given whole, in a URL or by its id; and when it expires, or 0 if that is unknown.
+    """The id of a token that is given whole, in a URL or by its id; and when it expires at the latest.
 
     Raises:
         ConfigError: the text is none of these. The message does not repeat it, because it may be a secret.
     """
     if _ID.fullmatch(text.lower()):
-        return text.lower(), 0.0
+        return text.lower(), math.inf
     if found := _find_token(text):
         return found.holder.token_id, found.expires
     raise ConfigError(where, "is no token", "give a token, a signed URL, or an id of 16 hexadecimal digits")

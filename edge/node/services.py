@@ -18,7 +18,7 @@ from edge.node.s3_keys import watch_s3_keys
 log = logging.getLogger(__name__)
 
 # Gets the text of the services file, its name and its services. Raises a ConfigError if the file cannot be used.
-Reader = Callable[[str, str, ServiceTable], None]
+Reader = Callable[[str, str, Protection], None]
 
 
 class Services:
@@ -120,7 +120,7 @@ class Services:
         key_files.reloads = self.key_files.reloads
         key_files.failures = self.key_files.failures
         keys = watch_s3_keys(self._s3_key_files(table), self._s3_keys, key_files)
-        self._read_also(text, self._file, table)  # last, so that all of the file is used or nothing
+        self._read_also(text, self._file, protection)  # last, so that all of the file is used or nothing
         for warning in protection.warnings():
             log.warning("%s", warning)
         self.header_files = files

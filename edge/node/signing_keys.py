@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from edge.public.signing.verifier import TokenVerifier
 
 CHECK_EVERY_S = 1.0
+KEYS_QUESTION = "signing-keys"  # members answer with `NodeKeys`
 _ACKS_S = 2.0  # a removal does not wait longer for a member that is cut off
 _ACKS_POLL_S = 0.05
 _REFERENCES_MAX = 65_536

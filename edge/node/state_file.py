@@ -38,7 +38,7 @@ Row = tuple[PurgeRecord, float]  # with the time at which it was ordered at the 
 
 
 class Summary(msgspec.Struct, frozen=True):
-    """The row of table `node`. Times count the seconds for which nodes have run with this file."""
+    """The row of table `node`. `now` and `trimmed_at` count the seconds for which nodes have run with this file."""
 
     cluster: str
     caches: list[str]  # folders to which the purges were applied
@@ -47,6 +47,8 @@ class Summary(msgspec.Struct, frozen=True):
     applied: int  # serial of the last purge that is applied to the caches
     now: float
     trimmed_at: float | None  # see `edge.state.purges.PurgeStreams`
+    # The last hour in which the node was in its cluster with others, since 1970; 0: never; None: not noted.
+    contact_s: int | None = None
 
 
 class Contents(NamedTuple):

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from edge.config import TOKEN_FIELD
 from edge.config.cdns import Cdn
+from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.decide.cdns import CdnQuery, CdnSelector, Membership, Need
 from edge.http.keys import BadTargetError, normal_path
@@ -66,7 +67,7 @@ class CdnRedirects:
     Args:
         selector: chooses between them.
         view: the current state of the cluster.
-        services: the current services.
+        protection: the current services, and which of their paths are guarded.
         signers: of the CDNs whose URLs are signed, by name.
         guard: checks viewers' tokens; None: no path needs one.
         places: checks viewers' countries and networks.
@@ -77,7 +78,7 @@ class CdnRedirects:
         self,
         selector: CdnSelector,
         view: Callable[[], ClusterView],
-        services: Callable[[], ServiceTable],
+        protection: Callable[[], Protection],
         signers: "Callable[[], Mapping[str, CdnSigner]]",
         guard: "TokenGuard | None",
         *,
@@ -89,7 +90,7 @@ class CdnRedirects:
         self._places = places
         self._wall = wall
         self._view = view
-        self._services = services
+        self._protection = protection
         self._signers = signers
         self._started_at = time.monotonic()
         self._cluster = _Cluster(None, Membership(), 0)
@@ -112,7 +113,7 @@ class CdnRedirects:
             return None
         if marks and marks.token:
             query = f"{_TOKEN.sub('', query)}&{TOKEN_FIELD}={marks.token.jwt}"
-        service = self._services().of_path(path)
+        service = self._protection().table.of_path(path)
         allowed_until: dict[str, float] = {}  # by name of the CDN
 
         def may_use(cdn: Cdn) -> bool:
@@ -124,7 +125,7 @@ class CdnRedirects:
         if cdn is None:
             return None
         path = path.removeprefix(service.scope) if service else path
-        query = _query_for(cdn, self._services(), query)
+        query = _query_for(cdn, self._protection().table, query)
         return CdnAnswer(cdn.name, self._url(cdn, path, query, allowed_until[cdn.name]), REASONS[need])
 
     @property
@@ -133,17 +134,17 @@ class CdnRedirects:
         return any(state.cdn.role == "share" for state in self.selector.states)
 
     def fallbacks(self, shard: str, path: str = "") -> tuple[Pathway, ...]:
-        """The CDNs that players of a shard may use when their nodes fail; with a raw path, only those that have it."""
+        """The CDNs that players of a shard may use when their nodes fail; with a raw path, those that may have it."""
         if not self.selector.states:
             return ()
         _, membership, viewers = self._current_cluster()
         cdns = self.selector.fallbacks(shard, viewers, membership, time.monotonic())
-        service = self._services().of_path(path) if path else None
+        service = self._protection().table.of_path(path) if path else None
         name, scope = (service.name, service.scope) if service else ("", "")
         return tuple(
             Pathway(f"{PATHWAY_PREFIX}{cdn.name}", cdn.url.rstrip("/"), scope)
             for cdn in cdns
-            if not path or cdn.serves(name)
+            if not path or (cdn.serves(name) and not self._protection().withholds(path, cdn))
         )
 
     def on_steering_request(self, request: Request) -> None:
@@ -164,10 +165,10 @@ class CdnRedirects:
 
     def _allowed_until(self, cdn: Cdn, request: Request, path: str, query: str) -> float:
         """Until when a viewer may use a CDN for a normal path inside the cluster, seconds since 1970; 0: not at all."""
-        table = self._services()
+        table = self._protection().table
         if not table.publishes(path) or (self._guard and not self._guard.allows(request, path, query, cdn)):
             return 0.0
-        if not self._places.allows_at_cdn(request, path, cdn):
+        if self._protection().withholds(path, cdn) or not self._places.allows_at_cdn(request, path, cdn):
             return 0.0
         if cdn.name not in self._signers():
             return math.inf

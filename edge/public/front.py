@@ -52,8 +52,11 @@ class FrontCache(Backend, Protocol):
     def attach(self, decider: Decider) -> None:
         """Say who decides for the workers, before `start`."""
 
+    def open(self) -> None:
+        """This process has begun all purges that it missed: take requests."""
+
     def vouch(self) -> None:
-        """This process has begun all purges and revocations that it missed: serve once they are complete."""
+        """This process has joined its cluster: accept tokens, and serve what is stored."""
 
     def stop_vouching(self) -> None:
         """This process will learn of no further purge or revocation: serve nothing that is stored."""

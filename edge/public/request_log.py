@@ -59,7 +59,9 @@ class RequestLog:
     """
 
     def __init__(self, config: Config, locator: Locator, counts: dict[str, int]) -> None:
-        self.file = LogFile(config.log.access_path, config.log.access_max_bytes, counts)
+        self.file = LogFile(
+            config.log.access_path, config.log.access_max_bytes, counts, config.log.access_keep_s
+        )
         self._node = config.node.name
         self._locator = locator
         self._sample = config.log.access_sample

@@ -26,10 +26,12 @@ def set_response_headers(request: Request, response: Response) -> None:
 def set_cors(request: Request, response: Response) -> None:
     """Say which pages may read a response, be it an object or a refusal. A cache in front does so for each viewer."""
     sites = request.key.service.cors_sites
-    if not (sites or "Origin" in request.forwarded) or request.shard is not None:
+    may_use_credentials = bool(sites) or "Origin" in request.forwarded
+    is_for_all = not may_use_credentials and response.headers.get(cors.ALLOW_ORIGIN, "*") == "*"
+    if is_for_all or request.shard is not None:
         return
-    is_open = response.status in cors.WITHOUT_CONTENT
-    if sites and request.client is Client.VIEWER:
+    is_open = may_use_credentials and response.status in cors.WITHOUT_CONTENT
+    if request.client is Client.VIEWER:
         cors.restrict(response.headers, request.headers, sites)
     if is_open:
         cors.allow(response.headers, request.headers.get("Origin", ""))

@@ -166,8 +166,9 @@ class SteeringApi:
         )
 
     def cdns(self) -> list[str]:
-        """The names of the other CDNs to which players can be steered."""
-        return [state.cdn.name for state in self._cdns.selector.states if self.enabled and state.is_fallback]
+        """The names of the other CDNs to which players can be rerouted. One for failover waits until nodes fail."""
+        states = self._cdns.selector.states if self.enabled else ()
+        return [state.cdn.name for state in states if state.is_fallback and state.cdn.role == "overflow"]
 
     def _zone_of_session(self, request: Request, number: int) -> str:
         """The zone of the viewer's shard; "" for that of this node."""

@@ -7,7 +7,7 @@ the highest rank wins, so orders and whole tables of other nodes may be merged i
 import hashlib
 import math
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Annotated, NamedTuple
 
 from msgspec import Meta, Struct
@@ -17,9 +17,11 @@ from edge.state.events import TICK_BITS
 
 ID_PATTERN = "[0-9a-f]{16}"
 REVOCATIONS_MAX = 250_000  # no node accepts more orders; from other nodes it takes twice as many
-REVOKED_FOR_S = 86_400
-REVOKED_FOR_MAX_S = 366 * 86_400
+REVOKED_FOR_MAX_S = 366 * 86_400  # if an order names a time
+NO_END = 32_503_680_000  # as `until_s`: the year 3000
+UNDO_KEPT_S = 30 * 86_400  # an order that ends a revocation is kept for the nodes that are away
 _IDS_PER_RECORD = 400
+_MERGED_AT_ONCE = 1000
 _KEY = re.compile(f"{REVOCATION}{ID_PATTERN}(?: {ID_PATTERN})*")
 _UNTIL = re.compile("[0-9]{1,12}")
 
@@ -101,16 +103,27 @@ class Revocations:
         if ids := ids_in(record):
             until_s = int(record.body)
             ordered_s = (record.at >> TICK_BITS) // 1000
-            order = Revocation(record.rank, until_s, until_s or ordered_s + REVOKED_FOR_S)
+            order = Revocation(record.rank, until_s, until_s or ordered_s + UNDO_KEPT_S)
             for ident in ids:
                 self.merge(ident, order)
         return len(ids)
+
+    def merge_all(self, table: Mapping[str, Revocation], now_s: float) -> Iterator[None]:
+        """Merge another table. It yields now and then, so that the caller can let other work run."""
+        for number, (ident, order) in enumerate(table.items(), 1):
+            if order.keep_s > now_s:
+                self.merge(ident, order)
+            if not number % _MERGED_AT_ONCE:
+                yield
 
     def merge(self, ident: str, order: Revocation) -> None:
         """Add an order, unless a later one is known."""
         if (known := self.entries.get(ident)) is not None:
             rank, until_s = max((known.rank, known.until_s), (order.rank, order.until_s))
-            if (order := Revocation(rank, until_s, max(known.keep_s, order.keep_s))) == known:
+            keeps = [known.keep_s, order.keep_s]
+            if until_s < NO_END:  # no order without an end holds the entry; a rank is about a time in ms
+                keeps = [keep if keep < NO_END else rank // 1000 + UNDO_KEPT_S for keep in keeps]
+            if (order := Revocation(rank, until_s, max(keeps))) == known:
                 return
             self._remove(ident)
         elif len(self.entries) >= 2 * REVOCATIONS_MAX:

@@ -578,6 +578,9 @@ extraContainers: []
 extraManifests: []
 
 monitoring:
+  # -- Secret whose key `token` has a token of the admin port, in the namespace of the monitor. Without a token, metrics name no
+  # streams. Default: the chart derives one that opens nothing else, if it can read the admin token.
+  existingSecret: ""
   serviceMonitor:
     # -- Create a ServiceMonitor. Needs the Prometheus operator.
     enabled: false

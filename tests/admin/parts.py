@@ -23,6 +23,7 @@ from edge.config import (
     RoutingConfig,
     ScheduleConfig,
 )
+from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.decide.degradation import DegradationPolicy
 from edge.decide.popularity import Popularity
@@ -171,7 +172,7 @@ def admin_sources(bench, events, **parts):
         "signing_keys": SigningKeysApi(bench.node.view, _queries(bench), _no_keys, events),
         "origins": OriginRegistry(bench.node, events, Services(), origins.configured, monitor.status),
         "check_streams": StreamMonitor(_cache(), bench.node, events, 1024, lambda _: None).check,
-        "cdns": CdnRegistry(bench.node, events, Cdns(lambda _: None)),
+        "cdns": CdnRegistry(bench.node, events, Cdns(lambda _: None), lambda: Protection(ServiceTable())),
         "revocations": _revocations_api(bench, events),
         "dns": lambda address: explain(DnsConfig(), ZoneChoice(()), Locator(RoutingConfig()), {}, address),
         "report": _empty_report,

@@ -30,7 +30,7 @@ class Site:
             bench,
             self.events,
             view=lambda: self.view,
-            metrics=lambda: b"edge_members 1\n",
+            metrics=lambda _: b"edge_members 1\n",
             not_ready=lambda: self.not_ready,
         )
         self.authorizer = authorizer(token, **settings)

@@ -7,10 +7,12 @@ import subprocess
 import pytest
 import yaml
 
+from edge.admin.tokens import metrics_token
 from edge.cli.monitoring import admin_urls
 from edge.demo.reserved_ports import reserve_port
 from edge.monitoring import prometheus_config
 from helm.alerts import alerts
+from manual.pages import blocks
 from monitoring.boards import BOARDS
 from needs import needs
 from programs import run_edge
@@ -50,6 +52,23 @@ async def test_scrape_lists_the_members(tmp_path, running):
     assert job == {"job_name": "edge", "static_configs": [target]}
 
 
+async def test_scrape_has_the_metrics_token_as_the_docs_derive_it(tmp_path, running):
+    (file := tmp_path / "token").write_text("token-of-the-operators\n")
+    node = await running.start("pune", admin__token_file=str(file))
+    await run_edge(
+        "monitoring", str(tmp_path), "--scrape", f"--admin={node.member.admin}", f"--token-file={file}"
+    )
+    (job,) = read_yaml(tmp_path / "edge-prometheus.yaml")["scrape_configs"]
+    [command] = [
+        block.text for block in blocks("docs/reference/viewer-counts.md") if "sha256sum" in block.text
+    ]
+    documented = await asyncio.to_thread(
+        subprocess.check_output, command.replace("admin.token", str(file)), shell=True, text=True
+    )
+    assert job["authorization"] == {"credentials": documented.split()[0]}
+    assert documented.split()[0] == metrics_token("token-of-the-operators")
+
+
 def test_targets_are_addresses_that_prometheus_can_reach(capsys):
     members = [
         ("open", "alive", "10.0.0.1:7700", "http://0.0.0.0:7701"),
@@ -69,7 +88,7 @@ def test_targets_are_addresses_that_prometheus_can_reach(capsys):
 async def test_promtool_accepts_the_files(tmp_path):
     await run_edge("monitoring", str(tmp_path), "--job=1", r'--runbook-url=https://a/\1 #"{alert}": b')
     config = tmp_path / "edge-prometheus.yaml"
-    config.write_text(prometheus_config({"true": "https://[::1]:7701", "b": "http://b:7701"}, "1"))
+    config.write_text(prometheus_config({"true": "https://[::1]:7701", "b": "http://b:7701"}, "1", token="t"))
     output = await asyncio.to_thread(
         subprocess.check_output, ["promtool", "check", "config", config], text=True, timeout=PATIENCE_S
     )

@@ -24,7 +24,9 @@ async def test_waits_for_the_port_for_readiness_and_for_the_load_balancer(runnin
 
 
 async def test_first_node_of_a_new_cluster_is_ready_alone(running):
-    outcome = await wait(await running.start("pune", gossip__seeds=str(reserve_address())))
+    own = str(reserve_address())
+    pune = await running.start("pune", gossip__bind=own, gossip__seeds=f"{own},{reserve_address()}")
+    outcome = await wait(pune)
     assert outcome.is_ready
     assert "alone" in outcome.text
 

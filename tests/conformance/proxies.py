@@ -5,6 +5,8 @@ import itertools
 from aiohttp import web
 from yarl import URL
 
+from edge.wire.peer_auth import HEADER as PEER_HEADER
+
 
 class ReverseProxy:
     """Offers a node below a path prefix, which it removes, as an ingress controller does."""
@@ -20,7 +22,8 @@ class ReverseProxy:
         if not (node_url := self._next_node()):
             return web.Response(status=502, text="the node has not started")
         url = URL(node_url + request.raw_path.removeprefix(self._prefix), encoded=True)
-        headers = {**request.headers, "X-Forwarded-For": self.viewer_address, "X-Forwarded-Proto": "http"}
+        address = request.remote if PEER_HEADER in request.headers else self.viewer_address
+        headers = {**request.headers, "X-Forwarded-For": address, "X-Forwarded-Proto": "http"}
         async with self._http.get(
             url, headers=headers, allow_redirects=False, auto_decompress=False
         ) as answer:

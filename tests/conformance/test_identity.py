@@ -9,6 +9,7 @@ from cache.fake_origin import ENDED_PLAYLIST
 from edge.cache.purge import Purge
 from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_uri
+from nginx.site import nodes_for_viewers
 from public.signing.signer import HOST, Signer
 from wait import until
 
@@ -96,7 +97,7 @@ async def test_prewarming_fetches_the_object_of_a_query(subject, asked):
 
 async def test_nodes_of_a_zone_fill_each_query_once(subject, running, asked, http):
     other = await running.start("delhi", node__zone="pune")
-    await until(lambda: all(len(node.gossip.view().alive) == 2 for node in running.nodes.values()))
+    await until(lambda: all(nodes_for_viewers(node) == 2 for node in running.nodes.values()))
     await until(lambda: len({node.member.zone for node in other.gossip.view().nodes}) == 1)
     for number in range(12):
         target = f"/live/seg.ts?n={number}"

@@ -52,9 +52,12 @@ async def test_viewers_get_the_objects_of_the_folder_and_nothing_else(s3, backen
             assert not [name for name in answer.headers if "amz" in name.lower() or "seaweed" in name.lower()]
         for name in ODD_NAMES:
             assert (await subject.get(f"/{quote(name, safe='+=&;,:@$()*!')}.ts")).body == name.encode()
-        for path in ("/8.m4s", "/", "/?list-type=2", "/%252e%252e/secret.txt", "/%252e%252e%252fsecret.txt"):
+        for path in ("/8.m4s", "/", "/?list-type=2"):
             answer = await subject.get(path)
             assert (answer.status, answer.body) == (404, b"Not Found\n"), path
+        for path in ("/%252e%252e/secret.txt", "/%252e%252e%252fsecret.txt"):
+            answer = await subject.get(path)
+            assert (answer.status, answer.body) == (400, b"the path must not have dot segments\n"), path
         part = await subject.get("/film.mp4", Range="bytes=5000000-5000099")
         assert (part.status, part.body) == (206, FILM[5_000_000:5_000_100])
         assert (await reported(subject.node)).cache.counters.filled_bytes < len(FILM) / 2

@@ -125,6 +125,7 @@ async def test_purge_takes_the_urls_of_a_player(start, login, origin, http):
 async def test_viewer_keeps_the_token_at_another_cdn(start, login):
     [node] = await start(
         '[[cdns]]\nname = "old"\nurl = "https://cdn.example.com"\nrole = "share"\npercent = 100\n'
+        "checks_access = true\n"
     )
     token = login.token()
     for query in (token, f"{TOKEN_FIELD}={wrap(login.format, token)}"):

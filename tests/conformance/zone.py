@@ -8,10 +8,12 @@ from wait import until
 
 
 @asynccontextmanager
-async def started_zone(backend, running, http, folder, hosts, public_urls=(), zones=(), **settings):
+async def started_zone(
+    backend, running, http, folder, hosts, public_urls=(), zones=(), proxies=(), **settings
+):
     """Start a node for each of `hosts`, by which viewers and other nodes know it. `settings` name the origin.
 
-    `public_urls` are those of proxies, one for each node. With `zones`, each node has its own.
+    `public_urls` are those of `proxies`, one for each node. With `zones`, each node has its own.
     """
     async with AsyncExitStack() as stack:
         subjects = []
@@ -28,6 +30,8 @@ async def started_zone(backend, running, http, folder, hosts, public_urls=(), zo
                 "public__advertise": public_urls[number] if public_urls else site.url,
             }
             site.settings |= own
+            if proxies:
+                proxies[number].node_url = f"http://{own['public__bind']}"
             subjects.append(
                 await stack.enter_async_context(started(backend, site, running, http, by_script=True, **own))
             )

@@ -84,8 +84,9 @@ async def test_no_answer_before_the_node_has_joined(zones):
     assert await zones.for_pune() == [PUNE]
 
 
-async def test_a_node_that_finds_no_seed_answers_with_itself_after_a_while(zones):
-    starting = asyncio.create_task(zones.start("delhi", gossip__seeds=f"127.0.0.1:{reserve_port()}"))
+async def test_a_node_answers_with_itself_once_it_knows_that_it_is_the_first(zones):
+    own, other = (f"127.0.0.1:{reserve_port()}" for _ in range(2))
+    starting = asyncio.create_task(zones.start("delhi", gossip__bind=own, gossip__seeds=f"{own},{other}"))
     await asyncio.sleep(1)
     assert (await zones.ask("pune")).rcode() == dns.rcode.SERVFAIL
     await asyncio.gather(starting, asyncio.sleep(3))

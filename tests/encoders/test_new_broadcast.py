@@ -1,12 +1,17 @@
 """A new broadcast under old names shows nothing old, also at nodes that have never seen its playlist."""
 
 import asyncio
+import time
 from urllib.parse import urljoin
 
 import pytest
 
+from cluster import reserve_address
+from edge.cache.broadcast_file import SAVE_EVERY_S
 from encoders.conftest import origins_of
 from http_client import fetch
+from nginx.site import nodes_for_viewers
+from wait import until
 
 AN_HOUR = {"Cache-Control": "max-age=3600"}
 KEY, INIT = "/keys/secret", "/common/header.mp4"
@@ -87,6 +92,54 @@ async def test_a_new_broadcast_with_higher_numbers(channel, end, pause_s, sequen
     await asyncio.sleep(pause_s)
     await channel.publish(8, sequence=sequence, fields=fields)
     assert await channel.content(*channel.segments, KEY, INIT) == {b"new"}
+
+
+class TestRestartOfAllNodes:
+    @pytest.fixture
+    async def restart(self, running, processes, packagers, http, tmp_path):
+        """Stops both nodes if they run, and starts them with their disks."""
+        addresses = {name: str(reserve_address()) for name in ("a", "b")}
+        common = {"node__zone": "west", "gossip__seeds": ",".join(addresses.values())}
+        common["cache__origins"] = packagers[0].url
+        settings = {
+            name: common | processes() | {"gossip__bind": own, "cache__disk_path": str(tmp_path / name)}
+            for name, own in addresses.items()
+        }
+
+        async def restart(end=running.stop, while_down=lambda: None):
+            await asyncio.gather(*map(end, running.nodes))
+            while_down()
+            nodes = await asyncio.gather(*(running.start(name, **own) for name, own in settings.items()))
+            await until(lambda: all(nodes_for_viewers(one) == 2 for one in nodes))
+            return Channel(packagers[0], nodes, http, "one folder")
+
+        return restart
+
+    @pytest.mark.parametrize("workers", [0, 2])
+    @pytest.mark.parametrize("end", ["stop", "crash"])
+    async def test_a_new_broadcast_is_noticed(self, restart, running, end):
+        await (await restart()).rehearse()
+        await asyncio.sleep(SAVE_EVERY_S + 1 if end == "crash" else 4)
+        channel = await restart(getattr(running, end))
+        assert await channel.content(channel.segments[0]) == {b"old"}
+        await channel.publish(0)
+        assert await channel.content(*channel.segments, KEY, INIT) == {b"new"}
+        assert await channel.content(channel.neighbour) == {b"old"}
+
+    async def test_a_stream_that_goes_on_keeps_its_objects(self, restart):
+        started_at = time.monotonic()
+        await (await restart()).rehearse()
+        await asyncio.sleep(20)
+        channel = await restart()
+        await channel.publish(6 + int((time.monotonic() - started_at) / 2))
+        assert await channel.content(*channel.segments) == {b"old"}
+
+    async def test_a_damaged_file_is_ignored(self, restart, tmp_path, caplog):
+        await (await restart()).rehearse()
+        file = tmp_path / "a" / "broadcasts-0"
+        channel = await restart(while_down=lambda: file.write_bytes(file.read_bytes()[:-9]))
+        await channel.publish(7)
+        assert f"{file} is ignored" in caplog.text
 
 
 async def test_after_a_pause_only_key_and_initialization_segment_are_revalidated(channel):

@@ -86,7 +86,8 @@ def test_promtool_accepts_the_files_for_an_admin_port_with_tls(tmp_path):
     made = render(example("monitoring"))
     assert prometheus_files(made)[0]["scrape_configs"][0]["scheme"] == "https"
     for path, text in files(made, "prometheus").items():
-        (tmp_path / path.name).write_text(text, "utf-8")
+        (tmp_path / path.name).write_text(text.replace("/etc/edge/metrics", str(tmp_path)), "utf-8")
+    (tmp_path / "token").touch()
     command = ["promtool", "check", "config", tmp_path / "prometheus.yml"]
     done = subprocess.run(command, check=False, capture_output=True, text=True, timeout=PATIENCE_S)
     assert done.returncode == 0, done.stdout + done.stderr

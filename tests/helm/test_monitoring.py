@@ -1,19 +1,50 @@
 """ServiceMonitor, PodMonitor and alerts. tests/monitoring has the dashboards."""
 
+import base64
 import re
 import subprocess
 
 import pytest
 import yaml
 
+from edge.admin.tokens import metrics_token
 from helm.alerts import CASES, RULES, alerts, checks, promtool_test
-from helm.render import MANIFESTS, ROOT, example, render, values_of
+from helm.render import MANIFESTS, ROOT, example, pod_spec, render, values_of
 from needs import needs
 from wait import PATIENCE_S
 
 
 def test_nothing_by_default():
     assert not [one for one in render().objects if one["apiVersion"].startswith("monitoring.coreos.com")]
+
+
+@pytest.mark.parametrize("monitor", ["serviceMonitor", "podMonitor"])
+def test_prometheus_gets_the_metrics_token_and_not_the_admin_token(monitor):
+    made = render(
+        f"monitoring.{monitor}.enabled=true,monitoring.{monitor}.namespace=other,demo.monitoring.enabled=true"
+    )
+    admin = base64.b64decode(made.one("Secret", "admin")["data"]["token"]).decode()
+    secrets = {one["metadata"]["namespace"]: one for one in made.all("Secret", "monitoring")}
+    assert secrets.keys() == {"video", "other"}
+    assert {base64.b64decode(one["data"]["token"]).decode() for one in secrets.values()} == {
+        metrics_token(admin)
+    }
+    spec = made.one(monitor[0].upper() + monitor[1:])["spec"]
+    [endpoint] = spec.get("endpoints") or spec["podMetricsEndpoints"]
+    name = secrets["other"]["metadata"]["name"]
+    assert endpoint["authorization"] == {"credentials": {"name": name, "key": "token"}}
+    volumes = pod_spec(made.one("Deployment", "prometheus"))["volumes"]
+    assert {"name": "token", "secret": {"secretName": name}} in volumes
+
+
+@pytest.mark.parametrize("own", ["", "mine"])
+def test_monitor_names_no_secret_that_is_missing(own):
+    made = render(
+        f"monitoring.serviceMonitor.enabled=true,admin.existingSecret=a,monitoring.existingSecret={own}"
+    )
+    [endpoint] = made.one("ServiceMonitor")["spec"]["endpoints"]
+    assert endpoint.get("authorization") == ({"credentials": {"name": own, "key": "token"}} if own else None)
+    assert not made.all("Secret", "monitoring")
 
 
 def test_the_service_monitor_selects_the_headless_service():

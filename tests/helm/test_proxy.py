@@ -122,6 +122,18 @@ def test_combinations_that_cannot_work_are_refused(values, message):
         render(changed(**values))
 
 
+@pytest.mark.parametrize("rule", ["allow", "deny"])
+def test_places_need_that_not_every_pod_can_name_an_address(rule):
+    services = {"servicesByName": {"a": {rule: ["1.0.0.0/8"]}}}
+    controller = {"publicFrom": [{"namespaceSelector": {"matchLabels": {"name": "ingress"}}}]}
+    for policy in ({}, controller | {"enabled": False}):
+        with pytest.raises(Exception, match="any pod of the cluster could claim a viewer's address"):
+            render(changed(networkPolicy=policy, **services))
+    assert render(changed(networkPolicy=controller, **services)).config().routing.trusted_proxies
+    own = {"routing": {"trusted_proxies": ["10.1.0.0/24"]}}
+    assert render(changed(config=own, **services)).config().routing.trusted_proxies == ("10.1.0.0/24",)
+
+
 def test_extra_volume_mounts_may_use_the_folder_of_mounts():
     own = {"name": "s3", "mountPath": "/etc/edge/mounts/s3"}
     config = {"cache": {"s3_keys_file": "/etc/edge/mounts/s3/keys"}}

@@ -103,7 +103,13 @@ def test_generated_secrets():
     assert "annotations" not in admin["metadata"]
     assert render_again().one("Secret", "keys")["stringData"] != keys["stringData"]
     # tests/kube checks that an upgrade keeps them.
-    assert (CHART / "templates/secrets.yaml").read_text("utf-8").count('lookup "v1" "Secret"') == 2
+    assert (
+        sum(
+            (CHART / "templates" / name).read_text("utf-8").count('lookup "v1" "Secret"')
+            for name in ("secrets.yaml", "_names.tpl")
+        )
+        == 2
+    )
     others = "".join(text for path, text in made.texts.items() if not path.endswith("secrets.yaml")).encode()
     assert not [one for one in (ring, token) if one in others or base64.b64encode(one) in others]
 

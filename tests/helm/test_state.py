@@ -48,3 +48,8 @@ def test_the_reference_shows_the_format():
     (event,) = decode_orders(text)
     assert parse_change(event).action == "add"
     assert encode_orders([event]) == text
+
+
+def test_access_log_in_a_file_keeps_four_older_ones_unless_the_values_say_more():
+    assert render("config.log.access_path=/log/a").config().log.access_keep_s == 0
+    assert render("config.log.access_path=/log/a,config.log.access_keep_s=9").config().log.access_keep_s == 9

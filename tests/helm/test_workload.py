@@ -8,6 +8,7 @@ import pytest
 
 from edge import app
 from edge.config.sections import GossipConfig
+from edge.node.joining import PATIENCE_S
 from helm.render import CI, Where, example, render, values_of
 
 
@@ -58,7 +59,7 @@ def test_probes_check_only_the_pod_itself():
     # Otherwise viewers of a pod that hangs wait for the whole grace period, in which it cannot do anything.
     assert edge["livenessProbe"]["terminationGracePeriodSeconds"] == 5
     startup = edge["startupProbe"]
-    assert startup["periodSeconds"] * startup["failureThreshold"] > 10 * app.JOIN_PATIENCE_S
+    assert startup["periodSeconds"] * startup["failureThreshold"] > 10 * PATIENCE_S
 
 
 def test_cpu_is_requested_but_not_limited():

@@ -76,6 +76,7 @@ def local_values(production, names, *replacements):
         ("https://s3.ap-south-1.amazonaws.com", production.bucket_url),
         ("{pod}.west.example.com", "{hostIP}"),
         ("net1", "eth0"),
+        ('metadata.name": "traefik"', f'metadata.name": "{production.release.namespace}"'),
         ("LoadBalancer", "ClusterIP"),
         *replacements,
     ):

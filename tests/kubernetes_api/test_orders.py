@@ -13,6 +13,7 @@ from edge.kubernetes.orders_format import DATA_KEY, decode_orders, encode_orders
 from edge.kubernetes.platform import AttachedNode, connect_kubernetes
 from edge.model import Durable, EventKind
 from edge.state.events import EventLog
+from edge.state.revocations import NO_END, Revocation, Revocations
 from kubernetes_api.conftest import settings
 from kubernetes_api.fake_apiserver import CONFIG_MAP
 from wait import until
@@ -28,6 +29,7 @@ class Pod:
         self.kubernetes = kubernetes
         self.clock_ahead_s = clock_ahead_s
         self.log = EventLog(1024, 16)
+        self.revocations = Revocations()
 
     def wall_s(self, _):
         return time.time() + self.clock_ahead_s
@@ -54,7 +56,7 @@ async def start(server):
         async def start(name="edge-1", clock_ahead_s=0, config_map=CONFIG_MAP):
             config = settings(kubernetes__orders_config_map=config_map)
             pod = Pod(name, await stack.enter_async_context(connect_kubernetes(config)), clock_ahead_s)
-            pod.kubernetes.attach(AttachedNode(pod, lambda _: None, lambda: None))
+            pod.kubernetes.attach(AttachedNode(pod, lambda _: None, lambda: None, pod.revocations))
             return pod
 
         yield start
@@ -63,6 +65,7 @@ async def start(server):
 @pytest.fixture(autouse=True)
 def short_pauses(monkeypatch):
     monkeypatch.setattr(orders, "CHECK_S", 0.2)
+    monkeypatch.setattr(orders, "PAUSE_S", 0.05)
     monkeypatch.setattr(orders, "RETRY_S", (0.05, 0.1))
 
 
@@ -224,3 +227,16 @@ async def test_a_full_config_map_drops_what_expires_first(server, start, monkeyp
 def test_the_largest_orders_stay_within_the_size_limit():
     kept = within_limits([order(f"cdns/{number:0500}", body='"' * 512) for number in range(1024)])
     assert 0 <= orders_format.SIZE_MAX_BYTES - len(encode_orders(kept)) < 2000
+
+
+async def test_the_latest_revocations_are_kept_if_not_all_fit(server, start, caplog):
+    first = await start("edge-0")
+    for number in range(20_000):
+        first.revocations.merge(f"{number:016x}", Revocation(1_800_000_000_000 + number, NO_END, NO_END))
+    await until(lambda: "no room for older revocations" in "".join(warnings(caplog)))
+    assert await first.command(order("cdns/a", body="a" * 500)) == ""
+    assert sum(map(len, server.config_map["data"].values())) < 1_000_000
+    new = await start()
+    await until(lambda: not new.kubernetes.lacks_orders)
+    assert f"{19_999:016x}" in new.revocations
+    assert 15_000 < new.revocations.revoked < 20_000

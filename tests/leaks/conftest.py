@@ -1,4 +1,4 @@
-"""Five rules that hold for every deployment, tried with real nodes; four of them with seeded random requests.
+"""Rules that hold for every deployment, tried with real nodes; most of them with seeded random requests.
 
 The tests judge only what viewers and origins receive. LEAK_SEEDS=20 tries more deployments and requests.
 """
@@ -54,9 +54,9 @@ async def deploy(request, layout, rng, origin, running, http, tmp_path):
     """
     async with AsyncExitStack() as stack:
 
-        async def deploy(rules="", tables="", paid=""):
+        async def deploy(rules="", tables="", paid="", **more):
             deployment = Deployment(rng, http, tmp_path)
-            settings = deployment.configure(LAYOUTS[layout], origin.url, rules, tables, paid)
+            settings = deployment.configure(LAYOUTS[layout], origin.url, rules, tables, paid) | more
             hosts = rng.sample(["localhost", "localhost", "127.0.0.1"], rng.randint(1, 3))
             zone = started_zone(request.param, running, http, tmp_path, hosts, **settings)
             deployment.nodes = await stack.enter_async_context(zone)

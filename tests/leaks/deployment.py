@@ -3,6 +3,7 @@
 import posixpath
 import re
 import time
+import unicodedata
 from itertools import product
 from typing import NamedTuple
 from urllib.parse import quote, unquote
@@ -56,8 +57,12 @@ _HOSTS = (
     *(HOST, HOST, None, None, HOST.upper(), f"{HOST}:80", f"{HOST}."),
     *(f"{HOST}/paid/a", f"{HOST}/free", "img.example.com", "inner.example.com"),
 )
-_ENDS = (";.ts", "%3B.ts", ";%2Fa%2F", "?a=.ts", "?/a/")  # to match wildcards
-_SLASHES = ("%2F", "%2f", "//", "/%2F", ";v=1/", "/./", "/free/../", "/free/..;/", "/free/%2e%2e%2f")
+_ENDS = (";.ts", "%3B.ts", "%253B.ts", ";%2Fa%2F", "?a=.ts", "?/a/")  # to match wildcards
+_SLASHES = (
+    *("%2F", "%2f", "//", "/%2F", ";v=1/", "/./", "/free/../", "/free/..;/", "/free/%2e%2e%2f"),
+    *("%252F", "%255C", "./", "%20/", "::$INDEX_ALLOCATION/", "/free/%252e%252e/", "/free/..%20/"),
+)
+_LETTERS = {"i": "%C4%B1", "s": "%C5%BF", "p": "%EF%BD%90"}  # dotless i, long s, and p in full width
 
 
 class Deployment:
@@ -144,7 +149,9 @@ class Deployment:
         def spell(character):
             if character == "/":
                 return rng.choice(_SLASHES) if rng.random() < 0.25 else "/"
-            return f"%{ord(character):02x}" if rng.random() < 0.03 else character
+            escaped = f"%{ord(character):02x}"
+            others = (escaped, quote(escaped), character.upper(), _LETTERS.get(character, escaped))
+            return rng.choice(others) if rng.random() < 0.06 else character
 
         if rng.random() < 0.15:
             path = path.removeprefix("/paid")
@@ -171,8 +178,11 @@ class Deployment:
 
 
 def file_at(raw_path):
-    """The file that a lenient server finds for a path, as Tomcat does."""
-    return posixpath.normpath(re.sub("/+", "/", unquote(re.sub(";[^/]*", "", raw_path))))
+    """The file that a lenient server finds for a path: Tomcat on Windows, behind a proxy that decodes paths."""
+    path = unquote(re.sub(";[^/]*", "", unquote(re.sub(";[^/]*", "", raw_path))))
+    path = unicodedata.normalize("NFKC", path).upper().lower().replace("\\", "/")
+    path = re.sub(r"(?<=[^/.])[. ]+(?=/)|(?<=\.) +(?=/)", "", re.sub(":[^/]*", "", path))
+    return posixpath.normpath(re.sub("/+", "/", path))
 
 
 def respond_with_range(request, line, size, headers):

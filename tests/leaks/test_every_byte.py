@@ -120,10 +120,10 @@ async def test_a_player_that_follows_its_uris_gets_every_byte(
             spreading = SpreadingProxy(http, prefix or "")
             server = await stack.enter_async_context(RawTestServer(spreading, host="127.0.0.1"))
             settings["public__zone_advertise"] = f"http://localhost:{server.port}{prefix or ''}"
-        zone = started_zone(backend, running, http, tmp_path, hosts, public_urls=urls, **settings)
+        zone = started_zone(
+            backend, running, http, tmp_path, hosts, public_urls=urls, proxies=proxies, **settings
+        )
         nodes = await stack.enter_async_context(zone)
-        for one, node in zip(proxies, nodes, strict=False):
-            one.node_url = f"http://{node.node.config.public.bind}"
         if address == "zone address":
             spreading.node_urls = [f"http://{one.node.config.public.bind}" for one in nodes]
         site = nodes[0].node.member.viewer_url.replace("localhost", HOST if rule == "hosts" else "localhost")

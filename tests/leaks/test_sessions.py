@@ -272,7 +272,7 @@ async def test_other_cdn_gets_a_token_that_it_accepts_and_that_ends_with_the_ses
     cluster = await start(session_s=600)
     (tmp_path / "cdn.key").write_text("ab" * 16)
     cdn = f'[[cdns]]\nname = "other"\nurl = "{CDN}"\nrole = "share"\npercent = 100\nsigning = "{signing}"\n'
-    cdn += f'signing_key_file = "{tmp_path}/cdn.key"\n' * (signing != "none")
+    cdn += f'signing_key_file = "{tmp_path}/cdn.key"\n' if signing != "none" else "checks_access = true\n"
     short = await cluster.watch(HLS, cluster.token())
     long = await cluster.watch(HLS, token := cluster.login.token(exp=cluster.end + 100))
     cluster.write_services(600, cdn)

@@ -4,6 +4,7 @@ import subprocess
 import sys
 import time
 from collections import Counter
+from types import SimpleNamespace
 
 import pytest
 
@@ -49,8 +50,8 @@ def opened(monkeypatch):
     monkeypatch.setattr(log_file, "_WRITE_EVERY_S", 0.005)
     logs = []
 
-    def open_log(path, max_bytes=0):
-        logs.append(LogFile(str(path), max_bytes, counts := Counter()))
+    def open_log(path, max_bytes=0, keep_s=0):
+        logs.append(LogFile(str(path), max_bytes, counts := Counter(), keep_s))
         logs[-1].start()
         return logs[-1], counts
 
@@ -70,16 +71,45 @@ def test_oldest_file_is_removed(opened, tmp_path):
     }
 
 
-@pytest.mark.parametrize(("lasted_s", "warnings"), [(900, 1), (3700, 0)])
-def test_file_that_is_full_within_an_hour_causes_one_warning(opened, tmp_path, caplog, lasted_s, warnings):
-    log, counts = opened(tmp_path / "log", 2**20)
-    for number in range(1, 5):
-        if (older := tmp_path / "log.1").exists():
-            os.utime(older, (0, time.time() - lasted_s))
-        log.add(bytes(2**20))
-        wait_for(lambda number=number: counts["written"] == number)
-    assert len(caplog.messages) == warnings
-    assert caplog.text.count("about 60 min; to keep 4 hours, set log.access_max_bytes to 4MiB") == warnings
+class TestFurtherFiles:
+    @pytest.fixture
+    def volume(self, monkeypatch):
+        """A mock of its size."""
+        volume = SimpleNamespace(total=10_000, free=9000)
+        monkeypatch.setattr(log_file.shutil, "disk_usage", lambda _: volume)
+        return volume
+
+    @pytest.fixture
+    def write(self, opened, volume, tmp_path):
+        """Writes lines that fill a file each, and returns the numbers of all that are kept."""
+        log, counts = opened(tmp_path / "log", 10, keep_s=86_400)
+
+        def write(lines):
+            for number in range(counts["written"], counts["written"] + lines):
+                log.add(b"line %d\n" % number)
+                wait_for(lambda number=number: counts["written"] > number)
+            names = ["log", *(f"log.{age}" for age in range(1, len(list(tmp_path.iterdir()))))]
+            return [int((tmp_path / name).read_text().split()[1]) for name in reversed(names)]
+
+        return write
+
+    def test_they_are_kept_until_they_are_old(self, write, tmp_path, caplog):
+        assert write(12) == list(range(12))
+        for age in (10, 11):
+            os.utime(tmp_path / f"log.{age}", (0, time.time() - 90_000))
+        assert write(1) == list(range(2, 13))
+        assert not caplog.messages
+
+    def test_they_leave_room_on_the_volume_and_one_warning_says_so(self, write, volume, caplog):
+        write(12)
+        volume.free = 2400
+        assert write(3) == list(range(10, 15))
+        [warning] = caplog.messages
+        assert warning.endswith("keeps only the last 0 min; give it more room, or raise log.access_max_bytes")
+
+    def test_their_number_has_a_bound(self, write, monkeypatch):
+        monkeypatch.setattr(log_file, "OLDER_FILES_MAX", 6)
+        assert write(12) == list(range(5, 12))
 
 
 def test_file_that_another_program_has_renamed_is_opened_again(opened, tmp_path):

@@ -156,6 +156,8 @@ async def test_no_token_reaches_the_log_that_nginx_writes(origin, http, running,
     )
     token = signer.token()
     next_object = f'bl=1,nor="8.m4s?{TOKEN_FIELD}={token}",sid="s-1"'
+    url, ident = f'"8,a.m4s?{TOKEN_FIELD}={token}"', "0123456789abcdef" * 4
+    version_2 = f'bl=(2),cid="{ident}",com.example-url={url},nor=({url};r="0-9" {url}),sid="{ident}",v=2'
     async with started(site, running) as node:
         guard = node.serving.signing
         sealed = guard.seals.seal(token, guard.verifiers.of(KeysFile()).verify(token), "", "/live/")
@@ -168,6 +170,9 @@ async def test_no_token_reaches_the_log_that_nginx_writes(origin, http, running,
             (f"/live/edge-token={sealed}/7.m4s", {"method": "POST"}),
             (f"{SEGMENT}?CMCD={quote(next_object)}", {}),
             (SEGMENT, {"CMCD_Request": next_object}),
+            (f"{SEGMENT}?CMCD={quote(version_2)}", {}),
+            (f"{SEGMENT}?CMCD={quote(version_2, safe=',=')}", {}),
+            *((SEGMENT, {f"CMCD_{name}": version_2}) for name in ("Object", "Request", "Session", "Status")),
         ]
         for target, fields in requests:
             await site.get(target, **fields)
@@ -175,6 +180,7 @@ async def test_no_token_reaches_the_log_that_nginx_writes(origin, http, running,
         text = (site.folder / "access.log").read_text()
     assert token.split(".")[2] not in text
     assert '"bl%3D1%2Csid%3D%22s-1%22"' in text
+    assert text.count(ident) == 2 * 6
 
 
 @pytest.mark.parametrize("is_proxy", [False, True])

@@ -140,7 +140,7 @@ def test_every_response_has_cors_and_offers_http_3(locations, settings):
             assert ["Access-Control-Allow-Origin", "$edge_cors_origin", "always"] in location.effective(
                 "add_header"
             )
-            assert ("Access-Control-Allow-Credentials" in added) == ("cache__services_file" in settings), name
+            assert "Access-Control-Allow-Credentials" in added, name
 
 
 def test_configuration_of_a_paid_match_stays_short():

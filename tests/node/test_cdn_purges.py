@@ -114,6 +114,19 @@ async def test_command_reports_the_outcome_at_the_cdn(running, mock_cdn, file, h
     } <= await metric_lines(http, pune)
 
 
+@pytest.mark.sim
+async def test_cdn_without_purges_is_missing_until_the_operator_takes_that_over(running, mock_cdn, file):
+    pune = await running.start("pune", cache__services_file=file(""))
+    admin = f"--admin={pune.member.admin}"
+    status, line = await edge_purge(pune, "--url=/a")
+    assert (status, line.partition(";")[0]) == (1, "CDN backup: not purged (its setting purge is not set")
+    assert (await run_edge("cdns", "add", "backup", "--purge=external", admin)).exit_code == 0
+    result = await run_edge("purge", "--wait", "--url=/a", admin)
+    assert (result.exit_code, "CDN" in result.output, mock_cdn.requests) == (0, False, [])
+    assert (await run_edge("cdns", "add", "backup", "--purge=http", admin)).exit_code == 0
+    assert await edge_purge(pune, "--url=/a") == (0, "CDN backup: purged")
+
+
 @pytest.mark.parametrize(
     ("kind", "status", "option", "left"),
     [

@@ -12,7 +12,7 @@ async def test_both_sides_warn_of_a_wrong_cluster_name(running, caplog, monkeypa
     caplog.set_level(logging.WARNING)
     await running.start("pune")
     await running.start("delhi", node__cluster="another")
-    for begin in ("no other node has answered for", "127.0.0.1:"):
+    for begin in ("this node takes no viewers: it has not reached its seeds", "127.0.0.1:"):
         [warning, *_] = await until(lambda b=begin: [one for one in caplog.messages if one.startswith(b)], 15)
         assert "node.cluster" in warning
         assert "gossip.keys_file" in warning

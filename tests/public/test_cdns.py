@@ -230,6 +230,7 @@ async def test_a_cdn_with_slow_players_comes_last_unless_they_are_one_client(
 @pytest.mark.parametrize("path", [MAIN, f"/v1/route?path={MAIN}", f"/v1/route{MAIN}"])
 async def test_excluded_viewer_is_not_sent_to_the_cdn(running, ask, tmp_path, path):
     cdn = '[[cdns]]\nname = "partner"\nurl = "https://cdn.example.com"\nrole = "share"\npercent = 100\n'
+    cdn += "checks_access = true\n"
     service = '[[services]]\nname = "live"\npaths = ["/live/"]\nallow = ["1.0.0.0/8"]\n'
     file = write(tmp_path / "services.toml", cdn + service)
     pune = await running.start("pune", cache__services_file=file, routing__trusted_proxies="127.0.0.1")

@@ -4,10 +4,11 @@ from hypothesis import strategies as st
 from edge.model import PURGE_MAX_BYTES, PurgeRecord
 from edge.state import revocations
 from edge.state.events import TICK_BITS
-from edge.state.revocations import REVOKED_FOR_S, Revocation, Revocations, ids_in, record_keys
+from edge.state.revocations import NO_END, UNDO_KEPT_S, Revocation, Revocations, ids_in, record_keys
 
 A, B = "a" * 16, "b" * 16
 NOW = 1_800_000_000
+DAY_S = 86_400
 
 
 def record(rank, until_s, *ids):
@@ -35,13 +36,25 @@ def test_revocation_ends_at_its_time():
 
 
 def test_node_that_was_away_cannot_bring_back_what_was_undone():
-    month = record(1, NOW + 30 * REVOKED_FOR_S, A)
+    month = record(1, NOW + 30 * DAY_S, A)
     table = table_of(month, record(2, 0, A))
-    table.expire(NOW + 29 * REVOKED_FOR_S)
+    table.expire(NOW + 29 * DAY_S)
     table.apply(month)
     assert A not in table
-    table.apply(record(3, NOW + 30 * REVOKED_FOR_S, A))
+    table.apply(record(3, NOW + 30 * DAY_S, A))
     assert A in table
+
+
+def test_revocation_without_an_end_lasts_until_it_is_undone_and_then_frees_its_room():
+    forever, undo = record(1000 * NOW, NO_END, A), record(1000 * NOW + 1, 0, A)
+    assert A in table_of(forever, now_s=NOW + 3650 * DAY_S)
+    for records in ((forever, undo), (undo, forever)):
+        table = table_of(*records)
+        table.expire(NOW + UNDO_KEPT_S - 1)
+        table.apply(forever)
+        assert A not in table
+        table.expire(NOW + UNDO_KEPT_S + 1)
+        assert table.entries == {}
 
 
 @given(

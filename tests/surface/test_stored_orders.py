@@ -11,7 +11,7 @@ from aiohttp import web
 
 from edge.demo.reserved_ports import reserve_port
 from http_client import Viewer
-from kubernetes_api.fake_apiserver import FakeApiServer
+from kubernetes_api.fake_apiserver import FakeApiServer, pod
 from surface.orders import KUBERNETES, LISTS, orders_in
 from surface.origin import PLAYLISTS
 from surface.processes import NOWHERE
@@ -107,7 +107,8 @@ async def test_purges_in_the_state_file_reach_a_node_that_has_missed_them(
 
 
 async def test_orders_in_the_config_map_are_restored_and_obeyed(api_server, running, listed, http, origin):
-    node = await running.start("first", **KUBERNETES, **SETTINGS)
+    await api_server.put("pods", pod("127.0.0.1"), port=(port := reserve_port()))
+    node = await running.start("first", gossip__bind=f"127.0.0.1:{port}", **KUBERNETES, **SETTINGS)
     await until(node.gossip.durables)
     events = [one for one in listed["events"] if one[1].startswith(IN_CONFIG_MAP)]
     assert await _orders_at(http, node) == listed | {"events": events, "revocations": [], "prewarm": []}

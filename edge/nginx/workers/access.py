@@ -58,6 +58,7 @@ class WorkerAccess:
         self._places.update(rules.protection.restricted)
         self._verifiers.use_contents(rules.keys)
         self._tokens.update_services(rules.protection)
+        self._tokens.is_informed = rules.has_revocations
 
     def answer_auth_request(self, question: Request) -> Response:
         """The answer to nginx's question whether a viewer may get an object from its cache."""

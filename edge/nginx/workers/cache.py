@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
+from edge.cache.broadcast_file import broadcast_path
 from edge.cache.cache import EdgeCache
 from edge.cache.purge_log import PurgeLog
 from edge.cache.reports import follow, take_report
@@ -84,6 +85,7 @@ class WorkerCache:
             cluster if config.cache.peer_fill else None,
             observer=observer,
             monsoon=config.monsoon,
+            broadcast_path=broadcast_path(config.cache_folders, setup.number),
         )
         self.cache.fills.is_local = self.is_local
         self.cache.streams.on_moved = self._on_moved

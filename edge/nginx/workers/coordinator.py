@@ -63,9 +63,7 @@ class Coordinator:
     def rules(self) -> Rules:
         """The current ones."""
         return self.snapshots.rules(
-            self.services,
-            has_revocations=self.vouching.has_revocations,
-            is_volume_full=self.volume.limiter.is_volume_full,
+            self.services, self.vouching, is_volume_full=self.volume.limiter.is_volume_full
         )
 
     def snapshot(self) -> Snapshot:

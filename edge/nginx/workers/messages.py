@@ -77,7 +77,8 @@ class Rules:
     ring: KeyRing
     node_urls: Mapping[str, set[str]]
     sites: Sites
-    has_revocations: bool  # all that the node had missed have their files; until then, requests wait
+    has_started: bool  # the node has begun all purges that it had missed; until then, requests wait
+    has_revocations: bool  # it has joined, and those that it had missed have their files
     is_volume_full: bool
     clock_error_s: int = 0  # see `clock_error_s` of the gossip node
 

@@ -10,6 +10,7 @@ from edge.decide.popularity import Popularity
 from edge.gossip.node import GossipNode
 from edge.http_client import ClientTls
 from edge.nginx.services import ServicesFile
+from edge.nginx.vouching import Vouching
 from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.messages import CacheUsage, Rules, Snapshot
 from edge.public.audience import Audience
@@ -69,7 +70,7 @@ class Snapshots:
         """Whether workers need the bitrates of a playlist that the last snapshot did not have."""
         return self._needed_ladders() != self._sent_ladders
 
-    def rules(self, services: ServicesFile, *, has_revocations: bool, is_volume_full: bool) -> Rules:
+    def rules(self, services: ServicesFile, vouching: Vouching, *, is_volume_full: bool) -> Rules:
         """As of now, without their version and the number of workers."""
         return Rules(
             protection=services.protection,
@@ -80,7 +81,8 @@ class Snapshots:
             ring=self._gossip.keys.ring,
             node_urls=self._node_urls() if self._guard else {},
             sites=self._locator.sites,
-            has_revocations=has_revocations,
+            has_started=vouching.has_started,
+            has_revocations=vouching.has_revocations,
             is_volume_full=is_volume_full,
             clock_error_s=self._gossip.clock_error_s,
         )

@@ -4,6 +4,7 @@ from collections.abc import Hashable
 from contextlib import suppress
 from dataclasses import dataclass
 
+from edge.http.cors import page_of
 from edge.http.keys import without_directives
 from edge.http.marks import ROUTE_PATH
 from edge.http.request import Request
@@ -76,7 +77,7 @@ class Transaction:
             key += (request.relay.shard,)
         if Vary.FIELDS in vary:
             key += (preferred_languages(headers.get("Accept-Language", "")), *request.forwarded.items())
-            key += (headers.get("Origin") if request.key.service.cors_sites else "",)
+            key += (headers.get("Origin"), page_of(headers))
         return vary, key
 
 

@@ -156,7 +156,7 @@ class Worker:
 
             self._access = access.WorkerAccess(setup, self._local, self._locator, self._counter)
         self._sessions = SessionQueue()
-        self._has_revocations = asyncio.Event()
+        self._has_started = asyncio.Event()
         self._server = self._create_server(setup)
         self._connections = Connections(self._server.handle)
 
@@ -239,8 +239,8 @@ class Worker:
             await asyncio.gather(self._links.close(), *tasks, return_exceptions=True)
 
     async def _accept(self, listener: socket.socket) -> None:
-        """Requests wait at the socket until no revoked token can pass."""
-        await self._has_revocations.wait()
+        """Requests wait at the socket until no purged object can be served."""
+        await self._has_started.wait()
         serve = self._connections.serve
         with closing(
             await asyncio.start_unix_server(serve, sock=listener, limit=HEAD_MAX_BYTES, backlog=BACKLOG)
@@ -304,8 +304,8 @@ class Worker:
     def _use(self, rules: Rules) -> None:
         if self._access:
             self._access.update(rules)
-        if rules.has_revocations:
-            self._has_revocations.set()
+        if rules.has_started:
+            self._has_started.set()
         if rules.sites != self._locator.sites:
             self._locator.set_sites(rules.sites)
         if self._counter.sampler:

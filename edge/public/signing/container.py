@@ -25,9 +25,17 @@ _CLASS = re.compile(r"\[(\^?)(\]?[^\[\]\\]*)\]")
 _SPECIAL = frozenset("()|*+?{}^$[]")
 _PLAIN = re.compile(r"[^()|*+?{}^$\[\].\\]|\\[^A-Za-z0-9]")
 _ESCAPED = re.compile(r"\\(.)")
-_ESCAPED_SLASH = re.compile("%2[Ff]")
+_ESCAPED_SLASH = re.compile("%2F|%5C", re.IGNORECASE)  # or a backslash
 _PARAMETERS = (re.compile(";[^/]*"), "")
-_LENIENT = (_PARAMETERS, (_ESCAPED_SLASH, "/"), _PARAMETERS, (re.compile("(?<![:/])//+"), "/"))
+# What an origin may do, in this order. See also `edge.config.spellings`, which does all of it.
+_LENIENT = (
+    _PARAMETERS,
+    (re.compile("%25(?=2F|3B|5C)", re.IGNORECASE), "%"),
+    (_ESCAPED_SLASH, "/"),
+    (re.compile("%3B", re.IGNORECASE), ";"),
+    _PARAMETERS,
+    (re.compile("(?<![:/])//+"), "/"),
+)
 _AUTHORITY = re.compile(r"https?://[^/]+(?=/)")
 
 

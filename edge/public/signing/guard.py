@@ -17,7 +17,7 @@ from edge.config.protection import Protection
 from edge.config.services import QueryRule, Service
 from edge.config.signing import RFC_9246
 from edge.http.request import Request
-from edge.http.response import Response, text_response
+from edge.http.response import Response, failure_response, text_response
 from edge.http.tokens import tokens_of
 from edge.http.wrapped_tokens import without_session, without_token_fields
 from edge.public.signing.accepted import AcceptedToken, folder_of
@@ -62,6 +62,8 @@ class TokenGuard:
         protection: which paths need a token.
         ring: returns the cluster's keys.
         revoked: has the ids of tokens and subscribers that are refused.
+
+    It accepts no token until `is_informed` is set: until then, keys and revocations may be outdated.
     """
 
     def __init__(
@@ -72,6 +74,7 @@ class TokenGuard:
         ring: Callable[[], KeyRing],
         revoked: Contains[str],
     ) -> None:
+        self.is_informed = False
         self.verifiers = verifiers
         self.protection = protection
         self.seals = Seals(verifiers, lambda: self.protection, ring)
@@ -91,9 +94,11 @@ class TokenGuard:
         self.verifiers.use(protection.table)
 
     def authorize(self, request: Request) -> AcceptedToken | Response | None:
-        """The valid token of a request; a 403 if it has none; None if it needs none."""
+        """The valid token of a request; a refusal if it has none; None if it needs none."""
         if (rule := self.rule(request.path)) is None or request.is_prefetch:
             return None
+        if not self.is_informed:
+            return failure_response(503, "this node does not know the revocations of its cluster yet\n")
         if request.marks and (sealed := self._sealed(request, rule)):
             return sealed
         tokens = tokens_of(request, rule.service)
@@ -165,6 +170,8 @@ class TokenGuard:
         Raises:
             TokenError: none is valid for the raw path inside the cluster and the query.
         """
+        if not self.is_informed:
+            raise TokenError("key")
         refused = None
         query = without_token_fields(rule.service, query) if rule.service else query
         query = _NOT_SIGNED.sub("", query).lstrip("&")

@@ -151,12 +151,12 @@ class Summary(NamedTuple):
 
 
 def summarize_jwt(text: str) -> Summary | None:
-    """The first JWT in a text. Its signature is not checked."""
+    """The first JWT in a text. Its signature is not checked. One that is renewed never expires."""
     for found in _IN_TEXT.finditer(text):
         with suppress(ValueError, msgspec.DecodeError, RecursionError):
-            return _summarize(
-                found[1], msgspec.json.decode(base64.urlsafe_b64decode(found[2] + "=="), type=_Claims)
-            )
+            claims = msgspec.json.decode(base64.urlsafe_b64decode(found[2] + "=="), type=_Claims)
+            summary = _summarize(found[1], claims)
+            return summary._replace(expires=FOREVER) if claims.cdnistt == RENEW_BY_COOKIE else summary
     return None
 
 

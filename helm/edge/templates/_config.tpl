@@ -8,6 +8,10 @@ not into variables, which would override those of the user. */}}
 {{- with include "edge.defaultProxies" . -}}
   {{- $_ := set $config "routing" (set ($config.routing | default dict) "trusted_proxies" (splitList "," .)) -}}
 {{- end -}}
+{{- /* The free room of a volume says nothing about its sizeLimit, above which Kubernetes evicts the pod. */ -}}
+{{- if and (ne (($config.log).access_path | default "-") "-") (not (hasKey ($config.log | default dict) "access_keep_s")) -}}
+  {{- $_ := set $config.log "access_keep_s" 0 -}}
+{{- end -}}
 {{- range $section, $fields := $config }}
 [{{ $section }}]
 {{- range $name, $value := $fields }}

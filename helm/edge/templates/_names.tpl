@@ -46,6 +46,20 @@ Kubernetes appends 11 characters and uses the result as a label, which is limite
 {{ .Values.admin.existingSecret | default (printf "%s-admin" (include "edge.fullname" .)) }}
 {{- end -}}
 
+{{/* The admin token in the cluster, in base64; empty if there is none yet, or if Helm cannot look it up. */}}
+{{- define "edge.heldAdminToken" -}}
+{{ dig "data" .Values.admin.secretKey "" (lookup "v1" "Secret" .Release.Namespace (include "edge.adminSecret" .) | default dict) }}
+{{- end -}}
+
+{{/* The Secret with the token for Prometheus; empty if there is none. */}}
+{{- define "edge.metricsSecret" -}}
+{{- if .Values.monitoring.existingSecret -}}
+{{ .Values.monitoring.existingSecret }}
+{{- else if or (not .Values.admin.existingSecret) (include "edge.heldAdminToken" .) -}}
+{{ printf "%s-%s-metrics" (include "edge.fullname" .) .Release.Namespace }}
+{{- end -}}
+{{- end -}}
+
 {{/* The ConfigMap for operators' orders; empty if there is none. */}}
 {{- define "edge.ordersConfigMap" -}}
 {{- $kubernetes := .Values.discovery.kubernetes -}}

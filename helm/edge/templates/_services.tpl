@@ -88,5 +88,8 @@ services{{ with include "edge.userMounts" . }}-{{ sha256sum . | trunc 8 }}{{ end
   {{- if and (regexMatch "\"[A-Za-z]{2}\"" (toJson (list .allow .deny))) (not $hasPlaces) -}}
     {{- fail (printf "the service %s names countries, but the pods cannot tell a viewer's country: set config.routing.geoip_files" .name) -}}
   {{- end -}}
+  {{- if and (or .allow .deny) (include "edge.defaultProxies" $) (not (and $v.networkPolicy.enabled $v.networkPolicy.publicFrom)) -}}
+    {{- fail (printf "the service %s has allow or deny, but any pod of the cluster could claim a viewer's address: name the pods of your Ingress or Gateway controller in networkPolicy.publicFrom, or their addresses in config.routing.trusted_proxies" .name) -}}
+  {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -22,13 +22,31 @@ stringData:
   {{- end }}
 {{- end }}
 ---
+{{- $token := include "edge.heldAdminToken" . }}
 {{- if not .Values.admin.existingSecret }}
-{{- $held := dig "data" .Values.admin.secretKey "" (lookup "v1" "Secret" .Release.Namespace (include "edge.adminSecret" .) | default dict) }}
+{{- $token = $token | default (randAlphaNum 40 | b64enc) }}
 apiVersion: v1
 kind: Secret
 metadata:
   {{- include "edge.metadata" (dict "root" $ "name" (include "edge.adminSecret" .) "component" "admin") | nindent 2 }}
 type: Opaque
 data:
-  {{ .Values.admin.secretKey }}: {{ $held | default (randAlphaNum 40 | b64enc) | quote }}
+  {{ .Values.admin.secretKey }}: {{ $token | quote }}
+{{- end }}
+{{- /* Each Prometheus gets the metrics token (edge/admin/tokens.py) in the namespace in which it looks for it. */ -}}
+{{- $namespaces := ternary (list .Release.Namespace) list .Values.demo.monitoring.enabled }}
+{{- range list .Values.monitoring.serviceMonitor .Values.monitoring.podMonitor }}
+  {{- if .enabled }}{{ $namespaces = append $namespaces (.namespace | default $.Release.Namespace) }}{{ end }}
+{{- end }}
+{{- if and $token (not .Values.monitoring.existingSecret) }}
+{{- range uniq $namespaces }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "edge.metadata" (dict "root" $ "name" (include "edge.metricsSecret" $) "namespace" . "component" "monitoring") | nindent 2 }}
+type: Opaque
+data:
+  token: {{ $token | b64dec | trim | printf "edge metrics %s" | sha256sum | b64enc | quote }}
+{{- end }}
 {{- end }}

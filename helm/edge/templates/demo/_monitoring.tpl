@@ -49,9 +49,13 @@ scrape_configs:
   - job_name: {{ .Release.Name | quote }}
     {{- if .Values.admin.tls.secretName }}
     scheme: https
-    # The certificate need not cover the names of the pods. Metrics are not secret.
+    # The certificate need not cover the names of the pods.
     tls_config:
       insecure_skip_verify: true
+    {{- end }}
+    {{- if include "edge.metricsSecret" . }}
+    authorization:
+      credentials_file: /etc/edge/metrics/token
     {{- end }}
     dns_sd_configs:
       - names: [{{ printf "_http-admin._tcp.%s.%s.svc.%s" (include "edge.headless" .) .Release.Namespace .Values.clusterDomain | quote }}]

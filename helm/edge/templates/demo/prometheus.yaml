@@ -60,7 +60,17 @@ spec:
               readOnly: true
             - name: data
               mountPath: /prometheus
+            {{- if include "edge.metricsSecret" . }}
+            - name: token
+              mountPath: /etc/edge/metrics
+              readOnly: true
+            {{- end }}
       volumes:
+        {{- with include "edge.metricsSecret" . }}
+        - name: token
+          secret:
+            secretName: {{ quote . }}
+        {{- end }}
         - name: config
           configMap:
             name: {{ $own.name | quote }}

@@ -20,9 +20,13 @@ spec:
       path: /metrics
       {{- if $.Values.admin.tls.secretName }}
       scheme: https
-      # Prometheus connects to addresses, which the certificate does not cover. Metrics are not secret.
+      # Prometheus connects to addresses, which the certificate does not cover.
       tlsConfig:
         insecureSkipVerify: true
+      {{- end }}
+      {{- with include "edge.metricsSecret" $ }}
+      authorization:
+        credentials: {name: {{ quote . }}, key: token}
       {{- end }}
       interval: {{ $given.interval }}
       scrapeTimeout: {{ $given.scrapeTimeout }}
