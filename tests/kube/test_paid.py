@@ -83,4 +83,7 @@ def test_the_example_of_a_paid_match(new_namespace, tmp_path):
 
     release.upgrade({"config": {"log": {"access_addresses": "short"}}})  # new pods, with empty volumes
     assert (answers("bob"), answers("alice")) == ({REFUSED}, {SERVED})
+    kubectl("delete", "pods", "-n", release.namespace, "-l", release.selector)  # all at once
+    release.wait_for_rollout()
+    assert (answers("bob"), answers("alice")) == ({REFUSED}, {SERVED})
     run_helm_test(release)
