@@ -568,16 +568,20 @@ class Node:
         self._transport.pump()
 
     def _seed_states(self) -> dict[Address, SeedState]:
-        """Of a name with addresses of both families, only those count that this node can reach."""
-        addresses = self._discovery.addresses() if self._expects_others else [self.member.address]
-        usable = [seed for seed in addresses if (":" in seed.host) == (":" in self.member.host)] or addresses
+        """The seeds that count for the start of a cluster.
+
+        The pods of a release share their keys and their ConfigMap, so together they count as one seed. Seeds outside
+        the release count only if paths need tokens: they may know revocations. Of a name with addresses of both
+        families, only those count that this node can reach.
+        """
+        own, names = self.member.address, self._discovery.seeds
+        addresses = self._discovery.addresses() if self._expects_others else [own]
+        if self._kubernetes and self._kubernetes.has_orders:
+            names = self._kubernetes.outside(names) if self._joining.has_tokens else []
+            addresses = [own, *self._discovery.resolved(names)]
+        usable = [seed for seed in addresses if (":" in seed.host) == (":" in own.host)] or addresses
         states = {seed: self.gossip.seed_state(self._transport.near.recorded(seed)) for seed in usable}
-        if (
-            self._kubernetes and self._kubernetes.has_orders
-        ):  # pods share their keys, so a silent one is no doubt
-            silent = (pod for pod in self._discovery.listed if states.get(pod) is SeedState.SILENT)
-            states |= dict.fromkeys(silent, SeedState.ABSENT)
-        return states | dict.fromkeys(self._discovery.unresolved(), SeedState.SILENT)
+        return states | {name: SeedState.SILENT for name in self._discovery.unresolved() if name in names}
 
     def _on_pods(self, addresses: list[Address]) -> None:
         self._transport.near.set_pods(addresses)

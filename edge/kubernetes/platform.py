@@ -96,6 +96,11 @@ class Kubernetes:
         """Whether the node has read the ConfigMap. Then other pods have nothing that it needs to start."""
         return self._orders is not None and self._orders.is_read
 
+    def outside(self, seeds: list[Address]) -> list[Address]:
+        """These seeds without the name of the release's own Service."""
+        own = f"{self._config.service}.{self._config.namespace}."
+        return [seed for seed in seeds if not seed.host.startswith(own)]
+
     async def save_orders(self, event: Durable) -> str:
         """Write an operator's event to `kubernetes.orders_config_map`, within 3 s.
 

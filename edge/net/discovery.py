@@ -37,40 +37,41 @@ class Discovery:
         every_s: float = 60.0,
         is_alone: Callable[[], bool] = lambda: False,
     ) -> None:
-        self._seeds = seeds
+        self.seeds = seeds
         self._on_addresses = on_addresses
         self._every_s = every_s
         self._is_alone = is_alone
         self._retry_s = _RETRY_S
         self._errors: dict[Address, str] = {}  # of seeds that do not resolve
         self._resolved: dict[Address, list[Address]] = {}  # by seed; the last successful result
-        self.listed: list[Address] = []
+        self._listed: list[Address] = []
         self.failures = 0
 
     async def run(self) -> None:
         """Resolve until cancelled."""
         while True:
-            for seed in self._seeds:
+            for seed in self.seeds:
                 await self._lookup(seed)
             self._report()
             await asyncio.sleep(random.uniform(0.9, 1.1) * self._interval_s())
 
     def set_listed(self, addresses: list[Address]) -> None:
         """Replace the addresses from another source."""
-        if addresses != self.listed:
-            self.listed = addresses
+        if addresses != self._listed:
+            self._listed = addresses
             self._report()
 
     def addresses(self) -> list[Address]:
         """All addresses that are known now, sorted."""
-        addresses = dict.fromkeys(self.listed)
-        for seed in self._seeds:
-            addresses |= dict.fromkeys(self._resolved.get(seed, ()))
-        return sorted(addresses)[:_ADDRESSES_MAX]
+        return sorted({*self._listed, *self.resolved(self.seeds)})[:_ADDRESSES_MAX]
+
+    def resolved(self, seeds: list[Address]) -> list[Address]:
+        """The addresses of some seeds."""
+        return [address for seed in seeds for address in self._resolved.get(seed, ())]
 
     def unresolved(self) -> list[Address]:
         """The seeds of which no address is known."""
-        return [seed for seed in self._seeds if seed not in self._resolved]
+        return [seed for seed in self.seeds if seed not in self._resolved]
 
     def _report(self) -> None:
         self._on_addresses(self.addresses())

@@ -80,10 +80,10 @@ class Joining:
         seeds = self.seeds()
         states = Counter(seeds.values())
         knows_all = bool(members) and all(node.load for node in members) and not states[SeedState.SILENT]
-        if waited_s < PATIENCE_S and (self._has_tokens or not knows_all):
+        if waited_s < PATIENCE_S and (self.has_tokens or not knows_all):
             return _JOINING
         was_member = abs(self.gossip.wall_s(time.monotonic()) - self.store.contact_s) < ABSENCE_MAX_S
-        if self._has_tokens and not was_member and self.lacks_orders():
+        if self.has_tokens and not was_member and self.lacks_orders():
             return "it lacks the revocations, because it has not read the ConfigMap of orders; check the API server"
         if was_member or may_begin(states):
             # The others may have stored more. But they start as well, so a proxy may not let requests through yet.
@@ -94,7 +94,7 @@ class Joining:
 
     async def _learn_from(self, members: list[NodeView]) -> str:
         """Fetch the revocations of some members, and compare their signing keys. Return what is wrong."""
-        if not (members and self._has_tokens):
+        if not (members and self.has_tokens):
             return ""
         asked = (members[self._turn % len(members) :] + members)[: min(len(members), _ASKED_MAX)]
         self._turn += _ASKED_MAX
@@ -126,6 +126,7 @@ class Joining:
         return ""
 
     @property
-    def _has_tokens(self) -> bool:
+    def has_tokens(self) -> bool:
+        """Whether any path needs a token."""
         guard = self.serving.signing
         return guard is not None and any(any(rules.values()) for rules in guard.protection.rules.values())

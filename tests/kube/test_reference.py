@@ -131,11 +131,13 @@ class TestExamples:
     @pytest.mark.parametrize("names", [*([name] for name in sorted(EXAMPLES)), TOGETHER], ids="+".join)
     def test_they_install_and_play(self, production, names, request):
         release, values = production.release, local_values(production, names)
+        url = production.signed_url if {"signed.yaml", "paid.yaml"} & {*names} else STREAM
         request.addfinalizer(release.uninstall)
+        if url != STREAM:  # as the reference says in "The first release"
+            values["gossip"]["extraSeeds"] = []
         release.install(values)
         route = "gateway" if "gateway.yaml" in names else "ingress"
         hosts = dict.fromkeys(NAMES, production.traefik.addresses[route]) | load_balancers(release.namespace)
-        url = production.signed_url if {"signed.yaml", "paid.yaml"} & {*names} else STREAM
         until(lambda: curl(production, hosts, url) == (200, None), 30, "the playlist is served")
         with production.audience(hosts=hosts) as audience:
             played_s = audience.ffmpeg(url, "-headers", f"X-Forwarded-For: {INDIA}\r\n")

@@ -2,14 +2,17 @@
 
 import asyncio
 import base64
+import socket
 
 import aiohttp
 import pytest
 
 from cache.fake_origin import PretendOrigin
 from edge.model import Status
+from edge.node.joining import PATIENCE_S
 from edge.wire.errors import Drop
 from kubernetes_api.fake_apiserver import CONFIG_MAP, NAMESPACE, SERVICE, FakeApiServer, pod
+from public.signing.signer import Signer
 from running_node import Running, joined
 from wait import until
 
@@ -24,9 +27,9 @@ class Release:
         self.server = server
         self.running = running
 
-    async def start(self, name, **settings):
+    async def start(self, name, seeds="", **settings):
         at = {f"{section}__bind": f"{HOSTS[name]}:0" for section in ("gossip", "public", "admin")}
-        at |= {"gossip__seeds": "", "node__zone": ""}
+        at |= {"gossip__seeds": seeds, "node__zone": ""}
         on = {
             "discovery": "true",
             "namespace": NAMESPACE,
@@ -158,3 +161,38 @@ async def test_two_releases_with_one_key_are_separate_clusters(release, tmp_path
     await until(lambda: ours.gossip.counters.dropped[Drop.AUTHENTICATION] > 0)
     await until(lambda: other.gossip.counters.dropped[Drop.AUTHENTICATION] > 0)
     assert status(ours, "edge-1") is status(other, "edge-0") is None
+
+
+@pytest.fixture
+def silent_seeds():
+    """Two addresses that answer nothing, like the pods of another release behind a firewall."""
+    with socket.socket(type=socket.SOCK_DGRAM) as one, socket.socket(type=socket.SOCK_DGRAM) as other:
+        for seed in (one, other):
+            seed.bind(("127.0.0.1", 0))
+        yield ",".join(f"127.0.0.1:{seed.getsockname()[1]}" for seed in (one, other))
+
+
+@pytest.fixture
+def paid(tmp_path):
+    return {"signing__keys_file": str(Signer(tmp_path).file), "signing__required_prefixes": "/live/"}
+
+
+async def test_a_release_without_tokens_begins_while_other_releases_are_silent(release, silent_seeds):
+    node = await release.start("edge-0", silent_seeds, kubernetes__orders_config_map=CONFIG_MAP)
+    await until(lambda: not node._joining.problem)
+
+
+async def test_a_release_with_tokens_does_not_wait_for_the_name_of_its_own_service(release, paid):
+    own = f"{SERVICE}.{NAMESPACE}..:7700"  # fails without a question to a name server
+    node = await release.start("edge-0", own, kubernetes__orders_config_map=CONFIG_MAP, **paid)
+    await until(lambda: not node._joining.problem)
+
+
+async def test_a_release_with_tokens_waits_for_others_however_many_pods_it_has(release, silent_seeds, paid):
+    starts = (
+        release.start(name, silent_seeds, kubernetes__orders_config_map=CONFIG_MAP, **paid) for name in HOSTS
+    )
+    nodes = await asyncio.gather(*starts)
+    await joined(*nodes)
+    await asyncio.sleep(PATIENCE_S + 1)
+    assert all(node._joining.problem.startswith("it has not reached its seeds (127.0.0.1:") for node in nodes)
