@@ -21,7 +21,7 @@ from edge.public.signing.container import claim_for_prefix
 from edge.state.viewers import Viewers
 from http_client import fetch
 from nginx.site import Site, flags_seen, nodes_for_viewers, workers_know_of_full_volume
-from parity.table import FILM_BYTES, SERVICES
+from parity.table import FILM_BYTES, SERVICES, SITE
 from public.signing.signer import HOST
 from running_node import Running
 from volumes import fill_up
@@ -44,7 +44,11 @@ class Origin:
         folder, _, name = request.path.rpartition("/")
         version = "new" if f"{folder}/" in self.changed else "old"
         fields = {"Cache-Control": "public, max-age=600", "ETag": f'"{version}"'}
-        if site := request.headers.get("Origin"):
+        site = request.headers.get("Origin")
+        if "/own/" in request.path:  # only one site may read these
+            fields["Vary"] = "Origin"
+            site = SITE if site in (None, SITE) else None
+        if site:
             fields |= {"Access-Control-Allow-Origin": site, "Access-Control-Allow-Credentials": "true"}
         if name == "film.mp4":
             film = LargeFile(0, **fields, **{"Content-Type": "video/mp4"})

@@ -83,7 +83,9 @@ def _mark(token):
 
 
 _FROM_SITE, _FROM_STRANGER, _ABROAD = {"Origin": SITE}, {"Origin": STRANGER}, {"X-Forwarded-For": USA}
+_REDIRECTED = {"Origin": "null", "Referer": f"{SITE}/match"}
 _COOKIE = {"Cookie": f"{TOKEN_FIELD}={{good}}"}
+_NEXT_WITH_TOKEN = {"CMCD-Request": f'bl=900,nor=("8.m4s?{TOKEN_FIELD}={{good}}"),su'}
 RULES = (
     Rule("no service", "/other/", 200),
     Rule("service by path", "/free/", 200),
@@ -101,6 +103,10 @@ RULES = (
     Rule("no token", "/paid/", 403, fields=_FROM_SITE),
     Rule("no token, other site", "/paid/", 403, fields=_FROM_STRANGER),
     Rule("no token, other spelling", "/paid/", 403, "/{folder}{name}"),
+    Rule("no token, other case", "/PAID/", 403),
+    Rule("no token for a prefix, other case", "/Required/", 403),
+    Rule("no token, name as on Windows", "/paid./", 403),
+    Rule("token in CMCD", "/paid/", 200, _mark("{sealed}"), _NEXT_WITH_TOKEN),
     Rule("expired token", "/paid/", 403, _query("{expired}")),
     Rule("malformed mark", "/paid/", 400, _mark("{good}"), _FROM_SITE),
     Rule("revoked token", "/paid/", 403, _query("{revoked}")),
@@ -111,13 +117,19 @@ RULES = (
     Rule("no token for a format", "/akamai/", 403),
     Rule("allowed country", "/india/", 200),
     Rule("other country", "/india/", 403, fields=_ABROAD),
+    Rule("other country, other case", "/India/", 403, fields=_ABROAD),
     Rule("other country, no token", "/both/", 403, fields=_ABROAD),
     Rule("other country, token", "/both/", 403, _mark("{sealed}"), _ABROAD),
     Rule("allowed country, token", "/both/", 200, _mark("{sealed}")),
     Rule("listed site", "/listed/", 200, fields=_FROM_SITE),
     Rule("other site", "/listed/", 200, fields=_FROM_STRANGER),
-    Rule("site after a redirect", "/listed/", 200, fields={"Origin": "null", "Referer": f"{SITE}/match"}),
+    Rule("site after a redirect", "/listed/", 200, fields=_REDIRECTED),
     Rule("site that the origin allows", "/forwarded/", 200, fields=_FROM_SITE),
+    Rule("only site of the origin", "/own/", 200, fields=_FROM_SITE),
+    Rule("site that the origin does not name", "/own/", 200, fields=_FROM_STRANGER),
+    Rule("only site of the origin, no page", "/own/", 200),
+    Rule("only site of the origin after a redirect", "/own/", 200, fields=_REDIRECTED),
+    Rule("site that the origin refuses", "/forwarded/own/", 200, fields=_FROM_STRANGER),
     Rule("preflight", "/free/", 204, fields={"Access-Control-Request-Headers": "x-a"}, method="OPTIONS"),
     Rule("preflight of a site", "/listed/", 204, "/v1/route{folder}{name}", _FROM_SITE, "OPTIONS"),
     Rule("routed, at a zone address", "/free/", 200, "/v1/route{folder}{name}"),

@@ -58,7 +58,8 @@ def while_dead(row, running, outcome):
         for part in running | outcome
         if part.startswith("header Access-Control-Allow")
     }
-    return outcome | UNAVAILABLE | ({} if "/forwarded/" in row.folder else cors) | {"body": outcome["body"]}
+    has_origins_cors = "/forwarded/" in row.folder or "/own/" in row.folder  # which nginx cannot know
+    return outcome | UNAVAILABLE | ({} if has_origins_cors else cors) | {"body": outcome["body"]}
 
 
 @pytest.mark.nightly(but="runs")
