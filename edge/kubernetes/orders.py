@@ -58,6 +58,14 @@ class ConfigMapApi(Protocol):
         """Set keys of a ConfigMap, unless it has changed since it was read."""
 
 
+class _Compared(NamedTuple):
+    """The revocations in the ConfigMap. They are encoded again only if one of these has changed."""
+
+    text: str = ""
+    version: int = 0  # of the node's table
+    room_bytes: int = 0  # that the other orders leave
+
+
 class _Problem(NamedTuple):
     reason: str  # one of `REASONS`
     text: str  # what is wrong, and what to do
@@ -89,7 +97,7 @@ class OrdersConfigMap:
         self._name = name
         self._gossip = gossip
         self._revocations = revocations
-        self._compared = ("", 0)  # their text in the ConfigMap, and their version here
+        self._compared = _Compared()
         self._all_fit = True
         self._pump = pump
         self._errors = errors
@@ -152,7 +160,7 @@ class OrdersConfigMap:
         return (
             bool(self._last_reason or self._unsaved)
             or time.monotonic() - self._merged_at > READ_S
-            or self._compared[1] != self._revocations.version
+            or self._compared.version != self._revocations.version
             or self._is_first()
         )
 
@@ -197,8 +205,9 @@ class OrdersConfigMap:
         text = encode_orders(kept)
         data = {DATA_KEY: text} if set(kept) != set(stored) else {}
         revoked = config_map.data.get(REVOCATIONS_KEY, "")
-        compared = await self._merge_revocations(revoked, BOTH_MAX_BYTES - len(text.encode()), bool(data))
-        data |= {REVOCATIONS_KEY: compared[0]} if compared[0] != revoked else {}
+        compared = await self._merge_revocations(revoked, BOTH_MAX_BYTES - len(text.encode()))
+        if compared.text != revoked:
+            data[REVOCATIONS_KEY] = compared.text
         if data:
             await self._api.update_config_map(self._name, config_map, data)
         self._compared = compared
@@ -207,12 +216,12 @@ class OrdersConfigMap:
         self._dropped = {event for event in newest[len(kept) :] if event.expires_ms > 1000 * wall_s}
         self._unsaved = [event for event in self._unsaved if event not in self._merged]
 
-    async def _merge_revocations(self, text: str, room_bytes: int, has_other_room: bool) -> tuple[str, int]:
-        """Take over those in the ConfigMap. Return its new text, and the version of the table that this has."""
+    async def _merge_revocations(self, text: str, room_bytes: int) -> _Compared:
+        """Take over the revocations in the ConfigMap, and return what it should have now."""
         table = self._revocations
-        if (text, table.version) == self._compared and not has_other_room:
+        if _Compared(text, table.version, room_bytes) == self._compared:
             return self._compared
-        if text != self._compared[0]:
+        if text != self._compared.text:
             for _ in table.merge_all(await asyncio.to_thread(decode_revocations, text), self._wall_s()):
                 await asyncio.sleep(0)
         version = table.version
@@ -223,7 +232,7 @@ class OrdersConfigMap:
                 self._name,
             )
         self._all_fit = all_fit
-        return text, version
+        return _Compared(text, version, room_bytes)
 
     def _restore(self, stored: set[Durable]) -> None:
         before = set(self._gossip.durables())

@@ -93,7 +93,7 @@ class Kubernetes:
 
     @property
     def has_orders(self) -> bool:
-        """Whether the node has read the ConfigMap. Then other pods have nothing that it needs to start."""
+        """Whether the node has read the ConfigMap, which all pods of the release share."""
         return self._orders is not None and self._orders.is_read
 
     def outside(self, seeds: list[Address]) -> list[Address]:

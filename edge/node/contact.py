@@ -54,8 +54,11 @@ class ContactMonitor:
                 since = now
                 pause_s = FIRST_AFTER_S
             elif now - since >= pause_s:
-                silence = f"no other node has answered for {now - since:.0f} s {describe_silence(self._gossip, seeds)}"
-                log.warning("%s", f"this node takes no viewers: {problem}" if problem else silence)
+                if problem:
+                    log.warning("this node takes no viewers: %s", problem)
+                else:
+                    silence = describe_silence(self._gossip, seeds)
+                    log.warning("no other node has answered for %.0f s %s", now - since, silence)
                 pause_s = now - since + min(pause_s, _PAUSE_MAX_S)
 
 

@@ -62,6 +62,17 @@ class Revocation(Struct, frozen=True, array_like=True, gc=False):
     keep_s: Version  # until then, a node that was away may come with an earlier order that has not ended
 
 
+def _combine(first: Revocation, second: Revocation) -> Revocation:
+    """The later of two orders about an id. It is kept for as long as either has to be.
+
+    An order without an end would hold the entry for ever. Once it is replaced, it counts for `UNDO_KEPT_S`.
+    """
+    rank, until_s = max((first.rank, first.until_s), (second.rank, second.until_s))
+    endless_s = NO_END if until_s >= NO_END else rank // 1000 + UNDO_KEPT_S  # a rank is about a time in ms
+    keep_s = max(one.keep_s if one.keep_s < NO_END else endless_s for one in (first, second))
+    return Revocation(rank, until_s, keep_s)
+
+
 def record_keys(ids: Sequence[str]) -> Iterator[str]:
     """The keys of the records for an order. Their body is `Revocation.until_s`."""
     for first in range(0, len(ids), _IDS_PER_RECORD):
@@ -119,11 +130,7 @@ class Revocations:
     def merge(self, ident: str, order: Revocation) -> None:
         """Add an order, unless a later one is known."""
         if (known := self.entries.get(ident)) is not None:
-            rank, until_s = max((known.rank, known.until_s), (order.rank, order.until_s))
-            keeps = [known.keep_s, order.keep_s]
-            if until_s < NO_END:  # no order without an end holds the entry; a rank is about a time in ms
-                keeps = [keep if keep < NO_END else rank // 1000 + UNDO_KEPT_S for keep in keeps]
-            if (order := Revocation(rank, until_s, max(keeps))) == known:
+            if (order := _combine(known, order)) == known:
                 return
             self._remove(ident)
         elif len(self.entries) >= 2 * REVOCATIONS_MAX:
