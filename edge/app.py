@@ -164,7 +164,6 @@ class Node:
             )
             self.far_events = OperatorChanges(self.gossip, self.events, parse_event, self.schedule.is_far)
             self.prewarm = self._create_prewarmer()
-            self.serving.sessions.on_start = self.prewarm.fetch_ahead
             self.monsoon = self._create_monsoon()
             self._publisher = self._create_publisher()
             self.name_server = self._create_name_server()

@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 from edge.cache.backend import Figures
 from edge.cache.counters import CacheCounters
-from edge.cache.linked_paths import Renditions
 from edge.cache.live import LiveStreams
 from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
@@ -25,9 +24,8 @@ from edge.decide.stream_checks import StreamCheck
 class PrewarmOptions(NamedTuple):
     """How to fetch an object before a viewer requests it."""
 
-    only_from: tuple[str, ...] = ()  # see `Fetch`
-    renditions: Renditions = Renditions.ALL  # for `PrewarmResult.linked`
-    ttl_min_s: float = 0.0  # a copy that expires sooner is revalidated; negative: a stale one will do
+    only_lowest: bool = False  # for `PrewarmResult.linked`
+    ttl_min_s: float = 0.0  # a copy that expires sooner is revalidated
 
 
 DEFAULT_PREWARM = PrewarmOptions()

@@ -256,7 +256,7 @@ class EdgeCache(NodeCache):
         if stored and stored.ttl_s(self._clock()) > options.ttl_min_s:
             return self._prewarmed(key, stored, options)
         forwarded = dict.fromkeys(map(str.title, key.service.forward_headers))
-        fetch = self._versions.describe(Fetch(key, forwarded, only_from=options.only_from, is_prefetch=True))
+        fetch = self._versions.describe(Fetch(key, forwarded, is_prefetch=True))
         fill = self.fills.start(fetch, stored)
         outcome = fill if isinstance(fill, Failure) else await asyncio.shield(fill.ended)
         if isinstance(outcome, Failure):
@@ -272,7 +272,9 @@ class EdgeCache(NodeCache):
         linked = []
         if stored.format and stored.status == 200 and isinstance(stored.body, bytes):
             playlist = stored.playlist or parse_playlist(stored.body)  # it may be from disk
-            linked = linked_paths(stored.key, playlist, stored.body, options.renditions, self._wall())
+            linked = linked_paths(
+                stored.key, playlist, stored.body, self._wall(), only_lowest=options.only_lowest
+            )
         is_cheap = stored.format or stored.etag or stored.last_modified
         is_renewed = self.live.has_been_live(key.target) or (is_cheap and stored.lifetime.fresh_s > 0)
         ttl_s = stored.ttl_s(self._clock()) if is_renewed else math.inf

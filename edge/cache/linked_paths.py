@@ -1,7 +1,5 @@
 """The objects that a player requests after a playlist, until it has its first picture."""
 
-from enum import Enum
-
 from edge.http.keys import BadTargetError, linked_target, normal_target
 from edge.playlists.dash import Mpd
 from edge.playlists.hls import RENDITION, VARIANT, MediaPlaylist, MultivariantPlaylist, Segment
@@ -13,16 +11,8 @@ LINKED_MAX = 64  # paths of one playlist
 _ROUNDING = 0.1  # of a segment; players skip so short a rest
 
 
-class Renditions(Enum):
-    """Which renditions of a stream are fetched."""
-
-    ALL = "all"
-    LOWEST = "the lowest video, and its default audio"
-    FIRST = "the same, and the first variant of an HLS playlist, with which many players begin"
-
-
 def linked_paths(
-    key: str, playlist: Playlist | None, body: bytes, renditions: Renditions, now: float
+    key: str, playlist: Playlist | None, body: bytes, now: float, *, only_lowest: bool
 ) -> list[str]:
     """Cache keys of the objects on the same server that a player requests first, at most `LINKED_MAX`.
 
@@ -33,46 +23,49 @@ def linked_paths(
         key: cache key of the playlist.
         playlist: the parsed body.
         body: of the response.
-        renditions: which ones.
         now: Unix time, for a live MPD without a timeline.
+        only_lowest: only the lowest video and its default audio, in place of all renditions.
     """
     match playlist:
         case MultivariantPlaylist():
-            uris = _playlist_uris(playlist, renditions)
+            uris = _lowest_uris(playlist) if only_lowest else _all_uris(playlist)
         case MediaPlaylist():
-            uris = _media_uris(playlist, renditions)
+            uris = _media_uris(playlist, only_lowest=only_lowest)
         case Mpd(is_patch=False):
-            uris = start_uris(playlist, body, now, only_lowest=renditions is not Renditions.ALL)
+            uris = start_uris(playlist, body, now, only_lowest=only_lowest)
         case _:
             return []
-    if "?" in key and renditions is not Renditions.ALL and not isinstance(playlist, MediaPlaylist):
+    if "?" in key and only_lowest and not isinstance(playlist, MediaPlaylist):
         # Players may repeat that query. A refusal of the origin would look like a stream that is gone.
         uris = [uri for uri in uris if "?" in uri]
     paths = dict.fromkeys(_linked_key(key, uri) for uri in dict.fromkeys(uris) if uri and "{$" not in uri)
     return [path for path in paths if path][:LINKED_MAX]
 
 
-def _playlist_uris(playlist: MultivariantPlaylist, renditions: Renditions) -> list[str]:
+def _all_uris(playlist: MultivariantPlaylist) -> list[str]:
+    return [stream.uri for tag in (VARIANT, RENDITION) for stream in playlist.streams if stream.tag == tag]
+
+
+def _lowest_uris(playlist: MultivariantPlaylist) -> list[str]:
     variants = [stream for stream in playlist.streams if stream.tag == VARIANT]
-    others = [stream for stream in playlist.streams if stream.tag == RENDITION]
-    if renditions is Renditions.ALL or not variants:
-        return [stream.uri for stream in variants + others]
+    if not variants:
+        return _all_uris(playlist)
     first = next((variant for variant in variants if family_of(variant).video), variants[0])
     alike = [variant for variant in variants if family_of(variant) == family_of(first)]
     lowest = min(alike, key=lambda variant: variant.attributes.number("BANDWIDTH"))
-    audio = [stream for stream in others if stream.attributes.text("TYPE") == "AUDIO"]
+    audio = [
+        stream
+        for stream in playlist.streams
+        if stream.attributes.text("TYPE") == "AUDIO"
+        and stream.attributes.text("GROUP-ID") == lowest.attributes.text("AUDIO")
+    ]
     audio.sort(key=lambda stream: stream.attributes.text("DEFAULT") != "YES")
-    uris = []
-    for variant in (lowest, first) if renditions is Renditions.FIRST else (lowest,):
-        group = variant.attributes.text("AUDIO")
-        uris.append(variant.uri)
-        uris.append(next((stream.uri for stream in audio if stream.attributes.text("GROUP-ID") == group), ""))
-    return uris
+    return [stream.uri for stream in (lowest, *audio[:1])]
 
 
-def _media_uris(playlist: MediaPlaylist, renditions: Renditions) -> list[str]:
+def _media_uris(playlist: MediaPlaylist, *, only_lowest: bool) -> list[str]:
     segments = [segment for segment in _start_segments(playlist) if not segment.is_gap]
-    if renditions is Renditions.ALL:
+    if not only_lowest:
         return [media.uri for media in playlist.init_sections + tuple(segments)]
     inits = playlist.init_sections[:1] if playlist.ended else playlist.init_sections[-1:]
     if playlist.parts or playlist.preload_hints:  # players begin with parts

@@ -1,38 +1,20 @@
-"""What to fetch before viewers of this node request it: the starts of rising streams, and popular rewinds.
+"""What to fetch before viewers of this node request it: the starts of rising streams, and popular rewinds."""
 
-Rewinds above the minimum rate come from the zone's owner or the origin, as for a viewer. While links or the origin
-fail, all segments above half of that rate are fetched too, but only from reachable nodes that have them cached. If the
-origin is to be spared, that holds for rewinds as well.
-"""
-
-import math
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from edge.decide.degradation import DegradationPolicy
 from edge.decide.popularity import Trend
-from edge.state.bounded import BoundedDict
 from edge.state.token_bucket import TokenBucket
 from edge.state.view import ClusterView
 
-READY_S = 45.0  # after the last reason to expect viewers of a stream
+READY_S = 45.0  # after the last reason to expect viewers of a stream, if sessions still begin somewhere
 READY_MAX = 8  # streams
 _START_RATE_FACTOR = 0.02  # the lowest score of a stream, relative to that of a segment
 _RISE = 1.5  # of its score since it last rose
 _FALL_S = 120.0  # time constant with which that score follows a lower one
 _OVERFLOW_LOAD = 0.8  # a node above it may soon send viewers elsewhere
-_STREAMS_MAX = 256
-_WIDE_RATE_FACTOR = 0.5
 _BURST_S = 2.0
-
-
-@dataclass(frozen=True, slots=True)
-class Prefetch:
-    """A path to fetch, and why."""
-
-    path: str
-    reason: str
-    holders: tuple[str, ...] = ()  # names of the only nodes to ask; empty: the usual sources of a fill
 
 
 class ByteBudget:
@@ -62,9 +44,9 @@ class ByteBudget:
 
 @dataclass(slots=True)
 class _Rise:
+    seen_at: float
     score: float = 0.0  # when the stream last rose
-    seen_at: float = -math.inf
-    ready_until: float = -math.inf
+    ready_until: float = 0.0
 
 
 class ReadyStreams:
@@ -79,18 +61,16 @@ class ReadyStreams:
 
     def __init__(self, rate_min: float) -> None:
         self._score_min = rate_min * _START_RATE_FACTOR
-        self._rises = BoundedDict[str, _Rise](_STREAMS_MAX)
+        self._rises = dict[str, _Rise]()
 
     def update(self, streams: Sequence[Trend], view: ClusterView, now: float) -> list[str]:
-        """The paths to keep ready now, the most popular first."""
+        """Which of the `streams`, in which sessions begin, to keep ready now. The most popular come first."""
         me = view.node(view.self_name)
+        streams = [trend for trend in streams if trend.score >= self._score_min]
+        self._rises = {trend.path: self._rises.get(trend.path, _Rise(now)) for trend in streams}
         for trend in streams:
-            if trend.score < self._score_min:
-                break
-            rise = self._rises.get(trend.path) or _Rise()
-            if now - rise.seen_at > _FALL_S:
-                rise.score = 0.0
-            elif trend.score < rise.score:
+            rise = self._rises[trend.path]
+            if trend.score < rise.score:
                 rise.score += (trend.score - rise.score) * (now - rise.seen_at) / _FALL_S
             rise.seen_at = now
             if is_rising := trend.score >= _RISE * rise.score:
@@ -99,10 +79,7 @@ class ReadyStreams:
             nodes = filter(None, map(view.node, trend.nodes))
             if is_rising or is_here or any(node.ratio >= _OVERFLOW_LOAD for node in nodes):
                 rise.ready_until = now + READY_S
-            self._rises.put(trend.path, rise)
-        scores = {trend.path: trend.score for trend in streams}
-        ready = [path for path, rise in self._rises.items() if now < rise.ready_until]
-        return sorted(ready, key=lambda path: -scores.get(path, 0.0))[:READY_MAX]
+        return [path for path, rise in self._rises.items() if now < rise.ready_until][:READY_MAX]
 
 
 def may_prefetch(view: ClusterView, policy: DegradationPolicy) -> bool:
@@ -111,38 +88,6 @@ def may_prefetch(view: ClusterView, policy: DegradationPolicy) -> bool:
     return me is not None and me.takes_viewers and not policy.cached_only
 
 
-def select_prefetches(
-    trends: Iterable[Trend],
-    view: ClusterView,
-    policy: DegradationPolicy,
-    rate_min: float,
-    spares_origin: Callable[[str], bool],
-    *,
-    are_rewinds: bool = True,
-) -> Iterator[Prefetch]:
-    """Yield the popular paths that are worth fetching, most popular first. Some of them may be cached already.
-
-    Paths that viewers of this node request are left out: they are being fetched, or cannot be cached.
-
-    Args:
-        trends: highest score first.
-        view: the cluster.
-        policy: of the node.
-        rate_min: lowest score to fetch, requests per second.
-        spares_origin: whether a path must not come from the origin.
-        are_rewinds: False if the paths are worth fetching only while links or the origin fail.
-    """
-    if not may_prefetch(view, policy):
-        return
-    reachable = {node.name: None for node in view.nodes if node.takes_viewers}
-    for trend in trends:
-        if trend.score < rate_min * _WIDE_RATE_FACTOR:
-            return
-        is_rare = trend.score < rate_min or not are_rewinds
-        is_spared = spares_origin(trend.path)
-        if view.self_name in trend.nodes or (is_rare and not (is_spared or policy.wide_prefetch)):
-            continue
-        only_cached = is_rare or is_spared
-        holders = tuple(name for name in trend.nodes if name in reachable) if only_cached else ()
-        if holders or not only_cached:
-            yield Prefetch(trend.path, f"{trend.rate:.1f} requests/s at {len(trend.nodes)} nodes", holders)
+def select_rewinds(rewinds: Iterable[Trend], node: str, rate_min: float) -> list[str]:
+    """The paths that are worth fetching at a node. Those that its own viewers request are being fetched already."""
+    return [trend.path for trend in rewinds if trend.score >= rate_min and node not in trend.nodes]

@@ -13,7 +13,6 @@ from typing import NamedTuple
 
 from edge.cache.backend import Backend
 from edge.cache.base import NodeCache, PrewarmOptions, PrewarmResult
-from edge.cache.linked_paths import Renditions
 from edge.cache.upstream.fetch import Failure
 from edge.config import Config
 from edge.decide.prewarm import ByteBudget
@@ -54,7 +53,6 @@ class Job:
     """An object to fetch, with what it leads to."""
 
     path: str
-    options: PrewarmOptions
     until: float = math.inf  # no fetch begins later
     is_announced: bool = False
     # Of an announcement, by path: "" once the object is stored, else `WAITING` or why it has failed.
@@ -62,7 +60,7 @@ class Job:
 
     @property
     def keeps_fresh(self) -> bool:
-        """Whether its objects are fetched again before they expire."""
+        """Whether it keeps a stream ready: it fetches the lowest renditions, and again before they expire."""
         return self.until == math.inf
 
     def note(self, path: str, problem: str) -> None:
@@ -133,18 +131,14 @@ class JobRunner:
         """Whether a fetch has failed within `RETRY_S`."""
         return time.monotonic() < self._retry_at.get(path, -math.inf)
 
-    def spares_origin(self, path: str) -> bool:
-        """Whether an object must not be prefetched from the origin at the moment."""
-        services = self._cache.services
-        return services.text_of(path) != "" and self._cache.remedies.spares_origin(services.key_of(path))
-
     async def run(self, job: Job) -> None:
         """Fetch the objects of a job. If it keeps them fresh, it may go on until it is cancelled."""
-        await self._follow(job, job.path, _DEPTH, job.options.ttl_min_s)
+        await self._follow(job, job.path, _DEPTH)
 
-    async def _follow(self, job: Job, path: str, depth: int, ttl_min_s: float = 0.0) -> None:
+    async def _follow(self, job: Job, path: str, depth: int) -> None:
         """Fetch an object, and follow each of its links for as long as it has that link."""
         links: dict[str, asyncio.Task[None]] = {}
+        ttl_min_s = 0.0
         async with asyncio.TaskGroup() as group:
             while True:
                 started_at = time.monotonic()
@@ -180,14 +174,15 @@ class JobRunner:
     async def _fetch_in_turn(self, job: Job, path: str, limits: _Limits, ttl_min_s: float) -> PrewarmResult:
         # A playlist that waited for segments would expire meanwhile.
         is_urgent = kind_of(path) is Kind.PLAYLIST and not job.is_announced
+        key = self._cache.services.key_of(path)
         has_waited = False
         while True:
             async with nullcontext() if is_urgent else limits.fetches:
                 if time.monotonic() >= job.until:
                     return PrewarmResult(0, reason="too_late")
                 limit = self._reached_limit(job, limits)
-                if not limit and (job.options.only_from or not self.spares_origin(path)):
-                    result = await self._cache.prewarm(path, job.options._replace(ttl_min_s=ttl_min_s))
+                if not limit and not self._cache.remedies.spares_origin(key):
+                    result = await self._cache.prewarm(path, PrewarmOptions(job.keeps_fresh, ttl_min_s))
                     limits.budget.spend(result.filled_bytes)
                     self._count(job, path, result)
                     return result
@@ -203,7 +198,7 @@ class JobRunner:
         if job.is_announced:
             return True
         key = services.key_of(path)
-        if job.options.renditions is not Renditions.ALL and key.service.forward_headers:
+        if job.keeps_fresh and key.service.forward_headers:
             return False  # without them, the origin may refuse a playlist that viewers get
         is_stored = not job.keeps_fresh and key.kind in MEDIA and self._backend.holds(path)
         return key.service.prewarm and not (is_stored or self.has_failed(path))

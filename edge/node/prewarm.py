@@ -1,32 +1,31 @@
 """Prewarming: starts the jobs that fetch objects before viewers of this node request them.
 
-A job has one of four reasons:
+A job has one of three reasons:
 
 - An operator has announced or scheduled a path.
 - A stream rises somewhere, so its start is kept fresh.
-- The first session of a stream begins here, so the node fetches ahead of its player.
-- A segment is popular elsewhere.
+- Many viewers rewind to a segment elsewhere.
+
+The last two rest on what several viewers request. What one viewer requests may belong to their session, and fetching it
+would report an ad or start a transcoder.
 
 The recently popular segments are also remembered, because degraded service keeps them longer.
 """
 
 import asyncio
 import logging
-import math
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import asdict
 from functools import partial
-from itertools import chain
 from typing import Any
 
 from msgspec import Struct, convert, to_builtins
 
 from edge.cache.backend import Backend
-from edge.cache.base import DEFAULT_PREWARM, NodeCache, PrewarmOptions
-from edge.cache.linked_paths import Renditions
+from edge.cache.base import NodeCache
 from edge.cache.segment_names import folder_of
 from edge.config import Config
 from edge.decide.announced import DELAY_MAX_S
@@ -39,7 +38,7 @@ from edge.decide.popularity import (
     popular_streams,
     stream_of,
 )
-from edge.decide.prewarm import ReadyStreams, may_prefetch, select_prefetches
+from edge.decide.prewarm import ReadyStreams, may_prefetch, select_rewinds
 from edge.model import Durable, EventKind, Status
 from edge.node.announcements import ANNOUNCED_MAX, Announcements
 from edge.node.events import DurableEvents
@@ -54,8 +53,6 @@ log = logging.getLogger(__name__)
 
 UPDATE_EVERY_S = 1.0
 _SOON_S = 3.0  # a prefetch for viewers who are on their way is of no use later
-_COLD_S = 10.0  # without a new session of a stream
-_STARTED_MAX = 4096  # streams
 _JOBS_MAX = 128  # that are neither announced nor keep a stream ready
 _UNUSED_MAX = 3  # rewound segments of a rendition that nobody here plays
 _TRENDS_SHOWN = 20
@@ -110,7 +107,6 @@ class Prewarmer:
         self._asking = asyncio.Lock()  # one round at a time, because it makes every node work
         self._schedule = schedule
         self._config = config.prewarm
-        self._peer_fill = config.cache.peer_fill
         self._runner = JobRunner(config, cache, backend, is_behind)
         self._ready_streams = ReadyStreams(config.prewarm.rate_min)
         self._recently_popular = RecentlyPopular(config.monsoon.stale_s)
@@ -120,7 +116,6 @@ class Prewarmer:
         self._announced = BoundedDict[str, Job](ANNOUNCED_MAX)
         self._ready: dict[str, Job] = {}
         self._others: dict[str, Job] = {}
-        self._started_at = BoundedDict[str, float](_STARTED_MAX)  # of the last session
         self._changed = asyncio.Event()
         self._running = True
         self.counters = self._runner.counters
@@ -165,19 +160,12 @@ class Prewarmer:
             self._cancel(self._announced.pop(path))
         for path in dict.fromkeys(due):
             self._fetch_announced(path, now)
-        if self._config.enabled:
+        if self._config.enabled and may_prefetch(self._view(), policy):
             streams = popular_streams(self._view(), now, self._config.prefer)
-            self._keep_ready(streams, policy, now)
-            self._fetch_popular(streams, policy, now)
-
-    def fetch_ahead(self, stream: str) -> None:
-        """A session begins here with a multivariant playlist or an MPD: fetch what its player requests next."""
-        now = time.monotonic()
-        is_cold = now >= self._started_at.get(stream, -math.inf) + _COLD_S
-        self._started_at.put(stream, now)
-        if is_cold and self._config.enabled and may_prefetch(self._view(), self._policy()):
-            options = PrewarmOptions(renditions=Renditions.FIRST, ttl_min_s=-math.inf)
-            self._fetch_soon(Job(stream, options, now + _SOON_S))
+            self._keep_ready(self._ready_streams.update(streams, self._view(), now))
+            self._fetch_rewinds(streams, now)
+        else:
+            self._keep_ready([])
 
     def status(self) -> dict[str, Any]:
         """Popular streams and segments, announcements and counters, for `/v1/prewarm`."""
@@ -235,41 +223,28 @@ class Prewarmer:
 
     def _fetch_announced(self, path: str, now: float) -> None:
         self._cancel(self._announced.get(path))
-        job = Job(path, DEFAULT_PREWARM, now + DELAY_MAX_S, is_announced=True, problems={path: WAITING})
+        job = Job(path, now + DELAY_MAX_S, is_announced=True, problems={path: WAITING})
         self._announced.put(path, self._start(job))
 
-    def _keep_ready(self, streams: Sequence[Trend], policy: DegradationPolicy, now: float) -> None:
-        view = self._view()
-        paths = self._ready_streams.update(streams, view, now)
-        if not may_prefetch(view, policy):
-            paths = []
+    def _keep_ready(self, paths: Sequence[str]) -> None:
         for path in self._ready.keys() - paths:
             self._cancel(self._ready.pop(path))
         for path in paths:
             if path not in self._ready:
-                self._ready[path] = self._start(Job(path, PrewarmOptions(renditions=Renditions.LOWEST)))
+                self._ready[path] = self._start(Job(path))
 
-    def _fetch_popular(self, streams: Sequence[Trend], policy: DegradationPolicy, now: float) -> None:
-        """Fetch the popular segments that are not cached here and have not just failed."""
-        runner = self._runner
+    def _fetch_rewinds(self, streams: Sequence[Trend], now: float) -> None:
+        """Fetch the popular rewinds that are not cached here and have not just failed."""
         view = self._view()
-        select = partial(
-            select_prefetches,
-            view=view,
-            policy=policy,
-            rate_min=self._config.rate_min,
-            spares_origin=runner.spares_origin,
-        )
-        rewinds = select(popular_rewinds(view, now, self._config.prefer))
-        segments = select(self._popularity.snapshot(now).trends, are_rewinds=False)
+        rewinds = popular_rewinds(view, now, self._config.prefer)
         unused = self._jobs_by_rendition()
-        for prefetch in chain(rewinds, segments):
-            path = self._cache.services.text_of(prefetch.path)
-            if not path or path in self._others or runner.has_failed(path) or self._backend.holds(path):
+        for target in select_rewinds(rewinds, view.self_name, self._config.rate_min):
+            path = self._cache.services.text_of(target)
+            if not path or path in self._others or self._runner.has_failed(path) or self._backend.holds(path):
                 continue
             jobs = unused[stream_of(path)]
-            if self._peer_fill if prefetch.holders else self._may_be_rewound(path, streams, jobs):
-                jobs.append(job := Job(path, PrewarmOptions(only_from=prefetch.holders), now + _SOON_S))
+            if self._may_be_rewound(path, streams, jobs):
+                jobs.append(job := Job(path, now + _SOON_S))
                 self._fetch_soon(job)
 
     def _jobs_by_rendition(self) -> defaultdict[str, list[Job]]:
@@ -287,12 +262,12 @@ class Prewarmer:
         is_of_stream = any(path.startswith(f"{folder_of(stream.path)}/") for stream in streams)
         if is_of_stream and not any(job.keeps_fresh for job in jobs):
             return False
-        return sum(job.options == DEFAULT_PREWARM and not job.is_announced for job in jobs) < _UNUSED_MAX
+        return sum(not (job.keeps_fresh or job.is_announced) for job in jobs) < _UNUSED_MAX
 
     def _fetch_soon(self, job: Job) -> None:
         if len(self._others) >= _JOBS_MAX:
             self.counters.refused["queue"] += 1
-        elif job.path not in self._others:
+        else:
             self._others[job.path] = self._start(job)
 
     def _start(self, job: Job) -> Job:

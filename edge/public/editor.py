@@ -76,7 +76,7 @@ class Editor:
             is_steerable=is_steerable,
             range_kbps=range_kbps,
             can_move=may_move and isinstance(body, bytes) and self._takes_steering(body, form),
-            is_shared=not stored.personal,
+            is_shared=stored.lifetime.fresh_s > 0 and not stored.personal,
             is_reloaded=isinstance(stored.playlist, Mpd) and stored.playlist.live,
         )
 

@@ -93,8 +93,6 @@ class Sessions:
         # Routers among the nodes with room, by the arguments of `_find_node`.
         self._routers = BoundedDict[tuple[bool, float, Offer], Router](_ROUTERS_MAX)
         self.ladders = caps.ladders
-        # Gets the target with which a session begins here.
-        self.on_start: Callable[[str], None] = lambda _: None
         self.refused = {FULL: 0}
         self.redirected = 0  # new sessions that this full node sent to another one
 
@@ -267,7 +265,8 @@ class Sessions:
 
     def _count_start(self, request: Request, target: str, found: Admission | Response) -> None:
         """Also if the viewer is sent elsewhere, since that is where the stream has to be ready."""
-        client = client_name(request.address, request.headers.get("User-Agent", ""))
+        # A query may be a token, which one client sends with many session ids.
+        client = client_name(request.address, request.user_agent) if "?" in target else request.viewer
 
         def add(sessions: int) -> None:
             self._traffic.record_starts(target, time.monotonic(), sessions, client)
@@ -275,8 +274,6 @@ class Sessions:
         add(1)
         if found.lease:
             found.lease.counters += (add,)
-        if isinstance(found, Admission):
-            self.on_start(target)
 
     def _count_renditions(self, request: Request, range_kbps: tuple[int, int], lease: Lease | None) -> None:
         start = self.audience.session_bitrates.add(request.address, range_kbps, time.monotonic())

@@ -10,23 +10,23 @@ _SAME_TIME_S = 0.001
 class DecayingSum:
     """A sum whose amounts decay exponentially with the time constant `RATE_TAU_S`. Divided by it, it is a rate."""
 
-    __slots__ = ("_at", "_sum")
+    __slots__ = ("_sum", "added_at")
 
     def __init__(self) -> None:
         self._sum = 0.0
-        self._at = 0.0
+        self.added_at = 0.0
 
     def add(self, amount: float, now: float) -> None:
         """Add `amount` at `now`."""
-        if 0.0 <= now - self._at < _SAME_TIME_S:
+        if 0.0 <= now - self.added_at < _SAME_TIME_S:
             self._sum += amount
             return
         self._sum = self._decayed(now) + amount
-        self._at = max(now, self._at)
+        self.added_at = max(now, self.added_at)
 
     def rate(self, now: float) -> float:
         """Return the rate per second."""
         return self._decayed(now) / RATE_TAU_S
 
     def _decayed(self, now: float) -> float:
-        return self._sum * math.exp(min(0.0, self._at - now) / RATE_TAU_S)
+        return self._sum * math.exp(min(0.0, self.added_at - now) / RATE_TAU_S)

@@ -1,6 +1,7 @@
 """Traffic of this node: viewers, request rates and the most requested segments."""
 
 import heapq
+import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from itertools import islice
@@ -15,11 +16,11 @@ from edge.state.viewers import Sampling, Viewers, ViewerSample
 
 SEGMENTS_MAX = 1024
 _LAG_STEPS_MS = (0, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000)
-CLIENTS_MIN = 3  # a query that fewer clients use may be the token of one viewer, and is not reported
+CLIENTS_MIN = 3  # a URL that fewer clients use may have the token or the session of one viewer
 MIN_RATE = 0.05  # segments with less than one request in 20 s are not reported
-_START_UNIT_S = (
-    10.0  # time passes so much more slowly for the rates of sessions, which are rarer than requests
-)
+# Time passes so much more slowly for the rates of sessions, which are rarer than requests.
+_START_UNIT_S = 10.0
+STARTS_END_S = 10.0  # after its last new session, a stream is no longer reported, and so not prefetched
 
 
 class HotSegments:
@@ -30,24 +31,26 @@ class HotSegments:
     rate is ever too low, and none is too high by more than the sum of all rates over `capacity` + 1: at each removal
     that many paths had at least the new start value, from requests since the removal before. The bound also holds for
     decaying sums, because all of them decay alike. For the same reason, only a request can move a path to the top.
+
+    A path with a query gets there only once `CLIENTS_MIN` clients have requested it; with `needs_clients`, any path.
     """
 
-    def __init__(self, capacity: int = SEGMENTS_MAX) -> None:
+    def __init__(self, capacity: int = SEGMENTS_MAX, *, needs_clients: bool = False) -> None:
         self._capacity = capacity
+        self._needs_clients = needs_clients
         self._sums: dict[str, DecayingSum] = {}
         self._floor = DecayingSum()
-        # The clients of each path with a query, until there are `CLIENTS_MIN`.
-        self._few_clients: dict[str, set[str]] = {}
+        self._few_clients: dict[str, set[str]] = {}  # of the paths that need more
         self._candidates: dict[str, None] = {}  # the last top paths, and those requested since
 
     def add(self, path: str, now: float, count: int = 1, clients: Iterable[str] = ()) -> None:
-        """Count requests for `path`; `clients` are the different ones that sent them, needed if it has a query."""
+        """Count requests for `path`; `clients` are the different ones that sent them."""
         if (requests := self._sums.get(path)) is None:
             if len(self._sums) >= 2 * self._capacity:
                 self._shrink(now)
             requests = self._sums[path] = DecayingSum()
             requests.add(self._floor.rate(now) * RATE_TAU_S, now)
-            if "?" in path:
+            if self._needs_clients or "?" in path:
                 self._few_clients[path] = set()
         requests.add(float(count), now)
         self._candidates[path] = None
@@ -56,10 +59,15 @@ class HotSegments:
             if len(known) >= CLIENTS_MIN:
                 del self._few_clients[path]
 
-    def top(self, now: float) -> TopSegments:
-        """Return the paths with the highest rates, rounded to one decimal. Equal rates are in order of path."""
+    def top(self, now: float, since: float = -math.inf) -> TopSegments:
+        """Return the paths with the highest rates, rounded to one decimal. Equal rates are in order of path.
+
+        Paths whose last request was before the time `since` are left out.
+        """
         rates = [
-            (-self._sums[path].rate(now), path) for path in self._candidates if path not in self._few_clients
+            (-self._sums[path].rate(now), path)
+            for path in self._candidates
+            if path not in self._few_clients and self._sums[path].added_at >= since
         ]
         highest = heapq.nsmallest(TOP_SEGMENTS, rates)
         self._candidates = dict.fromkeys(path for _, path in highest)
@@ -124,7 +132,7 @@ class Traffic:
         self._bits = DecayingSum()
         self._segments = HotSegments()
         self._rewinds = HotSegments()
-        self._starts = HotSegments()
+        self._starts = HotSegments(needs_clients=True)
         self.is_rewind: Callable[[str], bool] = lambda _: False  # see `LiveStreams.is_rewind`
         self._known_rewinds = BoundedDict[str, bool](SEGMENTS_MAX)  # its answers since the last `demand`
         self.sent = SentBytes()
@@ -241,7 +249,7 @@ class Traffic:
     def demand(self, now: float) -> Demand:
         """Return where viewers begin to play."""
         self._known_rewinds.clear()
-        starts = self._starts.top(now / _START_UNIT_S)
+        starts = self._starts.top(now / _START_UNIT_S, since=(now - STARTS_END_S) / _START_UNIT_S)
         streams = tuple(HotSegment(hot.path, round(hot.rate / _START_UNIT_S, 2)) for hot in starts)
         return Demand(streams, self._rewinds.top(now))
 

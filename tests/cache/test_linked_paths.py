@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.cache.linked_paths import LINKED_MAX, Renditions, linked_paths
+from edge.cache.linked_paths import LINKED_MAX, linked_paths
 from edge.http.keys import normal_target
 from edge.playlists.dash import PARSED_MAX_BYTES
 from edge.playlists.parse import parse_playlist
@@ -14,13 +14,13 @@ SEGMENTS = "".join(f"#EXTINF:2,\n{number}.m4s?token=x\n" for number in range(6))
 MAP = '#EXT-X-MAP:URI="init.mp4"\n'
 
 
-def follow(text, key="/live/v240/playlist.m3u8", renditions=Renditions.ALL):
+def follow(text, key="/live/v240/playlist.m3u8", *, only_lowest=False):
     body = text.encode() if isinstance(text, str) else text
-    return linked_paths(key, parse_playlist(body), body, renditions, now=101)
+    return linked_paths(key, parse_playlist(body), body, now=101, only_lowest=only_lowest)
 
 
-def names(text, renditions=Renditions.LOWEST):
-    return " ".join(path[1:] for path in follow(text, "/main", renditions))
+def names(text, *, only_lowest=True):
+    return " ".join(path[1:] for path in follow(text, "/main", only_lowest=only_lowest))
 
 
 def test_a_multivariant_playlist_links_its_variants_and_renditions():
@@ -75,7 +75,7 @@ def test_the_lowest_rendition_has_a_picture_and_the_default_audio():
 #EXT-X-STREAM-INF:BANDWIDTH=200000,CODECS="hvc1.1,mp4a.40.2",AUDIO="a"\nhevc
 #EXT-X-STREAM-INF:BANDWIDTH=300000,CODECS="avc1.42,mp4a.40.2",AUDIO="a"\nlow
 """
-    assert (names(text), names(text, Renditions.FIRST)) == ("low hi", "low hi first")
+    assert names(text) == "low hi"
 
 
 @pytest.mark.parametrize(
@@ -117,10 +117,11 @@ def test_an_mpd_links_its_start(root, template, numbers):
 <AdaptationSet contentType="video"><Representation id="hd" bandwidth="9000"/><Representation id="v" bandwidth="2000"/>
 </AdaptationSet><AdaptationSet contentType="audio"><Representation id="a"/></AdaptationSet></Period></MPD>"""
     assert names(text) == " ".join(f"v{number} a{number}" for number in ("", *numbers))
-    assert names(text, Renditions.ALL).count("hd") == 1 + len(numbers)
+    assert names(text, only_lowest=False).count("hd") == 1 + len(numbers)
 
 
 def test_uris_to_which_players_may_add_a_query_are_only_fetched_if_announced():
     text = "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=2\nhigh?clip=7\n#EXT-X-STREAM-INF:BANDWIDTH=1\nlow\n"
-    assert follow(text, "/main?clip=7", Renditions.FIRST) == ["/high?clip=7"]
+    assert follow(text, "/main?clip=7", only_lowest=True) == []
+    assert follow(text.replace("low", "low?clip=7"), "/main?clip=7", only_lowest=True) == ["/low?clip=7"]
     assert follow(text, "/main?clip=7") == ["/high?clip=7", "/low"]

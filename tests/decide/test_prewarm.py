@@ -6,7 +6,7 @@ from decide.views import node, view
 from edge.config import MonsoonConfig
 from edge.decide.degradation import policy_for_level
 from edge.decide.popularity import Trend
-from edge.decide.prewarm import READY_MAX, READY_S, ByteBudget, Prefetch, ReadyStreams, select_prefetches
+from edge.decide.prewarm import READY_MAX, READY_S, ByteBudget, ReadyStreams, may_prefetch, select_rewinds
 from edge.model import Status
 
 
@@ -24,46 +24,19 @@ TRENDS = [
 ]
 
 
-def selected(level, cluster=CLUSTER):
-    policy = policy_for_level(level, MonsoonConfig())
-    prefetches = select_prefetches(TRENDS, cluster, policy, 5.0, lambda _: not policy.cross_zone_fills)
-    return {prefetch.path: prefetch.holders for prefetch in prefetches}
+def test_rewinds_are_fetched_if_they_are_popular_elsewhere():
+    assert select_rewinds(TRENDS, "a", 5.0) == ["/popular", "/only-on-a-lost-node"]
 
 
-@pytest.mark.parametrize(
-    ("level", "prefetches"),
-    [
-        (0, {"/popular": (), "/only-on-a-lost-node": ()}),
-        (1, {"/popular": (), "/only-on-a-lost-node": (), "/half-as-popular": ("c",)}),
-        (2, {"/popular": ("b", "c"), "/half-as-popular": ("c",)}),
-        (3, {"/popular": ("b", "c"), "/half-as-popular": ("c",)}),
-        (4, {}),
-    ],
-)
-def test_prefetches_and_their_only_sources_by_level(level, prefetches):
-    assert selected(level) == prefetches
-
-
-def test_only_the_origin_of_a_stream_that_fails_is_spared():
-    failing = ("/popular", "/half-as-popular").__contains__
-    prefetches = select_prefetches(TRENDS, CLUSTER, policy_for_level(0, MonsoonConfig()), 5.0, failing)
-    assert {one.path: one.holders for one in prefetches} == {
-        "/popular": ("b", "c"),
-        "/only-on-a-lost-node": (),
-        "/half-as-popular": ("c",),
-    }
+@pytest.mark.parametrize("level", range(5))
+def test_a_node_prefetches_below_level_4(level):
+    assert may_prefetch(CLUSTER, policy_for_level(level, MonsoonConfig())) == (level < 4)
 
 
 def test_a_node_without_viewers_prefetches_nothing():
-    assert selected(0, view(node("a", capacity=0), node("b"), node("c"))) == {}
-    assert selected(0, view(me="unknown")) == {}
-
-
-def test_reason():
-    [first, *_] = select_prefetches(
-        TRENDS, CLUSTER, policy_for_level(0, MonsoonConfig()), 5.0, lambda _: False
-    )
-    assert first == Prefetch("/popular", "100.0 requests/s at 2 nodes")
+    policy = policy_for_level(0, MonsoonConfig())
+    assert not may_prefetch(view(node("a", capacity=0), node("b"), node("c")), policy)
+    assert not may_prefetch(view(me="unknown"), policy)
 
 
 @given(st.lists(st.tuples(st.floats(0, 0.5), st.integers(1, 5000)), min_size=1, max_size=200))
@@ -110,6 +83,13 @@ def test_for_how_long_a_stream_is_ready(zone, viewers, score_at, ready_s):
         streams.update([trend("/main", score_at(second), "b")], cluster, second) for second in range(600)
     ]
     assert found.count(["/main"]) == ready_s
+
+
+def test_a_stream_is_ready_only_while_sessions_of_it_begin():
+    streams, rising = ReadyStreams(5.0), [trend("/main", 5, "b")]
+    assert streams.update(rising, CLUSTER, 0) == ["/main"]
+    assert streams.update([], CLUSTER, 1) == []
+    assert streams.update(rising, CLUSTER, 2 * READY_S) == ["/main"]
 
 
 def test_only_the_most_popular_streams_are_ready():

@@ -8,6 +8,7 @@ import time
 import pytest
 
 from edge.decide.prewarm import READY_S
+from edge.state.traffic import STARTS_END_S
 from encoders.conftest import origins_of
 from encoders.packager import SEGMENT_S
 from http_client import fetch
@@ -77,16 +78,22 @@ async def test_a_stream_that_rises_elsewhere_is_fresh_at_any_moment(start_zones,
     )  # one for each zone
 
 
-@pytest.mark.parametrize(("enabled", "round_trips"), [("true", 1), ("false", 3)])
-@pytest.mark.parametrize("stream", ["hls", "clip"])
-async def test_a_cold_start_fetches_ahead_of_its_player(
-    start_zones, origin, start, stream, enabled, round_trips
-):
-    [node] = await start_zones(["west"], origins_of(origin), prewarm__enabled=enabled)
-    assert await start(node, stream, pause_s=RTT_S) == pytest.approx(round_trips * RTT_S, abs=0.05)
+@pytest.mark.parametrize("stream", ["hls", "dash", "clip"])
+async def test_the_origin_gets_only_the_requests_of_a_single_viewer(start_zones, origin, start, stream):
+    node, _ = await start_zones(["west", "north"], origins_of(origin))
+    await start(node, stream, pause_s=RTT_S)
     await asyncio.sleep(10)
-    assert set(origin.counts.values()) == {1}
-    assert origin.requests() <= 5
+    assert origin.requests() == (2 if stream == "dash" else 3)
+
+
+async def test_prefetching_ends_soon_after_the_last_viewer(start_zones, origin, start):
+    busy, cold = await start_zones(["west", "north"], origins_of(origin))
+    await crowd(start, busy, "hls", 200)
+    await asyncio.sleep(STARTS_END_S + 3)
+    requests = origin.requests()
+    await asyncio.sleep(60)
+    assert cold.prewarm.counters.fetched
+    assert origin.requests() == requests
 
 
 @pytest.mark.nightly
@@ -118,10 +125,11 @@ async def test_an_origin_that_needs_the_fields_of_viewers_is_not_asked(start_zon
     assert [node.prewarm.counters.fetched for node in nodes] == [0, 0]
 
 
-async def test_a_query_of_one_client_is_not_told_to_others(start_zones, origin, http):
+@pytest.mark.parametrize("target", ["/hls/main.m3u8?secret=1", "/hls/main.m3u8"])
+async def test_a_url_of_one_client_is_not_told_to_others(start_zones, origin, http, target):
     busy, cold = await start_zones(["west", "north"], origins_of(origin))
     for _ in range(30):
-        await fetch(http, f"{busy.member.public}/hls/main.m3u8?secret=1")
+        await fetch(http, busy.member.public + target)
     await asyncio.sleep(6)
     assert (cold.prewarm.status()["streams"], cold.cache.counters.fills) == ([], 0)
 

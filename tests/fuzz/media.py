@@ -21,7 +21,7 @@ from edge.cache.disk.layout import (
 )
 from edge.cache.disk.workers import Workers
 from edge.cache.lifetime import lifetime, parse_age, playlist_lifetimes_s, viewer_cache_control
-from edge.cache.linked_paths import Renditions, linked_paths
+from edge.cache.linked_paths import linked_paths
 from edge.cache.live import LiveStreams
 from edge.cache.purge import TAGS_MAX, parse_tags
 from edge.cache.settings import CacheSettings
@@ -111,7 +111,8 @@ def playlist(data):
     variants.learn(path, read_ladder(path, data))
     variants.has_lower(variants.first_variant(path))
     read_live_mpd(data)
-    for linked in (link for which in Renditions for link in linked_paths(path, parsed, data, which, 1.8e9)):
+    all_links = (linked_paths(path, parsed, data, 1.8e9, only_lowest=which) for which in (True, False))
+    for linked in (link for links in all_links for link in links):
         check(normal_target(linked) == linked, "a linked path is not in normal form")
     _remove_variants(data.decode(errors="surrogateescape"))
     if steered := add_hls_steering(data, path, _STEERING):

@@ -8,7 +8,6 @@ import click
 import orjson
 import pytest
 
-from edge.cache.base import PrewarmOptions
 from edge.cli import main
 from edge.cli.prewarm import parse_time
 from edge.decide import popularity
@@ -111,49 +110,14 @@ async def test_services_choose_whether_their_segments_are_fetched(running, http,
         assert not delhi.backend.holds(HOT)
 
 
-async def test_degraded_node_fetches_only_from_nodes_with_a_copy(running, origin, http):
+async def test_degraded_node_prefetches_nothing(running, origin, http):
     pune, delhi = await pair(running)
     await set_level(pune, 2)
     await watch(http, pune)
-    await until(lambda: delhi.backend.holds(HOT) and delhi.cache.counters.peer_fills == 1)
+    await asyncio.sleep(5)
+    assert not delhi.backend.holds(HOT)
     assert origin.counts[HOT] == 1
-    assert (await fetch(http, delhi.member.public + HOT)).cache.startswith("hit")
-
-
-async def test_degraded_node_does_not_fetch_without_a_copy_on_other_nodes(running, origin, http):
-    pune, delhi = await pair(running, prewarm__enabled="true")
-    await set_level(pune, 2)
-    held = pune.cache.store
-    await watch(http, pune, times=1)
-    held.drop(HOT)
-    for _ in range(60):  # as if viewers had requested it
-        pune.traffic.record("viewer", HOT, 1, time.monotonic())
-    await until(lambda: delhi.prewarm.counters.failed)
-    assert delhi.cache.counters.fill_errors == {"not_held": 1}
-    assert origin.counts[HOT] == 1
-    await watch(http, delhi, times=1)  # viewers are still served from the origin
-
-
-async def test_viewer_that_joins_a_prefetch_gets_the_object_from_any_source(running, origin, http):
-    _, delhi = await pair(running, prewarm__enabled="false")
-    asked, go_on = asyncio.Event(), asyncio.Event()
-    peers = delhi.cache._sources._peers
-    fetch = peers.fetch
-
-    async def slowly(*given):
-        asked.set()
-        await go_on.wait()
-        return await fetch(*given)
-
-    peers.fetch = slowly
-    warming = asyncio.create_task(delhi.cache.prewarm(HOT, PrewarmOptions(only_from=("pune",))))
-    await asked.wait()
-    viewer = asyncio.create_task(watch(http, delhi, times=1))
-    await until(lambda: delhi.cache.counters.collapsed == 1)
-    go_on.set()
-    await viewer
-    assert (await warming).reason == "not_held"
-    assert origin.counts[HOT] == 1
+    await watch(http, delhi, times=1)  # viewers are still served
 
 
 async def test_level_4_stops_prewarming(running, origin, http):
@@ -397,7 +361,8 @@ async def test_cancellation_for_another_zone_is_refused(running):
 
 async def test_popular_command_lists_streams(running, origin, http):
     pune, delhi = await pair(running)
-    await watch(http, pune, MAIN)
+    for viewer in range(60):
+        await fetch(http, pune.member.public + MAIN, headers={"User-Agent": f"player {viewer}"})
     await until(lambda: delhi.backend.holds(HOT))
     header, row = (await edge(delhi, "popular")).splitlines()[:2]
     assert header.split() == ["STREAM", "STARTS/S", "SCORE", "NODES", "READY", "ZONES"]

@@ -6,7 +6,6 @@ from contextlib import suppress
 from msgspec.structs import replace
 
 from edge.cache.base import PrewarmOptions, PrewarmResult
-from edge.cache.linked_paths import Renditions
 from edge.http.body import LargeBody
 from edge.http.keys import Kind, kind_of, path_of
 from edge.http.request import Request
@@ -78,7 +77,7 @@ class FillResponder:
         result = await self._cache.prewarm(target, options)
         has_media = kind_of(target) is not Kind.PLAYLIST and not (result.problem or result.linked)
         # The start of a stream may find no viewer, and the first one gets it from memory just as soon.
-        if has_media and options.renditions is Renditions.ALL and not self._write_limiter.is_volume_full:
+        if has_media and not options.only_lowest and not self._write_limiter.is_volume_full:
             self.prefetcher.in_nginx.pop(target, None)  # it may have been evicted long ago
             await self.prefetcher.prefetch(target)
         return result
