@@ -226,7 +226,7 @@ class Node:
         configured = self.cache.origins.configured
         status = self._origins.status
         return OriginRegistry(
-            self.gossip, self.events, self.services, configured, status, streams=self.streams.status
+            self.gossip, self.events, self.services, configured, status, streams=self.streams
         )
 
     def _create_schedule(self) -> Schedule:
@@ -459,7 +459,12 @@ class Node:
         return jobs
 
     async def _renew_changes(self) -> None:
-        changes = (self._origin_registry.changes, self._cdn_registry.changes, self.far_events)
+        changes = (
+            self._origin_registry.changes,
+            self.streams.choices,
+            self._cdn_registry.changes,
+            self.far_events,
+        )
         await asyncio.gather(*(registry.run() for registry in changes))
 
     async def _open_public_port(self, stack: AsyncExitStack) -> None:

@@ -168,6 +168,7 @@ class AdminApi:
             ("/v1/schedule", sources.schedule.add),
             ("/v1/signing-keys", sources.signing_keys.change),
             ("/v1/origins", sources.origins.change),
+            ("/v1/origins/choice", sources.origins.streams.choose),
             ("/v1/cdns", sources.cdns.change),
             ("/v1/revocations", sources.revocations.revoker.order),
         ):

@@ -221,6 +221,14 @@ class OriginRequest(EventRequest):
     weight: Annotated[int, Meta(ge=1, le=WEIGHT_MAX, description=f"1 to {WEIGHT_MAX}")] | UnsetType = UNSET
 
 
+class ChoiceRequest(EventRequest):
+    """Chooses the usual origin of a live stream. Without `origin`, priorities and weights decide again."""
+
+    stream: Path
+    origin: OriginUrl | UnsetType = UNSET
+    host: Annotated[str, Meta(max_length=256, description="the host name of the stream")] | UnsetType = UNSET
+
+
 class CdnRequest(EventRequest):
     """Adds, drains or removes another CDN, or follows the configuration again."""
 

@@ -176,7 +176,9 @@ Keys = TypedDict(
     },
 )
 Cdns = TypedDict("Cdns", {"self": str, "cdns": list[Object]})
-Origins = TypedDict("Origins", {"self": str, "origins": list[Object], "streams": list[Object]})
+Origins = TypedDict(
+    "Origins", {"self": str, "origins": list[Object], "streams": list[Object], "chosen": dict[str, str]}
+)
 ServiceOrigin = TypedDict(
     "ServiceOrigin",
     {

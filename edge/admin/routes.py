@@ -275,6 +275,15 @@ RULES: dict[tuple[str, str], Rule] = {
         errors=_EVENT_ERRORS,
         audited=("service", "priority", "weight"),  # a client may send a URL with a password
     ),
+    ("POST", "/v1/origins/choice"): Rule(
+        summary="Choose the origin of a live stream on all nodes.",
+        role=Role.OPERATE,
+        status=202,
+        request=requests.ChoiceRequest,
+        response=responses.Event,
+        errors=_EVENT_ERRORS,
+        audited=("stream", "host"),
+    ),
     ("GET", "/v1/services"): Rule(
         summary="The services with their settings, origins, and totals of this node.",
         response=responses.Services,

@@ -283,7 +283,7 @@ class EdgeCache(NodeCache):
     async def check_stream(self, path: str) -> StreamCheck:
         """See `NodeCache.check_stream`."""
         origin = self.origins.by_service[self.services.key_of(path).service.name]
-        return await check_stream(self._sources.playlists.own, origin, path, self.streams.move_of(path))
+        return await check_stream(self._sources.playlists.own, origin, path, self.streams)
 
     def holds(self, target: str) -> bool:
         """Whether a response is stored for a raw path and query, fresh or stale, without counting a use."""

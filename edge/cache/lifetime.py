@@ -75,20 +75,19 @@ def lifetime(
     fresh_s = _explicit_lifetime_s(control, {} if is_targeted else headers)
     if fresh_s is None:
         fresh_s = _default_lifetime_s(target, kind, status, headers, playlist)
+    min_s, max_s = playlist_lifetimes_s(target, playlist) if kind is Kind.PLAYLIST else (0.0, math.inf)
+    # A live playlist is soon too old. Its player has to learn of a failure while it can still change to a backup.
+    usual_if_error_s = min(max_s, settings.stale_if_error_object_s)
     if control.keys() & _NEEDS_VALIDATION:
         while_revalidate_s = 0.0
         if_error_s = 0.0
     else:
         while_revalidate_s = _parse_seconds(control.get("stale-while-revalidate")) or 0.0
-        if_error_s = _or(_parse_seconds(control.get("stale-if-error")), settings.stale_if_error_object_s)
+        if_error_s = _or(_parse_seconds(control.get("stale-if-error")), usual_if_error_s)
     if status != 200:
         return Lifetime(min(fresh_s, NEGATIVE_S) if kind is Kind.PLAYLIST else fresh_s)
-    if kind is Kind.PLAYLIST:
-        min_s, max_s = playlist_lifetimes_s(target, playlist)
-        fresh_s = min(max(fresh_s, min_s), max_s)
-        while_revalidate_s = min(while_revalidate_s, max_s - fresh_s)
-        if_error_s = min(if_error_s, settings.stale_if_error_playlist_s)
-    return Lifetime(fresh_s, while_revalidate_s, if_error_s)
+    fresh_s = min(max(fresh_s, min_s), max_s)
+    return Lifetime(fresh_s, min(while_revalidate_s, max_s - fresh_s), if_error_s)
 
 
 def is_personal(status: int, headers: Mapping[str, str], *, with_credentials: bool = False) -> bool:

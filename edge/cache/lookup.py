@@ -10,6 +10,7 @@ from edge.http.keys import Kind
 from edge.http.ranges import may_grow, size_for_range
 from edge.http.request import Client, Request
 from edge.http.response import Completeness, StoredResponse
+from edge.playlists.timeline import timeline_of
 
 _WHOLE_BYTES = 10**15  # more than any copy has: only the origin knows whether a file is complete
 # A file that no playlist shows to grow is checked at most so often, if it lacks all of a range or only its end.
@@ -77,6 +78,8 @@ def size_needed(request: Request, stored: StoredResponse | None, live: LiveStrea
 
 
 def is_usable_on_error(stored: StoredResponse, policy: StalePolicy, now: float) -> bool:
-    """Whether a response may be served if the origin fails (RFC 5861 §4)."""
+    """Whether a response may be served if the origin fails (RFC 5861 §4). No policy adds to a live one's time."""
     allowed_s = stored.lifetime.stale_if_error_s
-    return -stored.ttl_s(now) < (max(allowed_s, policy.stale_s) if allowed_s > 0 else 0.0)
+    if allowed_s > 0 and not timeline_of(stored.playlist).is_live:
+        allowed_s = max(allowed_s, policy.stale_s)
+    return -stored.ttl_s(now) < allowed_s

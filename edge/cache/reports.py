@@ -5,6 +5,7 @@ connections, and finds out by itself which other nodes are slow.
 """
 
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,6 +17,7 @@ from edge.decide.degradation import DegradationPolicy
 from edge.decide.origin_link import LinkReport, LinkVerdict
 from edge.decide.origins import Health, OriginPool, OriginState
 from edge.decide.outages import FillCounts, Stream
+from edge.decide.stream_moves import Choice
 from edge.http.services import ServiceCounters
 
 OriginName = tuple[str, str]  # its first service, and its URL
@@ -54,6 +56,7 @@ class OriginSnapshot:
     links: dict[str, LinkVerdict] | None  # by service; None: they are not measured
     checks: dict[OriginName, tuple[int, int]]  # health checks so far, and failed ones in a row
     healths: dict[OriginName, Health]  # of origins that have ever failed
+    choices: Sequence[Choice]
 
 
 def take_report(cache: NodeCache) -> CacheReport:
@@ -114,6 +117,7 @@ def origin_snapshot(cache: NodeCache) -> OriginSnapshot:
         {name: link.verdict for name, link in links.states.items()} if links.is_enabled else None,
         {name: (state.checks, state.check_failures_in_row) for name, (state, _) in _origins(cache).items()},
         {name: state.health for name, (state, _) in _origins(cache).items() if state.failures_by_reason},
+        cache.streams.choices,
     )
 
 
@@ -122,6 +126,7 @@ def follow(cache: NodeCache, snapshot: OriginSnapshot) -> None:
     remedies = cache.remedies
     remedies.set_policies(*snapshot.policies)
     remedies.outages.follow(snapshot.outages)
+    cache.streams.choices = snapshot.choices
     remedies.links.set_enabled(enabled=snapshot.links is not None)
     for service, verdict in (snapshot.links or {}).items():
         remedies.links.state_of(service).follow(verdict)

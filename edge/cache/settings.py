@@ -32,7 +32,6 @@ class CacheSettings(CacheConfig):
 
     # Stored responses
     objects_max: int = 65_536  # in memory
-    stale_if_error_playlist_s: float = 15.0  # until a partitioned node degrades its service
     stale_if_error_object_s: float = 300.0  # unless the origin says otherwise; media never changes
     purge_slice: int = 256  # objects that a purge removes before the event loop gets a turn: about 1 ms
 

@@ -24,6 +24,9 @@ _NOTICED = {
 }
 _ALIGNED = {True: Text("yes", "green"), False: Text("no", "yellow"), None: Text("-")}
 _SERVICE = click.option("--service", metavar="NAME", help="Service of the origin [default: section cache].")
+_HOST = click.option(
+    "--host", default="", metavar="NAME", help="Host name of the stream, if that selects its service."
+)
 
 
 @click.group(
@@ -31,6 +34,7 @@ _SERVICE = click.option("--service", metavar="NAME", help="Service of the origin
     epilog=examples(
         "edge origins",
         "edge origins check /live/main.m3u8",
+        "edge origins choose /live/main.m3u8 http://origin-1.example.com",
         "edge origins add http://origin-2.example.com --priority 2",
         "edge origins drain http://origin-1.example.com",
     ),
@@ -46,7 +50,7 @@ def origins(admin: str, token_file: str | None, output: str) -> None:
         return
     data = request(admin, _PATH, token_file)
     if output == "json":
-        print_json({name: data[name] for name in ("self", "origins", "streams") if name in data})
+        print_json({name: data[name] for name in ("self", "origins", "streams", "chosen") if name in data})
         return
     with_services = any(item["service"] for item in data["origins"])
     names = ("SERVICE", "ORIGIN", "STATE") if with_services else ("ORIGIN", "STATE")
@@ -66,6 +70,8 @@ def origins(admin: str, token_file: str | None, output: str) -> None:
     if streams := data["streams"]:
         click.echo()
         make_console().print(_stream_table(streams))
+    for stream, url in data.get("chosen", {}).items():
+        click.echo(printable(f"{stream}: an operator has chosen {url}"))
     if (checks := _request_checks(admin, token_file)).streams:
         click.echo()
         _print_checks(checks)
@@ -73,9 +79,7 @@ def origins(admin: str, token_file: str | None, output: str) -> None:
 
 @origins.command()
 @click.argument("stream", default="", metavar="[PATH]")
-@click.option(
-    "--host", default="", metavar="NAME", help="Host name of the stream, if that selects its service."
-)
+@_HOST
 @node_options
 def check(stream: str, host: str, admin: str, token_file: str | None, output: str) -> None:
     """Say whether a dead encoder would be noticed, whether each backup has the stream, and whether it is aligned.
@@ -90,6 +94,21 @@ def check(stream: str, host: str, admin: str, token_file: str | None, output: st
         _print_checks(checks)
     else:
         click.echo("No live stream is watched at this node. Name one, e.g. /live/main.m3u8.")
+
+
+@origins.command()
+@click.argument("stream", metavar="PATH")
+@click.argument("origin", required=False, metavar="[URL]")
+@_HOST
+@majority_option
+@node_options
+def choose(stream: str, **options: Any) -> None:
+    """Fetch the live stream PATH from the origin URL, at once and on all nodes.
+
+    PATH is that of its multivariant playlist or MPD. The stream leaves that origin only if it fails there. Without URL,
+    priorities and weights decide again.
+    """
+    send_change(f"{_PATH}/choice", "stream", stream, options)
 
 
 @origins.command()
@@ -165,7 +184,7 @@ def _describe_stream(stream: dict[str, Any]) -> str:
     if stream["moved_to"]:
         parts.append(f"moved to {stream['moved_to']}")
     if stream["stuck"]:
-        parts.append("no origin has anything newer")
+        parts.append("no aligned origin has anything newer")
     elif not stream["aligned"]:
         parts.append("stays there, because the encoders are not aligned")
     return "; ".join(parts)

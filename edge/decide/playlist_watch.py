@@ -4,8 +4,9 @@ The playlist comes from one origin, the current one. If that is in trouble, the 
 
 1. A segment is late, or the playlist is blank, is missing, has ended or has other numbers. An aligned origin that has
    more stands in at once. Viewers notice nothing, and other nodes are not told.
-2. The trouble has lasted for `DEAD_TARGETS`. The stream moves to an origin at which the playlist was seen to advance,
-   aligned or not. So a stream that pauses or ends everywhere stays where it is.
+2. The trouble has lasted for `DEAD_TARGETS`. The stream moves to an origin at which the playlist was seen to advance.
+   So a stream that pauses or ends everywhere stays where it is. A move to an origin that is not aligned ends the
+   playback of those who are watching, so it waits for `GIVE_UP_TARGETS`.
 3. The node that has moved it lets it return once the usual origin has been sound and aligned for `RETURN_S`.
 
 Only video and audio take these steps, and only for a trouble that is the stream's. If a viewer has chosen the query or
@@ -33,6 +34,7 @@ from edge.decide.timelines import (
     may_have_own_numbers,
 )
 
+GIVE_UP_TARGETS = 5.0  # by then players have used up their buffer of three, and have stalled for two
 RETURN_S = 30.0
 CHECK_MAX_S = 5.0  # between two checks of an origin that is needed
 _OTHERS_MAX = 3  # origins in one check
@@ -268,7 +270,7 @@ class PlaylistWatch:
         """Whether an origin has lately been sound. Numbers of its own are no fault once the stream has moved there."""
         seen = self._sightings.get(self.current)
         other = self._sightings.get(wanted)
-        if self.is_auxiliary or self._confirmed.get(wanted) is False:
+        if self.is_auxiliary or self._confirmed.get(wanted) is False or (move and move.is_chosen):
             return True
         if move and not move.aligned and seen and seen.trouble and other and other.is_live:
             return True
@@ -286,11 +288,15 @@ class PlaylistWatch:
         proven = [pair for pair in best if pair[1].proven_at <= seen.seen_at + _JUST_SEEN_S]
         if move and move.playlist == self.path:  # the node that has moved it has seen it advance there
             proven += [pair for pair in best if pair[0] == move.to]
-        if not proven or not self._is_dead(seen):
+        if not proven:
             return None
         name, other = proven[0]
         left = self.current
         aligned = self._is_aligned(other, seen)
+        has_moved = move is not None and move.to == name
+        ends_playback = not (aligned or has_moved) and (self.served.timeline or _UNKNOWN).is_live
+        if not self._is_dead(seen, GIVE_UP_TARGETS if ends_playback else DEAD_TARGETS):
+            return None
         if reason is not Reason.FAILING and may_have_own_numbers(other.timeline or _UNKNOWN, self._timeline):
             aligned = False  # the encoder itself has failed, so what advances is no late copy of its stream
         self._bad_at[left] = now
@@ -374,8 +380,8 @@ class PlaylistWatch:
     def _is_recent(self, seen: Sighting, now: float) -> bool:
         return now - seen.seen_at <= max(_FORGET_S, 3 * self._timeline.target_s)
 
-    def _is_dead(self, seen: Sighting) -> bool:
-        return seen.seen_at - seen.good_at >= self._timeline.lead_s + DEAD_TARGETS * self._timeline.target_s
+    def _is_dead(self, seen: Sighting, targets: float = DEAD_TARGETS) -> bool:
+        return seen.seen_at - seen.good_at >= self._timeline.lead_s + targets * self._timeline.target_s
 
     def _sighting(self, origin: str, now: float) -> Sighting:
         """What is known of an origin that answers now. Other nodes may have shown its playlist before."""

@@ -8,7 +8,7 @@ from edge.decide.stream_moves import Reason
 from edge.decide.timelines import DEAD_TARGETS, Timeline, Version, compare, continues, extends, has_advanced
 
 _DUE = 0.75  # segments; another node may have seen the last one earlier
-_STUCK_TARGETS = 2.5  # by then a move would have helped
+_STUCK_TARGETS = 2.5  # by then an aligned origin would have helped
 
 
 class Stuck(NamedTuple):

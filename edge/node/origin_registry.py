@@ -17,6 +17,7 @@ from edge.model import ConfigError, EventKind
 from edge.node.events import DurableEvents
 from edge.node.operator_changes import ACTIONS, OperatorChanges
 from edge.node.services import Services
+from edge.node.streams import StreamMonitor
 
 
 class OriginRegistry:
@@ -28,7 +29,7 @@ class OriginRegistry:
         services: the services whose origins change.
         default: the origins of section `cache`.
         states: describes all origins, as `OriginMonitor.status`.
-        streams: describes the streams that are stuck or moved, as `StreamMonitor.status`.
+        streams: knows which are stuck, moved or have a chosen origin.
     """
 
     def __init__(
@@ -39,14 +40,14 @@ class OriginRegistry:
         default: tuple[OriginServer, ...],
         states: Callable[[], list[dict[str, Any]]],
         *,
-        streams: Callable[[], list[dict[str, Any]]] = list,
+        streams: StreamMonitor,
     ) -> None:
         self.changes = OperatorChanges(node, events, parse_change, self._lasts)
         self._name = node.member.name
         self._services = services
         self._default = default
         self._states = states
-        self._streams = streams
+        self.streams = streams
         events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: services.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:
@@ -92,7 +93,12 @@ class OriginRegistry:
         for state in self._states():
             change = changes.get((state["service"], state["url"]))
             listed.append(state | {"changed_at": change.accepted_by if change else ""})
-        return {"self": self._name, "origins": sorted(listed, key=_order), "streams": self._streams()}
+        return {
+            "self": self._name,
+            "origins": sorted(listed, key=_order),
+            "streams": self.streams.status(),
+            "chosen": self.streams.chosen(),
+        }
 
     def _configured(self, service: str) -> tuple[OriginServer, ...]:
         """The origins of a service without its changes.

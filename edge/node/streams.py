@@ -1,4 +1,7 @@
-"""Tells other nodes when a live stream moves or restarts, and operators which are stuck, moved or unprotected."""
+"""Tells other nodes when a live stream moves or restarts, and operators which are stuck, moved or unprotected.
+
+It also applies the origin that an operator has chosen for a stream.
+"""
 
 import asyncio
 import logging
@@ -8,15 +11,30 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
+from msgspec.structs import replace
+
 from edge.cache.base import NodeCache
 from edge.cache.purge import Purge
+from edge.decide.origin_changes import parse_url
 from edge.decide.stream_checks import StreamChecks
-from edge.decide.stream_moves import KEY_PREFIX, MOVE_TTL_S, RESTART_PREFIX, Move, event_key, parse_move
+from edge.decide.stream_moves import (
+    CHOICE_PREFIX,
+    KEY_PREFIX,
+    MOVE_TTL_S,
+    RESTART_PREFIX,
+    Choice,
+    Move,
+    Reason,
+    event_key,
+    parse_choice,
+    parse_move,
+)
 from edge.gossip import GossipNode
 from edge.gossip.events import EventRejectedError
 from edge.http.keys import BadTargetError
 from edge.model import BODY_MAX_BYTES, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
 from edge.node.events import DurableEvents
+from edge.node.operator_changes import OperatorChanges
 
 log = logging.getLogger(__name__)
 
@@ -55,10 +73,12 @@ class StreamMonitor:
         self._on_event = on_event
         self._reported: dict[str, tuple[bool, str]] = {}  # whether it is stuck, and where it has moved
         self.not_announced = 0  # moves and restarts; each node then has to notice them by itself
+        self.choices = OperatorChanges(node, events, parse_choice, lambda choice: bool(choice.origin))
         self._streams.announce = self._announce_move
         self._streams.announce_restart = self._announce_restart
         events.subscribe(EventKind.OVERRIDE, RESTART_PREFIX, self._on_restart)
         events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, self._on_move)
+        events.subscribe(EventKind.OVERRIDE, CHOICE_PREFIX, self._on_choice)
 
     @property
     def moves(self) -> Counter[str]:
@@ -68,6 +88,7 @@ class StreamMonitor:
     async def run(self) -> None:
         """Report changes until cancelled."""
         while True:
+            self._end_moves_to_drained()
             self.report()
             await asyncio.sleep(REPORT_EVERY_S)
 
@@ -104,16 +125,29 @@ class StreamMonitor:
         Raises:
             ConfigError: the path is invalid.
         """
-        services = self._cache.services
-        streams = sorted(set(filter(services.text_of, self._cache.live_streams())))
-        try:
-            streams = [services.locate(host, path, "").key.path] if path else streams
-        except BadTargetError as error:
-            raise ConfigError("stream", f"is not valid: {error}", "use e.g. /live/main.m3u8") from None
-        if path and not services.table.publishes(streams[0]):
-            raise ConfigError("stream", "is not among the paths of its service", "see `edge services`")
+        watched = sorted(set(filter(self._cache.services.text_of, self._cache.live_streams())))
+        streams = [self._locate(path, host)] if path else watched
         checks = await asyncio.gather(*map(self._cache.check_stream, streams[:CHECKED_MAX]))
         return StreamChecks(checks, len(streams) - len(checks))
+
+    def choose(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """Make `origin` the usual origin of `stream`, which may need a `host`. Without one, forget that choice.
+
+        Raises:
+            ConfigError: the path is invalid, or its service has no such origin.
+            EventRejectedError: there are too many choices or events.
+        """
+        path = self._locate(fields["stream"], fields.get("host", ""))
+        url = parse_url(fields["origin"]) if "origin" in fields else ""
+        _, origins = self._service_of(path)
+        if url and url not in origins:
+            hint = f"the origins of this stream that are not drained are: {', '.join(origins)}"
+            raise ConfigError("origin", f"{url} is not among them", hint)
+        return self.choices.add(Choice(path, url, self._events.wall_s()))
+
+    def chosen(self) -> dict[str, str]:
+        """The origins that operators have chosen, by stream."""
+        return {choice.path: choice.origin for choice in self.choices.all() if choice.origin}
 
     def report(self) -> None:
         """Create an event for each stream whose state has changed."""
@@ -128,6 +162,25 @@ class StreamMonitor:
             text = "is back at its usual origin" if before[stream][1] else "is no longer stuck"
             self._on_event(GossipEvent("stream", stream, f"stream {stream} {text}", now))
 
+    def _locate(self, path: str, host: str) -> str:
+        """The path inside the cluster for a viewer's raw path and host."""
+        services = self._cache.services
+        try:
+            path = services.locate(host, path, "").key.path
+        except BadTargetError as error:
+            raise ConfigError("stream", f"is not valid: {error}", "use e.g. /live/main.m3u8") from None
+        if not services.table.publishes(path):
+            raise ConfigError("stream", "is not among the paths of its service", "see `edge services`")
+        return path
+
+    def _end_moves_to_drained(self) -> None:
+        """Or else the stream would move there again when the drain ends."""
+        for stream, move in list(self._streams.moves()):
+            if move.to not in self._service_of(stream)[1]:
+                if self._streams.moved[stream].is_own:
+                    self._announce_move(stream, replace(move, to=""))
+                self._streams.apply(stream, replace(move, to=""), 0.0, is_own=False)
+
     def _service_of(self, stream: str) -> tuple[str, list[str]]:
         """The name of a stream's service, and its origins, the usual one first."""
         try:
@@ -135,7 +188,7 @@ class StreamMonitor:
         except BadTargetError:
             return "", []
         origin = self._cache.origins.by_service.get(name)
-        return name, origin.pool.ranked(stream) if origin else []
+        return name, self._streams.origins_of(stream, origin.pool) if origin else []
 
     def _announce_move(self, stream: str, move: Move) -> None:
         self._announce(KEY_PREFIX, event_key(stream, move, self._node.member.zone), move.body, MOVE_TTL_S)
@@ -163,8 +216,20 @@ class StreamMonitor:
 
     def _on_move(self, event: Durable) -> None:
         if parsed := parse_move(event, self._node.member.zone):
-            for_s = event.expires_ms / 1000 - self._events.wall_s()
-            self._streams.apply(*parsed, for_s, is_own=event.origin == self._events.node_name)
+            choice = self._streams.choice_of(parsed[0])
+            if choice is None or choice.at < event.created_s:
+                for_s = event.expires_ms / 1000 - self._events.wall_s()
+                self._streams.apply(*parsed, for_s, is_own=event.origin == self._events.node_name)
+
+    def _on_choice(self, event: Durable) -> None:
+        """A new choice replaces the move of its stream. Nothing says that the origins are aligned."""
+        self._streams.choices = sorted(self.choices.all(), key=lambda choice: -choice.at)
+        if choice := parse_choice(event):
+            stream = self._streams.name_of(choice.path)
+            _, origins = self._service_of(stream)
+            if origins and (for_s := choice.at + MOVE_TTL_S - self._events.wall_s()) > 0:
+                move = Move(origins[0], "", Reason.RESTARTED, choice.path, choice.at, aligned=False)
+                self._streams.apply(stream, move, for_s, is_own=False)
 
 
 def _describe(status: dict[str, Any], now: float) -> str:

@@ -157,6 +157,7 @@ def admin_sources(bench, events, **parts):
     """For an `AdminApi`; `parts` replace the defaults."""
     origins = _cache().origins
     monitor = OriginMonitor(origins, OriginConfig(), lambda _: None)
+    streams = StreamMonitor(_cache(), bench.node, events, 1024, lambda _: None)
     defaults = {
         "view": dict,
         "metrics": lambda: b"",
@@ -170,8 +171,10 @@ def admin_sources(bench, events, **parts):
         "schedule": schedule_api(bench, events),
         "keys": keyring_manager(bench, events),
         "signing_keys": SigningKeysApi(bench.node.view, _queries(bench), _no_keys, events),
-        "origins": OriginRegistry(bench.node, events, Services(), origins.configured, monitor.status),
-        "check_streams": StreamMonitor(_cache(), bench.node, events, 1024, lambda _: None).check,
+        "origins": OriginRegistry(
+            bench.node, events, Services(), origins.configured, monitor.status, streams=streams
+        ),
+        "check_streams": streams.check,
         "cdns": CdnRegistry(bench.node, events, Cdns(lambda _: None), lambda: Protection(ServiceTable())),
         "revocations": _revocations_api(bench, events),
         "dns": lambda address: explain(DnsConfig(), ZoneChoice(()), Locator(RoutingConfig()), {}, address),

@@ -153,7 +153,7 @@ async def test_a_304_without_a_lifetime_renews_the_old_one(origin, clock):
         assert (await ask(cache)).headers["Cache-Status"] == '"pune"; hit; ttl=10'
 
 
-@pytest.mark.parametrize(("path", "body", "bound_s"), [(PLAYLIST, MEDIA_PLAYLIST, 15), (SEGMENT, b"m", 300)])
+@pytest.mark.parametrize(("path", "body", "bound_s"), [(PLAYLIST, MEDIA_PLAYLIST, 1), (SEGMENT, b"m", 300)])
 async def test_stale_responses_are_served_for_a_limited_time_on_error(origin, clock, path, body, bound_s):
     origin.serve(path, body, {"Cache-Control": "max-age=1"})
     async with edge_cache(origin, clock, retry_share=0.0) as cache:

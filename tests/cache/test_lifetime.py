@@ -112,7 +112,8 @@ def test_stale_lifetimes():
     control = "max-age=9, stale-while-revalidate=4, stale-if-error=500"
     assert life(Cache_Control=control) == Lifetime(9, 4, 500)
     assert life(Cache_Control=control + ", must-revalidate") == Lifetime(9, 0, 0)
-    assert life(PLAYLIST, 200, MEDIA_PLAYLIST, Cache_Control=control) == Lifetime(1, 0, 15)
+    assert life(PLAYLIST, 200, MEDIA_PLAYLIST, Cache_Control=control) == Lifetime(1, 0, 500)
+    assert life(PLAYLIST, 200, MEDIA_PLAYLIST) == Lifetime(1, 0, 1)
     assert life(Cache_Control="s-maxage=9, stale-if-error=500") == Lifetime(9, 0, 0)
     assert life() == Lifetime(10, 0, 300)
 

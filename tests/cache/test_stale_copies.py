@@ -33,7 +33,7 @@ def take_failures(chain):
 
 
 async def test_every_node_counts_a_stale_copy_as_a_failed_fill_until_the_origin_is_back(chain, origin, clock):
-    origin.serve(PLAYLIST, MEDIA_PLAYLIST, {"Cache-Control": "max-age=1"})
+    origin.serve(PLAYLIST, MEDIA_PLAYLIST, {"Cache-Control": "max-age=1, stale-if-error=15"})
     await ask(chain[-1], PLAYLIST)
     await origin.stop()
     clock.now += 10

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT, ask, body_of, edge_cache
+from cache.fake_origin import ENDED_PLAYLIST, MEDIA_PLAYLIST, PLAYLIST, SEGMENT, ask, body_of, edge_cache
 from edge.cache.purge import Purge
 from edge.cache.settings import StalePolicy
 from wait import until
@@ -21,17 +21,17 @@ def apply(cache, policy):
 @pytest.fixture(autouse=True)
 def media(origin):
     origin.serve(SEGMENT, b"media", {"Cache-Control": "max-age=60"})
-    origin.serve(PLAYLIST, MEDIA_PLAYLIST, {"Cache-Control": "max-age=1"})
+    origin.serve(PLAYLIST, ENDED_PLAYLIST, {"Cache-Control": "max-age=1"})
 
 
-async def test_playlists_are_served_stale_while_the_origin_is_down(origin, clock):
+async def test_recordings_are_served_stale_while_the_origin_is_down(origin, clock):
     async with edge_cache(origin, clock) as cache:
         await ask(cache, PLAYLIST)
         apply(cache, replace(STRICT, patience_s=3.0))
         await origin.stop()
         clock.now += 300
         stale = await ask(cache, PLAYLIST)
-        assert (stale.status, body_of(stale)) == (200, MEDIA_PLAYLIST)
+        assert (stale.status, body_of(stale)) == (200, ENDED_PLAYLIST)
         assert stale.headers["Age"] == "300"
         assert stale.headers["Cache-Status"] == '"pune"; fwd=stale; detail=connect'
         await origin.start()
@@ -41,11 +41,21 @@ async def test_playlists_are_served_stale_while_the_origin_is_down(origin, clock
         assert fresh.headers["Cache-Status"] == '"pune"; fwd=stale; fwd-status=200; stored'
 
 
+async def test_no_policy_serves_a_live_playlist_for_longer(origin, clock):
+    origin.serve(PLAYLIST, MEDIA_PLAYLIST, {"Cache-Control": "max-age=1"})
+    async with edge_cache(origin, clock) as cache:
+        await ask(cache, PLAYLIST)
+        apply(cache, STRICT)
+        await origin.stop()
+        clock.now += 2.1
+        assert (await ask(cache, PLAYLIST)).status == 502
+
+
 async def test_stale_service_ends(origin, clock):
     async with edge_cache(origin, clock) as cache:
         await ask(cache, PLAYLIST)
         await origin.stop()
-        clock.now += 300
+        clock.now += 302
         assert (await ask(cache, PLAYLIST)).status == 502
         apply(cache, STRICT)
         clock.now += 1
@@ -57,9 +67,9 @@ async def test_stale_service_ends(origin, clock):
 async def test_a_stale_response_that_was_allowed_at_first_is_served_after_the_wait(origin, clock):
     async with edge_cache(origin, clock) as cache:
         await ask(cache, PLAYLIST)
-        apply(cache, StalePolicy(stale_s=100, patience_s=0.3))
-        clock.now += cache.store.peek(PLAYLIST).ttl_s(clock()) + 99.9
-        release = origin.hold(PLAYLIST, MEDIA_PLAYLIST)
+        apply(cache, StalePolicy(stale_s=400, patience_s=0.3))
+        clock.now += cache.store.peek(PLAYLIST).ttl_s(clock()) + 399.9
+        release = origin.hold(PLAYLIST, ENDED_PLAYLIST)
         waiting = asyncio.create_task(ask(cache, PLAYLIST))
         await until(lambda: origin.counts[PLAYLIST] == 2)
         clock.now += 0.2
@@ -72,10 +82,10 @@ async def test_a_stale_response_is_served_if_the_origin_is_slow(origin, clock):
         await ask(cache, PLAYLIST)
         apply(cache, STRICT)
         clock.now += 20
-        newer = MEDIA_PLAYLIST + b"#EXTINF:2,\n8.m4s\n"
+        newer = ENDED_PLAYLIST.replace(b"7.m4s", b"8.m4s")
         release = origin.hold(PLAYLIST, newer)
         stale = await asyncio.wait_for(ask(cache, PLAYLIST), 2)
-        assert body_of(stale) == MEDIA_PLAYLIST
+        assert body_of(stale) == ENDED_PLAYLIST
         assert stale.headers["Cache-Status"] == '"pune"; fwd=stale; detail=slow'
         release.set()
         await asyncio.sleep(0)

@@ -121,7 +121,7 @@ async def test_origins_lists_stuck_and_moved_streams_as_text(ask, monkeypatch):
     assert titles == "SERVICE STREAM STATE SINCE WHAT"
     assert (
         first
-        == f"tv /[/red]\ufffd[2J:smile:.mpd stuck {date_and_clock(20)} gone; no origin has anything newer"
+        == f"tv /[/red]\ufffd[2J:smile:.mpd stuck {date_and_clock(20)} gone; no aligned origin has anything newer"
     )
     assert second == (
         f"- /a.m3u8 moved {date_and_clock(10)} frozen at http://a:80; moved to http://b:80; "

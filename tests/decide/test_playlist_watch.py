@@ -55,14 +55,23 @@ def test_an_origin_has_recovered_once_it_has_what_viewers_have(watch, end, chose
     assert watch.choose(ORIGINS, None, 1.0) == chosen
 
 
-@pytest.mark.parametrize(("end", "move"), [(102, ("c", True)), (101, ("b", False))])
-def test_other_numbers_are_accepted_only_if_no_aligned_origin_advances(watch, end, move):
+@pytest.mark.parametrize(("end", "move"), [(102, ("c", True)), (101, None)])
+def test_only_an_aligned_origin_takes_over_while_players_have_a_buffer(watch, end, move):
     serve(watch, 0.0, "a", 100)
     answer(watch, 2.5, a=100, b=7, c=101)
     answer(watch, 3.5, a=100, b=8, c=101)
     assert decide(watch, 3.5) is None
     answer(watch, 5.0, a=100, b=8, c=end)
     assert decide(watch, 5.0) == move
+
+
+def test_other_numbers_are_accepted_after_five_target_durations(watch):
+    serve(watch, 0.0, "a", 100)
+    for second in range(3, 10):
+        answer(watch, second, a=100, b=second // 2)
+        assert decide(watch, second) is None
+    answer(watch, 10.0, a=100, b=5)
+    assert decide(watch, 10.0) == ("b", False)
 
 
 def test_a_stream_does_not_move_to_an_origin_that_lags_if_another_one_is_level(watch):

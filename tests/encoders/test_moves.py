@@ -6,14 +6,17 @@ import time
 
 import pytest
 
-from edge.decide.playlist_watch import RETURN_S
+from edge.decide.playlist_watch import GIVE_UP_TARGETS, RETURN_S
 from edge.decide.rendezvous import rank_nodes
 from edge.decide.stream_moves import KEY_PREFIX, MOVE_TTL_S
 from encoders.conftest import origins_of
 from encoders.packager import RENDITIONS, SEGMENT_S, iso
 from http_client import fetch
+from programs import run_edge
 from wait import PATIENCE_S, until
 
+GIVE_UP_S = GIVE_UP_TARGETS * SEGMENT_S
+MOVED_S = GIVE_UP_S + 1.5 * SEGMENT_S  # to a backup that is not aligned
 FORMATS = ("hls", "ll", "dash")
 # Players begin three segments or parts behind the end, and the time to their next reload is part of the wait.
 WAIT_MAX_S = {"hls": 2.5 * SEGMENT_S, "dash": 2.5 * SEGMENT_S, "ll": 1.5}
@@ -125,7 +128,10 @@ async def test_a_backup_with_its_own_numbers_serves_new_viewers(
         watch(node, stream)
     await asyncio.sleep(24.6)
     FAULTS[reason](primary.encoders[stream])
-    await asyncio.sleep(3 * SEGMENT_S)
+    is_harmless = (
+        reason == "ended" or abs(offset) <= 5
+    )  # for those who are watching, so the move need not wait
+    await asyncio.sleep(3 * SEGMENT_S if is_harmless else MOVED_S)
     viewers = [watch(node, stream, rendition) for node, rendition in zip(nodes, RENDITIONS, strict=True)]
     await asyncio.sleep(1)
     if abs(offset) > 5:  # else nothing tells later that the numbers differ
@@ -139,7 +145,7 @@ async def test_a_backup_with_its_own_numbers_serves_new_viewers(
 
 @pytest.mark.nightly
 @pytest.mark.parametrize(("kind", "reload_at_s"), [("hls", 0.5), ("dash", 0.75)])
-async def test_all_zones_serve_such_a_backup_within_three_target_durations(
+async def test_all_zones_serve_such_a_backup_once_waiting_is_worse(
     start_zones, packagers, watch, kind, reload_at_s
 ):
     """The primary dies just after a segment. Each stream's backup ends its segments at another moment."""
@@ -169,7 +175,7 @@ async def test_all_zones_serve_such_a_backup_within_three_target_durations(
         return time.time() - began
 
     waits_s = await asyncio.gather(*map(waited_s, viewers))
-    assert max(waits_s) <= 3 * SEGMENT_S
+    assert GIVE_UP_S <= min(waits_s) <= max(waits_s) <= MOVED_S
     by_stream = zip(waits_s[: len(streams)], waits_s[len(streams) :], strict=True)
     assert max(abs(west - south) for west, south in by_stream) < 0.5  # one zone follows the other's move
 
@@ -189,7 +195,7 @@ async def test_checks_go_on_without_further_requests(start_zones, packagers, wat
     primary.encoders[stream].freeze()
     await until(backup.requests)
     viewer.leave()
-    await asyncio.sleep(2 * SEGMENT_S)
+    await asyncio.sleep(GIVE_UP_S if offset else 2 * SEGMENT_S)
     assert list(moves_of(node).values()) == [backup.url]
 
 
@@ -264,7 +270,7 @@ async def test_a_zones_link_to_the_primary_moves_no_other_zone(
     viewers = [watch(node, "hls") for node in nodes]
     await asyncio.sleep(5)
     primary.links["west"] = fault
-    await asyncio.sleep(12)
+    await asyncio.sleep(MOVED_S + 2 if fault == "503" and prefix else 12)
     moved_to = [backup.url] if source == "b" else []
     assert [list(moves_of(one).values()) for one in nodes] == [moved_to, moved_to, []]
     assert [one.sources[-1] for one in viewers] == [source, source, "a"]
@@ -319,20 +325,113 @@ async def test_a_move_outlives_the_node_that_made_it(start_zones, packagers, wat
     assert (set(viewer.sources[-100:]), list(moves_of(survivor).values())) == ({"b"}, [backup.url])
 
 
-async def test_draining_the_backup_brings_back_a_stream_that_is_not_aligned(
-    start_zones, packagers, watch, http
+async def move_to_unaligned_backup(primary, viewers):
+    await asyncio.sleep(5)
+    primary.encoders["hls"].freeze()
+    await until(lambda: {one.sources[-1] for one in viewers} == {"b"}, within_s=MOVED_S)
+    primary.encoders["hls"].recover()
+
+
+async def edge_origins(node, *arguments, status=0):
+    done = await run_edge("origins", *arguments, "--admin", node.member.admin)
+    assert done.exit_code == status, done.output
+    return done.output
+
+
+@pytest.mark.parametrize("fault", ["frozen", "gone", "failing"])
+@pytest.mark.parametrize("stream", ["hls", pytest.param("dash", marks=pytest.mark.nightly)])
+async def test_a_hiccup_moves_nobody_to_a_backup_with_other_numbers(
+    start_zones, packagers, watch, stream, fault
 ):
+    primary, backup, _ = packagers
+    backup.encoders[stream].started_at += 100
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer = watch(node, stream)
+    await asyncio.sleep(7.3)
+    FAULTS[fault](primary.encoders[stream])
+    await asyncio.sleep(3.5 * SEGMENT_S)
+    primary.encoders[stream].recover()
+    await asyncio.sleep(10)
+    assert (set(viewer.sources), viewer.went_back, node.streams.moves) == ({"a"}, 0, {})
+    assert time.time() - viewer.advanced_at < 2 * SEGMENT_S
+
+
+async def test_a_stream_stays_at_the_primary_when_the_drain_of_its_backup_ends(start_zones, packagers, watch):
     primary, backup, _ = packagers
     backup.encoders["hls"].prefix = "other-"
     [node] = await start_zones(["west"], origins_of(primary, backup))
     viewer = watch(node, "hls")
-    await asyncio.sleep(5)
-    primary.encoders["hls"].freeze()
-    await until(lambda: viewer.sources[-1] == "b", within_s=4 * SEGMENT_S)
-    primary.encoders["hls"].recover()
-    await fetch(http, f"{node.member.admin}/v1/origins", "POST", json={"drain": backup.url})
+    await move_to_unaligned_backup(primary, [viewer])
+    await edge_origins(node, "drain", backup.url)
     await until(lambda: viewer.sources[-1] == "a", within_s=3 * SEGMENT_S)
-    assert (node.streams.status(), viewer.errors) == ([], [])
+    seen = len(viewer.sources)
+    await edge_origins(node, "reset", backup.url)
+    await asyncio.sleep(RETURN_S)
+    assert (set(viewer.sources[seen:]), node.streams.status(), viewer.errors) == ({"a"}, [], [])
+
+
+@pytest.mark.parametrize("workers", [0, pytest.param(2, marks=pytest.mark.nightly)])
+async def test_an_operator_brings_a_stream_back_and_it_stays_protected(start_zones, packagers, watch):
+    primary, backup, _ = packagers
+    backup.encoders["hls"].started_at += 100
+    nodes = await start_zones(["west", "south"], origins_of(primary, backup))
+    viewers = [watch(node, "hls") for node in nodes]
+    for _ in range(2):
+        await move_to_unaligned_backup(primary, viewers)
+        await edge_origins(nodes[0], "choose", "/hls/main.m3u8", primary.url)
+        await until(lambda: {one.sources[-1] for one in viewers} == {"a"}, within_s=2 * SEGMENT_S)
+        seen = [len(one.sources) for one in viewers]
+        await asyncio.sleep(RETURN_S)
+        assert {name for one, count in zip(viewers, seen, strict=True) for name in one.sources[count:]} == {
+            "a"
+        }
+        assert [node.streams.status() for node in nodes] == [[], []]
+
+
+@pytest.mark.nightly(but="0-0")
+@pytest.mark.parametrize("workers", [0, 2])
+@pytest.mark.parametrize("offset_s", [0, 100])
+async def test_a_chosen_backup_keeps_its_stream_until_the_operator_lets_go(
+    start_zones, packagers, watch, offset_s
+):
+    """The primary looks healthy, as one does that sends black pictures."""
+    primary, backup, _ = packagers
+    backup.encoders["hls"].started_at += offset_s
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer, neighbour = watch(node, "hls"), watch(node, "hls-2")
+    await asyncio.sleep(5)
+    await edge_origins(node, "choose", "/hls/main.m3u8", backup.url)
+    await until(lambda: viewer.sources[-1] == "b", within_s=2 * SEGMENT_S)
+    seen = len(viewer.sources)
+    await asyncio.sleep(MOVE_TTL_S + RETURN_S)
+    assert (set(viewer.sources[seen:]), set(neighbour.sources), node.streams.status()) == ({"b"}, {"a"}, [])
+    assert f"/hls/main.m3u8: an operator has chosen {backup.url}" in await edge_origins(node)
+    await edge_origins(node, "choose", "/hls/main.m3u8")
+    await until(lambda: viewer.sources[-1] == "a", within_s=2 * SEGMENT_S)
+    assert "chosen" not in await edge_origins(node)
+
+
+async def test_a_stream_returns_to_its_chosen_origin_after_a_fault(start_zones, packagers, watch):
+    primary, backup, _ = packagers
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    await edge_origins(node, "choose", "/hls/main.m3u8", backup.url)
+    viewer = watch(node, "hls")
+    await asyncio.sleep(5)
+    backup.encoders["hls"].freeze()
+    await asyncio.sleep(10)
+    assert (viewer.sources[0], viewer.sources[-1]) == ("b", "a")
+    backup.encoders["hls"].recover()
+    await asyncio.sleep(RETURN_S + 15)
+    assert viewer.sources[-1] == "b"
+    viewer.assert_undisturbed(WAIT_MAX_S["hls"])
+
+
+async def test_only_an_origin_of_the_stream_can_be_chosen(start_zones, packagers):
+    primary, backup, other = packagers
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    output = await edge_origins(node, "choose", "/hls/main.m3u8", other.url, status=2)
+    assert f"{primary.url}, {backup.url}" in output
+    assert not node.streams.chosen()
 
 
 @pytest.mark.nightly
@@ -465,7 +564,7 @@ async def test_many_moves_leave_room_for_the_orders_of_operators(start_zones, pa
 async def test_viewers_do_not_get_the_404_of_a_backup_without_the_stream(
     start_zones, packagers, watch, count
 ):
-    """The primary fails for a moment. They get the playlist of a third origin, or else the stale one."""
+    """The primary fails for a moment. They get the playlist of a third origin, or else that failure."""
     [node] = await start_zones(["west"], origins_of(*packagers[:count]))
     packagers[1].encoders["hls"].status = 404
     viewer = watch(node, "hls")
@@ -474,7 +573,9 @@ async def test_viewers_do_not_get_the_404_of_a_backup_without_the_stream(
     await asyncio.sleep(SEGMENT_S)
     packagers[0].encoders["hls"].recover()
     await asyncio.sleep(2 * SEGMENT_S)
-    viewer.assert_undisturbed(3 * SEGMENT_S)
+    assert set(viewer.playlist_errors) == ({502} if count == 2 else set())
+    assert (viewer.errors, viewer.went_back) == ([], 0)
+    assert viewer.waited_s <= 3 * SEGMENT_S
 
 
 async def test_a_blocking_reload_leaves_a_second_frozen_origin_too(start_zones, packagers, watch):

@@ -1,4 +1,4 @@
-"""Viewers keep playing cached content while their city is disconnected, or while the origin is down."""
+"""While a city is disconnected or the origin is down, nodes serve what they have, and players learn of the failure."""
 
 import asyncio
 import logging
@@ -17,9 +17,9 @@ from wait import until
 FAULT_S = float(os.environ.get("NETNS_FAULT_S", "20"))  # the product promises 300; `make swarm` tries longer
 VIEWERS = 9  # in each city
 BUFFERED_S = 4.0  # content that viewers have at the beginning
+STALE_MAX_S = 4.0  # age of a live playlist: a target duration, and a wait for the origin
 MEASURE_S = 4.0
 PAUSE_MAX_S = 12.0  # of one viewer: a wait for the origin, and some seconds until the node is tried again
-PLAYLIST = "/live/v240/playlist.m3u8"
 
 INSIDE = (*MUMBAI, VIEWER_HOSTS[0])
 OUTSIDE = (*OUTSIDE_MUMBAI, *VIEWER_HOSTS[1:], ORIGIN)
@@ -63,18 +63,28 @@ def check_responses(group, since, until_, nodes):
     requests = group.requests()
     assert avoidable_failures(group.requests(until=until_), since, {host.name for host in nodes}) == []
     assert wrong_headers(requests) == []
-    requests = group.requests(since, until_)
-    pause_s = longest_pause_s(requests, VIEWERS, since, until_)
-    log.info("%s: longest pause %.1f s, failures %s", group.zone, pause_s, group.failures(since, until_))
-    assert pause_s < PAUSE_MAX_S
-    return requests
+    log.info("%s: failures %s", group.zone, group.failures(since, until_))
+    return group.requests(since, until_)
 
 
-def oldest_stale_s(requests):
-    return max(request.age_s for request in requests if request.is_stale)
+def check_live_playlists_fail(requests):
+    playlists = [request for request in requests if request.is_live_playlist]
+    assert any(request.status >= 500 for request in playlists)
+    assert all(request.age_s <= STALE_MAX_S for request in playlists)
 
 
-async def test_viewers_of_a_disconnected_city_play_what_its_nodes_have_cached(cluster, viewers):
+async def check_segments_are_kept(cluster, group, before):
+    """The nodes still serve the segments that viewers have got from them before a time."""
+    hosts = {host.name: host for host in HOSTS}
+    earlier = group.requests(before - BUFFERED_S, before - 1)
+    kept = {
+        (one.node, one.path) for one in earlier if one.succeeded and one.segment >= 0 and not one.is_early
+    }
+    assert kept
+    await asyncio.gather(*(cluster.age_s(hosts[node], path) for node, path in kept))
+
+
+async def test_viewers_of_a_disconnected_city_get_what_its_nodes_have_cached(cluster, viewers):
     async def bytes_per_s(seconds):
         """Bytes that mumbai sends to other cities, and gets from them."""
         cluster.network.count_bytes((INSIDE, OUTSIDE), (OUTSIDE, INSIDE))
@@ -90,6 +100,7 @@ async def test_viewers_of_a_disconnected_city_play_what_its_nodes_have_cached(cl
         assert not cluster.losses(side, side)
     for host in HOSTS:
         assert len(await cluster.members(host)) == len(HOSTS)  # lost members are remembered
+    await check_segments_are_kept(cluster, viewers[0], disconnected_at)
     cluster.network.repair()
     connected_at = time.time()
     recovered_s = await wait_for_new_segments(viewers[:1])
@@ -98,12 +109,11 @@ async def test_viewers_of_a_disconnected_city_play_what_its_nodes_have_cached(cl
     for host in (MUMBAI[0], OUTSIDE_MUMBAI[0]):
         await until(lambda host=host: events_tell_the_partition(cluster, host), every_s=0.5)
     inside, *outside = viewers
-    assert oldest_stale_s(check_responses(inside, disconnected_at, connected_at, MUMBAI)) > (
-        FAULT_S - PAUSE_MAX_S
-    )
+    check_live_playlists_fail(check_responses(inside, disconnected_at, connected_at, MUMBAI))
     for group in outside:
         requests = check_responses(group, disconnected_at, connected_at, OUTSIDE_MUMBAI)
         assert all(request.succeeded for request in requests)
+        assert longest_pause_s(requests, VIEWERS, disconnected_at, connected_at) < PAUSE_MAX_S
         assert not group.failures(disconnected_at, connected_at)
     assert all(now < then / 2 for now, then in zip(during, before, strict=True))
 
@@ -118,22 +128,14 @@ async def events_tell_the_partition(cluster, host):
     return [kind for kind, _ in groupby(reported)] == ["partition", "island", "healed"]
 
 
-async def reload_playlist(cluster, host, until_):
-    """Request a live playlist at a node again and again; fails if it is not served."""
-    while time.time() < until_:
-        await cluster.age_s(host, PLAYLIST)
-        await asyncio.sleep(0.5)
-
-
-async def test_viewers_play_cached_content_while_the_origin_is_down(cluster, viewers):
-    await asyncio.gather(*(cluster.age_s(host, PLAYLIST) for host in HOSTS))
+async def test_viewers_get_cached_content_while_the_origin_is_down(cluster, viewers):
     cluster.kill(ORIGIN)
     stopped_at = time.time()
-    # A node learns of an outage from its own fills, and these few viewers may leave it without any.
-    await asyncio.gather(*(reload_playlist(cluster, host, stopped_at + FAULT_S) for host in HOSTS))
+    await asyncio.sleep(FAULT_S)
+    for group in viewers:
+        await check_segments_are_kept(cluster, group, stopped_at)
     restarted_at = time.time()
     await cluster.start_origin()
     log.info("viewers have new segments after %.1f s", await wait_for_new_segments(viewers))
     for group in viewers:
-        requests = check_responses(group, stopped_at, restarted_at, HOSTS)
-        assert oldest_stale_s(requests) > FAULT_S - PAUSE_MAX_S
+        check_live_playlists_fail(check_responses(group, stopped_at, restarted_at, HOSTS))

@@ -56,6 +56,10 @@ class Request(NamedTuple):
         return self.path.startswith("/live/")
 
     @property
+    def is_live_playlist(self):
+        return self.path.endswith("playlist.m3u8")
+
+    @property
     def segment(self):
         """The number of the segment; -1 for other paths."""
         match = re.search(r"/(\d+)\.m4s$", self.path)
@@ -142,7 +146,7 @@ def avoidable_failures(requests, since, nodes):
     """Failed requests since then for a route, for an object that the node had served before, or for a missing object.
 
     An object that only other nodes have may be missing during a partition, and so may one that no viewer had requested
-    well before. A node does not keep a segment that its playlist had not listed.
+    well before. A node does not keep a segment that its playlist had not listed. Live playlists are meant to fail.
 
     Args:
         requests: all requests of the viewers, from the beginning.
@@ -159,7 +163,7 @@ def avoidable_failures(requests, since, nodes):
             servers.add(request.node)
             if not request.is_early:
                 kept.add((request.node, request.path))
-        elif request.at >= since:
+        elif request.at >= since and not request.is_live_playlist:
             is_missing = not servers & nodes and requested_at[request.path] < since - _CACHED_WITHIN_S
             if not request.is_media or (request.node, request.path) in kept or is_missing:
                 failures.append(request)
@@ -196,7 +200,7 @@ def _header_problems(request, first_served_at):
     if status is None or status[1] != request.node:
         yield "Cache-Status does not begin with the node's name"
         return
-    is_playlist, is_main = request.path.endswith("playlist.m3u8"), request.path.endswith("main.m3u8")
+    is_playlist, is_main = request.is_live_playlist, request.path.endswith("main.m3u8")
     if request.age_s > request.at + request.took_s - request.published_at + _TOLERANCE_S:
         yield "Age is greater than the time since publication"
     if is_playlist and request.age_s < request.at - request.published_at - SEGMENT_S - _TOLERANCE_S:

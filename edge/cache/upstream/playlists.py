@@ -146,8 +146,7 @@ class PlaylistFetcher:
         """Ask the chosen origin, and once more if another one has a better playlist."""
         run = _Run(self._streams, self.own, origin, fetch)
         if len(run.origins) < 2:
-            run.watch.current = run.origins[0]
-            return await run.ask(run.origins[0])
+            return await run.ask(run.choose())
         response = await self._ask_chosen(run)
         is_in_doubt = response.origin != run.watch.current and not run.watch.has_verdict(run.watch.current)
         if is_in_doubt and not run.is_hedged:
@@ -239,7 +238,7 @@ class _Run:
         self._own = own
         self._origin = origin
         self._stream = streams.name_of(fetch.key.path)
-        self.origins = origin.pool.ranked(self._stream)
+        self.origins = streams.origins_of(self._stream, origin.pool)
 
     def choose(self) -> str:
         return self.watch.choose(self.origins, self._streams.move_of(self._stream), self.clock())

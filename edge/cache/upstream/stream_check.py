@@ -6,8 +6,9 @@ from dataclasses import dataclass, field
 
 from edge.cache.upstream.origin import Origin
 from edge.cache.upstream.own_requests import Answer, OwnRequests
+from edge.cache.upstream.streams import Streams
 from edge.decide.stream_checks import CHECK_MAX_S, MEANINGS, AtOrigin, State, StreamCheck
-from edge.decide.stream_moves import Move, Reason
+from edge.decide.stream_moves import Reason
 from edge.decide.timelines import PAUSE_TARGETS, Timeline, has_advanced, is_aligned
 from edge.http.keys import linked_target, path_of
 from edge.playlists.dash import Mpd
@@ -92,9 +93,10 @@ class _Visit:
         return await self.own.playlist(self.origin, self.name, target)
 
 
-async def check_stream(own: OwnRequests, origin: Origin, stream: str, move: Move | None) -> StreamCheck:
+async def check_stream(own: OwnRequests, origin: Origin, stream: str, streams: Streams) -> StreamCheck:
     """Check a stream at the origins that are not drained. It takes about one segment, and at most `CHECK_MAX_S`."""
-    names = sorted(origin.pool.ranked(stream), key=lambda name: not (move and move.to == name))
+    move = streams.move_of(stream)
+    names = sorted(streams.origins_of(stream, origin.pool), key=lambda name: not (move and move.to == name))
     used, *backups = visits = [_Visit(own, origin, name) for name in names]
     with suppress(TimeoutError):
         async with asyncio.timeout(CHECK_MAX_S):

@@ -16,9 +16,10 @@ from edge.cache.segment_names import PATTERNS_MAX, find_media, media_names, spli
 from edge.cache.tracks import Tracks
 from edge.cache.upstream.fetch import GONE, NO_SOURCE, Failure, Fetch, Source, UpstreamResponse
 from edge.cache.upstream.peer import is_stale_copy
+from edge.decide.origins import OriginPool
 from edge.decide.playlist_watch import PlaylistWatch
 from edge.decide.sightings import Stuck
-from edge.decide.stream_moves import MOVE_TTL_S, Move, Reason
+from edge.decide.stream_moves import MOVE_TTL_S, Choice, Move, Reason
 from edge.http.keys import CacheKey, Kind, linked_target, path_of, wanted_segment, without_directives
 from edge.model import ConfigError
 from edge.playlists.dash import Mpd
@@ -86,6 +87,7 @@ class Streams:
         self._by_template = BoundedDict[str, _Leader](4 * PATTERNS_MAX)  # by `media_names` of MPDs
         self._watches = BoundedDict[str, PlaylistWatch](PATTERNS_MAX)  # by target
         self.moved = BoundedDict[str, Moved](PATTERNS_MAX)  # by stream
+        self.choices: Sequence[Choice] = ()  # of operators, the newest first
         self.announce: Callable[[str, Move], None] = lambda *_: None  # tells the other nodes
         self.announce_restart: Callable[[Purge], None] = lambda _: None  # lets them revalidate, too
         self.on_moved: Callable[[str, Moved], None] = lambda *_: None  # tells other processes of this node
@@ -259,6 +261,15 @@ class Streams:
             self._on_not_served(key, Reason.FROZEN, self._clock())
         elif failure.is_servers_fault or failure.is_bad_content:
             self._on_not_served(key, Reason.FAILING, self._clock())
+
+    def choice_of(self, stream: str) -> Choice | None:
+        """What an operator has last chosen for a stream."""
+        return next((choice for choice in self.choices if self.name_of(choice.path) == stream), None)
+
+    def origins_of(self, stream: str, pool: OriginPool) -> list[str]:
+        """The names of the origins that are not drained, the usual one of a stream first."""
+        choice = self.choice_of(stream)
+        return sorted(pool.ranked(stream), key=lambda name: not (choice and choice.origin == name))
 
     def move_of(self, stream: str) -> Move | None:
         """The move that is in force for a stream."""
