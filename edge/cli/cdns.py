@@ -24,10 +24,7 @@ _PATH = "/v1/cdns"
 )
 @node_options
 def cdns(admin: str, token_file: str | None, output: str) -> None:
-    """List the other CDNs that viewers can be sent to.
-
-    STATE is what this node thinks of them; at a slow one, players get less than half of the best throughput.
-    """
+    """List the other CDNs that viewers can be sent to. STATE is what this node thinks of them."""
     if has_subcommand():
         return
     data = request(admin, _PATH, token_file)
@@ -51,9 +48,7 @@ def _warn(items: Iterable[dict[str, Any]]) -> None:
 def _state(item: dict[str, Any]) -> str:
     if item["drained"]:
         return "drained"
-    if not item["up"]:
-        return "down"
-    return "slow" if item["slow"] else "up"
+    return "up" if item["up"] else "down"
 
 
 @cdns.command()

@@ -38,12 +38,6 @@ class SteeringConfig:
             le=3600,
         ),
     ] = 30
-    ttl_max_s: Annotated[
-        int,
-        setting(
-            "Maximum interval while a node is busy and lets players ask less often, seconds.", ge=1, le=3600
-        ),
-    ] = 300
     server: Annotated[
         str,
         setting(

@@ -3,9 +3,6 @@
 Nodes decide alone. Each uses an equal part of a CDN's bound, so all together stay within it. Members that cannot be
 reached keep their part: on the other side of a network partition they may still send viewers there. A node that joins
 or restarts gets its part little by little, while the viewers stop counting who were sent there before.
-
-Players report their throughput when they ask for a steering manifest. A CDN that gives half of them much less than the
-best source comes after the others, and gets no fixed share.
 """
 
 import math
@@ -22,8 +19,6 @@ from edge.state.view import ClusterView
 HYSTERESIS = 0.02  # viewers return to nodes once one has this much of its capacity free
 SESSIONS_MAX = 500_000  # viewers that a node counts at one CDN
 UNHEALTHY_AFTER = 2  # failed checks in a row
-_SLOW_SHARE = 0.5  # of the throughput that players get at the best source
-_COMPARE_EVERY_S = 1.0
 _STARTED_TOGETHER_S = 600  # nodes whose starts differ by less began with the cluster
 
 
@@ -83,9 +78,7 @@ class CdnState:
         self.sent = dict.fromkeys(Need, 0)  # viewers that this node sent there
         self.full = 0  # viewers who did not get it, because this node's part of the bound is used up
         self.denied = 0  # viewers who did not get it, because they may not have its token or stream
-        self.reports = ThroughputReports()
-        self.kbps: int | None = None  # median of the players; None: too few have reported
-        self.slow = False  # whether players get much less there than elsewhere
+        self.reports = ThroughputReports()  # for operators; no choice depends on them
         self._sessions: dict[str, float] = {}  # by viewer, when it began; the oldest first
 
     @property
@@ -134,8 +127,6 @@ class CdnSelector:
 
     def __init__(self, cdns: Iterable[Cdn] = ()) -> None:
         self.states: tuple[CdnState, ...] = ()
-        self.node_reports = ThroughputReports()  # of players who use nodes of this cluster
-        self._compared_at = -math.inf
         self._overflowing: set[float] = set()  # load limits at which no node had room
         self.replace(cdns)
 
@@ -151,13 +142,12 @@ class CdnSelector:
 
     def choose(self, need: Need, query: CdnQuery, node: Membership, now: float) -> Cdn | None:
         """The CDN for a new session, and count it there; None if none is healthy and below its bound."""
-        self.compare(now)
         fitting = [state for state in self.states if state.cdn.serves(query.service)]
         if need is Need.SHARE:
-            candidates = [state for state in _with_share(fitting, query.viewer) if not state.slow]
+            candidates = _with_share(fitting, query.viewer)
         else:
             candidates = [state for role in _ROLES[need] for state in fitting if state.cdn.role == role]
-        for state in sorted(candidates, key=_is_slow):
+        for state in candidates:
             if state.healthy and not query.may_use(state.cdn):
                 state.denied += 1
             elif state.healthy and state.add(query.viewer, node, now):
@@ -170,25 +160,12 @@ class CdnSelector:
 
         A CDN is named for so many shards that, of all `viewers`, those in them would stay within its bound.
         """
-        self.compare(now)
         return tuple(
             state.cdn
-            for state in sorted(self.states, key=_is_slow)
+            for state in self.states
             if state.is_fallback
             and hash_fraction(f"{state.cdn.name} {shard}") * viewers < state.room(node, now)
         )
-
-    def compare(self, now: float) -> None:
-        """Compare the throughput of players at all CDNs and at the nodes, at most once a second."""
-        if now - self._compared_at < _COMPARE_EVERY_S:
-            return
-        self._compared_at = now
-        for state in self.states:
-            state.kbps = state.reports.median_kbps(now)
-        medians = [self.node_reports.median_kbps(now), *(state.kbps for state in self.states)]
-        best = max((kbps for kbps in medians if kbps is not None), default=0)
-        for state in self.states:
-            state.slow = state.kbps is not None and state.kbps < _SLOW_SHARE * best
 
     @property
     def has_overflow(self) -> bool:
@@ -205,10 +182,6 @@ class CdnSelector:
             self._overflowing.discard(load_limit)
         elif self.has_overflow:
             self._overflowing.add(load_limit)
-
-
-def _is_slow(state: CdnState) -> bool:
-    return state.slow
 
 
 def _with_share(states: Iterable[CdnState], viewer: str) -> list[CdnState]:

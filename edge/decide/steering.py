@@ -36,8 +36,6 @@ _PATHWAY_ID = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9._-]*")
 START_S = 12  # until a new player has enough buffer to open connections to another zone
 _IDLE_LOAD = 0.1  # below this load a node hands over no shards
 _TTL_SPREAD = 0.25  # shards poll at intervals that differ by up to this share from the configured one
-# From this load of the steering node on, players poll this much less often.
-_TTL_FACTORS = ((0.95, 4), (0.8, 2))
 _DISTANCE_KEEP_MIN = 0.8  # hysteresis of distances, as factors of their bounds
 _DISTANCE_KEEP_MAX = 1.25
 
@@ -49,7 +47,6 @@ class SteeringPolicy:
     shards: int = 16
     pathways: int = 4
     ttl_s: int = 30
-    ttl_max_s: int = 300
     load_bound: float = 1.25  # a node hands over shards above this multiple of its zone's mean load
     full_load: float = 1.0
     hysteresis: float = 0.1  # the load must fall by this much before handed over shards return
@@ -226,15 +223,9 @@ class SteeringTable:
         return replace(answer, reason=self._reason(shard, order[0], previous))
 
     def ttl_s(self, shard: Shard) -> int:
-        """Seconds until the players of a shard poll again: differs by shard, and is longer if this node is busy."""
-        policy = self._policy
-        load = self._me.ratio if self._me else 0.0
+        """Seconds until the players of a shard poll again; they differ by shard."""
         spread = 1 - _TTL_SPREAD + 2 * _TTL_SPREAD * hash_fraction(f"ttl {shard.zone}/{shard.number}")
-        ttl_s = policy.ttl_s * spread
-        factor = next((factor for load_min, factor in _TTL_FACTORS if load >= load_min), 1)
-        if self._me and self._me.level >= RESTRICTED_LEVEL:
-            factor = _TTL_FACTORS[0][1]
-        return max(1, min(round(ttl_s * factor), max(policy.ttl_max_s, round(ttl_s))))
+        return max(1, round(self._policy.ttl_s * spread))
 
     def _nodes_in_zone(self, shard: Shard, skipped_before: SkippedNodes, skipped: _Skipped) -> list[NodeView]:
         """Up to `pathways` nodes of the shard's zone that are not full; those that hand over the shard come last."""

@@ -20,11 +20,11 @@ def cdn_metrics(cdns: Cdns, purges: CdnPurges) -> Iterator[Metric]:
         {name: float(state.healthy) for name, state in states.items()},
         "cdn",
     )
-    cdns.selector.compare(now)
+    medians = {name: state.reports.median_kbps(now) for name, state in states.items()}
     yield gauge(
         "edge_cdn_player_kbps",
         "Median throughput that players report for another CDN. Absent while fewer than 10 have done so.",
-        {name: state.kbps for name, state in states.items() if state.kbps is not None},
+        {name: kbps for name, kbps in medians.items() if kbps is not None},
         "cdn",
     )
     yield gauge(

@@ -66,7 +66,6 @@ class CdnRegistry:
         changed_at = {
             change.name: change.accepted_by for change in self.changes.all() if change.action != "reset"
         }
-        self._cdns.selector.compare(time.monotonic())
         states = sorted(
             self._cdns.selector.states, key=lambda state: (is_drained(state.cdn), not state.healthy)
         )
@@ -96,8 +95,7 @@ def _state_json(state: CdnState) -> dict[str, Any]:
         "services": list(cdn.services),
         "drained": is_drained(cdn),
         "up": state.healthy,
-        "slow": state.slow,
-        "player_kbps": state.kbps,
+        "player_kbps": state.reports.median_kbps(time.monotonic()),
         "viewers": state.viewers(time.monotonic()),
         "sent": sum(state.sent.values()),
         "refused": state.full,

@@ -151,9 +151,10 @@ class CdnRedirects:
         """Count the throughput that a player reports when it asks for a steering manifest."""
         if not self.selector.states or (report := parse_report(request)) is None:
             return
-        reports = {f"{PATHWAY_PREFIX}{state.cdn.name}": state.reports for state in self.selector.states}
-        found = reports.get(report.pathway, self.selector.node_reports)
-        found.add(report.player, client_network(request.address), report.kbps, time.monotonic())
+        for state in self.selector.states:
+            if report.pathway == PATHWAY_PREFIX + state.cdn.name:
+                address = client_network(request.address)
+                state.reports.add(report.player, address, report.kbps, time.monotonic())
 
     def _current_cluster(self) -> _Cluster:
         """What choices depend on, computed once for each view."""

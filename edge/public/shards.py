@@ -126,7 +126,6 @@ def steering_policy(config: Config) -> SteeringPolicy:
         shards=steering.shards,
         pathways=steering.pathways,
         ttl_s=steering.ttl_s,
-        ttl_max_s=steering.ttl_max_s,
         load_bound=routing.load_bound,
         full_load=routing.full_load,
         hysteresis=routing.hysteresis,

@@ -126,9 +126,7 @@ class SteeringApi:
         else:
             body, reason = self._manifest(manifest_id, steering)
         headers = _HEADERS | {"Content-Type": "application/json", STEERING_HEADER: reason}
-        # Of the players' reports about other CDNs, this process sees only those that come with a miss.
-        for_s = 1.0 if self._cdns.selector.states else STORED_S
-        lease = Lease(vary=Vary.PLACE if by_place else Vary.NOTHING, for_s=for_s)
+        lease = Lease(vary=Vary.PLACE if by_place else Vary.NOTHING, for_s=STORED_S)
         # Only the normal path is stored by caches in front, so that all players share one copy.
         return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path, lease=lease)
 

@@ -122,29 +122,3 @@ def test_steered_players_would_stay_within_the_bound_if_all_nodes_failed():
     assert named(role="failover") == 1000
     assert named(role="share", percent=5) == 0
     assert named(signing="akamai", signing_key_file="key") == 0  # segments would have no token
-
-
-def report(reports, kbps, players=10, now=0.0):
-    for number in range(players):
-        reports.add(f"player-{number}", f"10.0.0.{number}", kbps, now)
-
-
-def test_a_cdn_with_slow_players_comes_last():
-    selector = CdnSelector([cdn("near"), cdn("far"), cdn("half", role="share", percent=100)])
-    assert set(send(selector, 10)) == {"near"}
-    report(selector.node_reports, 6000)
-    report(selector.states[0].reports, 2500)
-    report(selector.states[2].reports, 2500)
-    assert set(send(selector, 10, now=1)) == {"far"}
-    assert [one.name for one in selector.fallbacks("west/1", 10, Membership(), 1)] == ["far", "near"]
-    assert send(selector, 10, Need.SHARE, now=1) == []
-    report(selector.states[0].reports, 3500, now=2)
-    assert set(send(selector, 10, now=2)) == {"near"}
-    assert send(selector, 10, Need.SHARE, now=200) != []  # the reports have expired
-
-
-def test_a_slow_cdn_is_better_than_none():
-    selector = CdnSelector([cdn("only")])
-    report(selector.node_reports, 6000)
-    report(selector.states[0].reports, 100)
-    assert set(send(selector, 10, now=1)) == {"only"}

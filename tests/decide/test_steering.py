@@ -125,11 +125,11 @@ def test_degraded_and_draining_nodes_are_the_last_resort():
     assert steer(view(node("west-0", status=Status.UNREACHABLE))) is None
 
 
-def test_players_poll_less_often_while_the_node_is_busy():
+def test_polling_interval_differs_by_shard_but_not_by_load():
     assert len({steer(view(*WEST), number).ttl_s for number in range(POLICY.shards)}) > 4
     normal = steer(view(*WEST)).ttl_s
-    assert steer(view(node("west-0", 850), *WEST[1:])).ttl_s == pytest.approx(2 * normal, abs=1)
-    assert steer(view(node("west-0", level=3), *WEST[1:])).ttl_s == pytest.approx(4 * normal, abs=2)
+    assert steer(view(node("west-0", 850), *WEST[1:])).ttl_s == normal
+    assert steer(view(node("west-0", level=3), *WEST[1:])).ttl_s == normal
 
 
 NODES = st.builds(
@@ -172,7 +172,7 @@ def test_answers_for_any_cluster(cluster, shard, earlier):
     assert (again and again.nodes) == (first and first.nodes)
 
 
-@given(VIEWS, SHARDS, st.integers(1, 3600), st.integers(1, 3600))
-def test_bounds_of_the_polling_interval(cluster, shard, ttl_s, ttl_max_s):
-    found = SteeringTable(cluster, SteeringPolicy(ttl_s=ttl_s, ttl_max_s=ttl_max_s)).ttl_s(shard)
-    assert max(1, int(0.75 * ttl_s)) <= found <= max(ttl_max_s, 1 + int(1.25 * ttl_s))
+@given(VIEWS, SHARDS, st.integers(1, 3600))
+def test_bounds_of_the_polling_interval(cluster, shard, ttl_s):
+    found = SteeringTable(cluster, SteeringPolicy(ttl_s=ttl_s)).ttl_s(shard)
+    assert max(1, int(0.75 * ttl_s)) <= found <= 1 + int(1.25 * ttl_s)

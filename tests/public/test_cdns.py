@@ -191,16 +191,16 @@ async def test_all_nodes_together_stay_within_the_bound(running, ask, tmp_path):
 
 
 @pytest.mark.parametrize(
-    "report",
+    ("report", "kbps"),
     [
-        "_HLS_pathway=%22cdn-near%22&_HLS_throughput=1000000",
-        "_HLS_pathway=cdn-near&_HLS_throughput=9000000&CMCD=bs",
-        "_DASH_pathway=%22b,cdn-near%22&_DASH_throughput=%229000000,1000000%22",
+        ("_HLS_pathway=%22cdn-near%22&_HLS_throughput=1000000", 1000),
+        ("_HLS_pathway=cdn-near&_HLS_throughput=9000000&CMCD=bs", 0),
+        ("_DASH_pathway=%22b,cdn-near%22&_DASH_throughput=%229000000,1000000%22", 1000),
     ],
 )
-@pytest.mark.parametrize(("network", "first"), [("192.0.2.", "far"), ("2001:db8::", "near")])
-async def test_a_cdn_with_slow_players_comes_last_unless_they_are_one_client(
-    running, ask, http, tmp_path, report, network, first
+@pytest.mark.parametrize("network", ["192.0.2.", "2001:db8::"], ids=["many clients", "one client"])
+async def test_throughput_at_a_cdn_is_shown_and_moves_nobody(
+    running, ask, http, tmp_path, report, kbps, network
 ):
     file = write(
         tmp_path / "services.toml",
@@ -223,8 +223,9 @@ async def test_a_cdn_with_slow_players_comes_last_unless_they_are_one_client(
         headers = {"X-Forwarded-For": f"{network}{number}", "User-Agent": str(number)}
         url = f"{pune.member.public}/v1/steering/hls/west/0?{query}"
         assert (await http.get(url, headers=headers)).status == 200
-    pune.cdns.selector._compared_at = 0
-    assert (await ask(pune, "c"))[2] == f"{first}; no node has capacity"
+    medians = [state.reports.median_kbps(time.monotonic()) for state in pune.cdns.selector.states]
+    assert medians == [None if ":" in network else kbps, None]
+    assert (await ask(pune, "c"))[2] == "near; no node has capacity"
 
 
 @pytest.mark.parametrize("path", [MAIN, f"/v1/route?path={MAIN}", f"/v1/route{MAIN}"])
