@@ -2,15 +2,16 @@
 
 1. A second request tries the way through another zone. If that wins, further media take this detour, and a request
    that no viewer waits for tests the link now and then.
-2. If segments are late all the same, recordings and prefetching yield to the live edge, and the highest renditions that
-   are late are withdrawn, until the others arrive in time. What is on its way for them is aborted.
+2. If segments are late all the same, recordings and prefetching yield to the live edge.
+3. Once the delays have used up the buffers of players, the highest renditions that are late are withdrawn, until the
+   others arrive in time. What is on its way for them is aborted. This comes last, because some players never return.
 
 Nodes need not agree on this, or know the bandwidth of the link: all nodes behind it see the same segments arrive late.
 Times are monotonic seconds.
 """
 
 import math
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -19,6 +20,11 @@ from typing import NamedTuple
 FAST = 0.25  # the link has room; nothing is judged sooner, because TCP starts slowly
 SLOW = 0.4  # the other way is tried, and a rendition of twice the bitrate would hardly fit
 LATE = 1.0  # players lose buffer
+
+# In segment durations. Players begin three segments behind the live edge, and need half of that to learn of a
+# segment and to fetch it. So they stall once the delays of recent segments add up to the other half.
+_STALLING_DELAY = 1.5
+_RECENT = 6
 
 RACES_MAX = 8  # at a time, once the other way has proved to be faster
 WITHDRAWN_MAX = 1024  # playlists
@@ -65,6 +71,7 @@ class Segment(NamedTuple):
     size_bytes: int
     duration_s: float
     started_at: float
+    delay: float = 0.0  # by how many durations it has exceeded `LATE` so far
 
     @property
     def kbps(self) -> float:
@@ -107,9 +114,7 @@ class OriginLink:
         self._restores = _Backoff(2 * dwell_s)
         self._direct_until = -math.inf
         self._largest_bytes = 0  # since the last probe
-        self._late: dict[str, Segment] = {}  # since the last withdrawal, by playlist
-        self._late_since: Segment | None = None  # the first of them
-        self._is_still_late = False  # whether a later segment was late, too
+        self._late: dict[tuple[str, float], Segment] = {}  # recent ones, by playlist and start
         self._withdrew_at = -math.inf
         self._late_at = -math.inf
         self._slow_at = -math.inf
@@ -166,20 +171,19 @@ class OriginLink:
         self._slow_at = now
 
     def on_late(self, segment: Segment, now: float) -> None:
-        """A segment takes longer than `LATE`. One that has begun before the last withdrawal does not count."""
+        """A segment will take longer than `LATE`, or still arrives. Those from before a withdrawal do not count."""
         if segment.started_at < self._withdrew_at:
             return
         self._unreported.append(segment)
-        first = self._late_since
-        if first is None or segment.started_at - first.started_at > _LATE_FOR_S:
-            self._late_since = segment
-            self._late = {}
-        elif segment.started_at - first.started_at >= first.duration_s / 2:  # not the same hiccup
-            self._is_still_late = True
+        self._late = {
+            key: late for key, late in self._late.items() if now - late.started_at < _RECENT * late.duration_s
+        }
+        key = (segment.playlist, segment.started_at)
+        if key in self._late or len(self._late) < WITHDRAWN_MAX:
+            self._late[key] = segment
+        first = next(iter(self._late.values()))
+        if segment.duration_s / 2 <= segment.started_at - first.started_at:  # not the same hiccup
             self._late_at = now
-        self._is_still_late |= bool(self.withdrawn)  # then the link is known to be thin
-        if segment.playlist and len(self._late) < WITHDRAWN_MAX:
-            self._late[segment.playlist] = segment
 
     def begin_race(self, now: float, *, from_origin: bool) -> bool:
         """Whether a slow segment may be requested the other way, too. If so, `end_race` has to follow."""
@@ -220,13 +224,20 @@ class OriginLink:
     def update(self, has_lower: Callable[[str], bool], now: float) -> None:
         """Withdraw or restore renditions; `has_lower` says whether the players of a playlist have a lower one."""
         self._forget_if_idle(now)
-        if self._is_still_late:
+        if self._do_players_stall():
             self._withdraw([segment for segment in self._late.values() if has_lower(segment.playlist)], now)
         elif self.withdrawn and now - max(self._slow_at, self._withdrew_at) >= self._restores.pause_s:
             lowest = min(self.withdrawn.values())
             self.withdrawn = {name: kbps for name, kbps in self.withdrawn.items() if _SIMILAR * kbps > lowest}
             self._slow_at = now
             self._restores.tried_at = now
+
+    def _do_players_stall(self) -> bool:
+        """Whether the delays of any rendition are too long. One segment alone says nothing about the link."""
+        delays = defaultdict[str, float](float)
+        for segment in self._late.values():
+            delays[segment.playlist] += min(1.0, segment.delay)
+        return any(delay >= _STALLING_DELAY for delay in delays.values())
 
     def _forget_if_idle(self, now: float) -> None:
         if now - self._used_at > _IDLE_S:
@@ -236,8 +247,6 @@ class OriginLink:
 
     def _withdraw(self, late: list[Segment], now: float) -> None:
         self._late = {}
-        self._late_since = None
-        self._is_still_late = False
         if not late or len(self.withdrawn) >= WITHDRAWN_MAX:
             return
         highest = max(late, key=lambda segment: segment.kbps)

@@ -13,13 +13,14 @@ def link():
     return OriginLink(DWELL_S)
 
 
-def late(link, at, *names):
-    """Segments of these renditions begin at a time, and are found to be late a second later."""
+def late(link, at, *names, delay=1.0):
+    """Segments of these renditions, which have begun at a time, are late by some durations."""
+    now = at + (1 + delay) * SEGMENT_S
     for name in names:
         link.on_segment(KBPS[name] * 250, at)
-        link.on_slow(at + 1)
-        link.on_late(Segment(name, KBPS[name] * 250, SEGMENT_S, at), at + 1)
-    return withdrawn(link, at + 1)
+        link.on_slow(now)
+        link.on_late(Segment(name, KBPS[name] * 250, SEGMENT_S, at, delay), now)
+    return withdrawn(link, now)
 
 
 def withdrawn(link, now):
@@ -33,17 +34,29 @@ def race(link, now, *, won, from_origin=True):
 
 
 def test_one_hiccup_withdraws_nothing(link):
-    assert late(link, 0, "high", "mid", "low") == []
+    assert late(link, 0, "high", "mid", "low", delay=3) == []
     assert late(link, 40, "high") == []
-    assert not link.is_short(41)
+    assert not link.is_short(44)
+
+
+@pytest.mark.parametrize(("segments", "delay"), [(2, 0.7), (4, 0.3), (100, 0.2), (100, 0.0)])
+def test_delays_that_players_can_absorb_withdraw_nothing(link, segments, delay):
+    for number in range(segments):
+        assert late(link, number * SEGMENT_S, "high", "mid", delay=delay) == []
+    assert link.is_short(segments * SEGMENT_S + 2)
+
+
+def test_small_delays_add_up(link):
+    assert [late(link, at, "high", delay=0.5) for at in (0, 2, 4)] == [[], [], ["high"]]
 
 
 def test_renditions_are_withdrawn_from_the_top_as_long_as_segments_are_late(link):
     late(link, 0, "high", "mid")
     assert late(link, 2, "mid") == ["high"]
-    assert late(link, 2.5, "mid") == ["high"]  # it has shared the link with what was aborted
-    assert late(link, 4, "mid", "low") == ["high", "mid"]
-    assert late(link, 6, "low") == ["high", "mid"]
+    assert late(link, 4, "mid") == ["high"]  # it has shared the link with what was aborted
+    assert late(link, 6, "mid", "low") == ["high"]
+    assert late(link, 8, "mid", "low") == ["high", "mid"]
+    assert late(link, 12, "low") == late(link, 14, "low") == ["high", "mid"]
     assert link.is_short(1000)
 
 
@@ -53,7 +66,7 @@ def test_similar_renditions_of_several_streams_are_withdrawn_together(link):
 
 
 def test_renditions_return_from_the_bottom_once_segments_arrive_quickly(link):
-    for at, name in ((0, "high"), (2, "high"), (8, "mid")):
+    for at, name in ((0, "high"), (2, "high"), (8, "mid"), (10, "mid")):
         late(link, at, name)
     link.on_slow(30)
     assert withdrawn(link, 49) == ["high", "mid"]
@@ -67,8 +80,8 @@ def test_a_rendition_that_has_returned_too_early_stays_away_twice_as_long(link):
     late(link, 2, "high")
     assert withdrawn(link, 27) == []
     late(link, 28, "high")
-    assert late(link, 30, "high") == withdrawn(link, 70) == ["high"]
-    assert withdrawn(link, 71) == []
+    assert late(link, 30, "high") == withdrawn(link, 73) == ["high"]
+    assert withdrawn(link, 74) == []
 
 
 def test_a_lost_race_is_repeated_ever_more_rarely(link):

@@ -159,7 +159,6 @@ class OriginLinks:
         assert isinstance(body, ArrivingBody)
         await _wait_while_fast(response, body, duration_s)
         race = None
-        has_counted = False
         received = body.received_bytes
         while not body.reading.done() and body.is_kept and not body.was_paused:
             now = time.monotonic()
@@ -171,9 +170,8 @@ class OriginLinks:
             is_moving = body.received_bytes > received  # else its server is dead, and the link not to blame
             if is_moving and share > SLOW:
                 state.on_slow(now)
-            if is_moving and share > LATE and elapsed >= LATE / 2 and not has_counted:
-                state.on_late(segment, now)
-                has_counted = True
+            if is_moving and share > LATE and elapsed >= LATE / 2:
+                state.on_late(segment._replace(delay=max(0.0, elapsed - LATE)), now)
             is_unwanted = share > LATE and elapsed > LATE and not body.is_read
             if segment.playlist in state.withdrawn or (is_unwanted and state.is_short(now)):
                 body.abort(UpstreamError(Failure.THIN_LINK))
