@@ -72,7 +72,7 @@ class NginxConfig:
         tuple[str, ...],
         setting(
             "Path prefixes of recorded content, comma-separated, e.g. /vod/. nginx refuses them "
-            "while monsoon mode refuses recordings.",
+            "during an override to level 3 or 4.",
             max_length=64,
             examples=["/vod/"],
         ),

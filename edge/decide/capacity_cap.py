@@ -57,7 +57,6 @@ class CapacityCap:
         self._bandwidth_kbps = bandwidth_kbps
         self._has_own_floor = config.ladder_kbps != MonsoonConfig().ladder_kbps or config.level_max <= 2
         self.kbps: int | None = None
-        self.relieves = False  # whether the cap does enough, or may yet
         self.load = 0.0  # what viewers would use without a cap, over what there is
         self.viewers = math.inf  # who fit at the bitrates that they want
         self.viewers_max = math.inf  # who fit at the lowest bitrate
@@ -94,7 +93,6 @@ class CapacityCap:
             self._update_cap(usage, budget_kbps, now)
         else:
             self.kbps = None
-            self.relieves = False
         if self.kbps is None or self.kbps > _STEP * self._floor_kbps:
             self._above_floor_at = now
         if self._bandwidth_kbps:
@@ -187,14 +185,11 @@ class CapacityCap:
             self._was_raised = False
             self._hold = 1
         if self.kbps is None:
-            self.relieves = is_over
             return
         kbps = self._factor * share_kbps
         kbps = kbps if kbps > _STEP * self._floor_kbps else self._floor_kbps
         if not self.kbps / _FALL_MIN <= kbps <= self.kbps * _RISE_MIN:
             self.kbps = round_to_two_digits(kbps)
-        is_new = now - self._changed_at < _FOLLOW_DWELLS * config.dwell_s and self._factor >= MEDIA_SHARE
-        self.relieves = is_new or usage.kbps < config.load_full * budget_kbps
 
     def _adjust(self, used: float, share_kbps: float, now: float) -> None:
         """Change the factor by one step; `used` is the share of the bandwidth."""

@@ -47,7 +47,12 @@ class DegradationPolicy:
     @property
     def admits_all(self) -> bool:
         """Whether no request is rejected."""
-        return not (self.shed_recorded or self.cached_only) and self.session_load_max is None
+        return not self.refuses_media and self.session_load_max is None
+
+    @property
+    def refuses_media(self) -> bool:
+        """Whether requests of running sessions may be rejected."""
+        return self.shed_recorded or self.cached_only
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,6 +1,7 @@
 """What is short at a node, and the remedy for each shortage. No remedy reaches further than its shortage.
 
-The level of monsoon mode sums them up for other nodes and for operators. Only an override applies all that a level has.
+The level of monsoon mode sums them up for other nodes and for operators. Only an override applies all that a level has,
+and only an override refuses viewers who are watching.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -60,7 +61,6 @@ class Shortages:
     outages: Sequence[Stream] = ()  # sorted
     links: Sequence[ThinLink] = ()
     cap_kbps: int | None = None  # see `CapacityCap`
-    cap_relieves: bool = False
     cap_load: float = 0.0
 
     def reaches(self, signal: str, level: int) -> bool:
@@ -85,15 +85,10 @@ def automatic_policy(shortages: Shortages, config: MonsoonConfig) -> Degradation
             popular_factor=allowed.popular_factor,
             backup_channel=allowed.backup_channel,
         )
-    is_overloaded = shortages.reaches("lag", RESTRICTED_LEVEL) or (
-        shortages.reaches("node_load", RESTRICTED_LEVEL) and not shortages.cap_relieves
-    )
     return replace(
         policy,
         retain_popular=allowed.retain_popular and (is_partitioned or bool(shortages.outages)),
         cap_kbps=shortages.cap_kbps,
-        shed_recorded=summary.shed_recorded and is_overloaded,
-        cached_only=summary.cached_only and is_overloaded,
         session_load_max=summary.session_load_max,  # other nodes send none here at this level either
         retry_after_s=summary.retry_after_s,
     )
@@ -126,8 +121,7 @@ def describe(shortages: Shortages, policy: DegradationPolicy) -> Iterator[Shorta
         )
     for signal, kind in (("node_load", Kind.CAPACITY), ("lag", Kind.PROCESSOR)):
         if shortages.reaches(signal, RESTRICTED_LEVEL) and not policy.admits_all:
-            whom = "new viewers, and those of recordings" if policy.shed_recorded else "new viewers"
-            yield Shortage(kind, "", conditions[signal].text, "; ".join(_refusals(policy)), whom)
+            yield Shortage(kind, "", conditions[signal].text, "; ".join(_refusals(policy)), "new viewers")
 
 
 def describe_override(policy: DegradationPolicy, target: str) -> Shortage:

@@ -147,7 +147,6 @@ class MonsoonRunner:
             outages=self.outages.streams if level_max else (),
             links=links,
             cap_kbps=cap.kbps,
-            cap_relieves=cap.relieves,
             cap_load=cap.load,
         )
         self._apply(shortages, min(level_max, _OUTAGE_LEVEL), now)

@@ -67,7 +67,7 @@ class LoadPublisher:
             strain = self._front.strain() if self._front else self._own_strain()
             viewers = self._traffic.viewer_count(time.monotonic())
             renditions = self._cache.live.watched_folders()
-            self._audience.on_strain(strain, viewers, renditions, has_live=bool(self._cache.live_streams()))
+            self._audience.on_strain(strain, viewers, renditions)
             await asyncio.sleep(MEASURE_EVERY_S)
 
     def _own_strain(self) -> Strain:

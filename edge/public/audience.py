@@ -63,10 +63,9 @@ class Audience:
         self._has_admission = config.admission.enabled
         self.session_rate = SessionRate(config.admission.lag_s)
         self.session_queue = SessionQueue()  # of this process; it also counts for the workers
-        self.delays_recordings = False
 
-    def on_strain(self, strain: Strain, viewers: int, renditions: int = 0, *, has_live: bool = True) -> None:
-        """Take the strain of the last second into account. `has_live`: whether any watched stream is live."""
+    def on_strain(self, strain: Strain, viewers: int, renditions: int = 0) -> None:
+        """Take the strain of the last second into account."""
         now = time.monotonic()
         self._measured = self._capacity.update(strain, viewers, now, renditions)
         if not self._has_admission:
@@ -74,7 +73,6 @@ class Audience:
         arrivals = self.session_queue.take_arrivals()
         self.session_rate.update(strain, work_in_viewers(viewers, renditions), arrivals, now)
         self.session_queue.set_rate(self.session_rate.per_s, now)
-        self.delays_recordings = has_live and self.session_rate.is_behind
         if arrivals.turned_away:
             self._warn(
                 "more sessions arrive than this node has processor time to begin beside its %d viewers: "

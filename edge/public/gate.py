@@ -3,8 +3,7 @@
 It knows a few facts about its node. What depends on the cluster is a `Question` for the main process, which
 `PublicServer.ask` answers. No request of a running live session at a healthy node leads to one.
 
-The gate also sets priorities. Running sessions never wait here. New ones begin at the rate that these leave time for,
-and recordings wait while a node with live streams is behind.
+The gate also sets priorities. Running sessions never wait here. New ones begin at the rate that these leave time for.
 """
 
 from collections.abc import Callable
@@ -33,7 +32,6 @@ from edge.state.view import ClusterView
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.public.signing.accepted import AcceptedToken
 
-RECORDING_WAIT_S = 1.0  # its player has a long buffer, and takes this for a reason to lower the bitrate
 _ENDPOINTS = frozenset({ROUTE_PATH, READY_PATH, ECHO_PATH})
 
 
@@ -80,7 +78,7 @@ class GateSnapshot(Struct, frozen=True, gc=False):
 
     is_draining: bool = False
     is_degraded: bool = False  # monsoon mode refuses some requests
-    delays_recordings: bool = False  # it is behind, and has live streams
+    refuses_media: bool = False  # these may be for segments
     may_be_outdated: bool = False  # this process may lack a purge or a revocation
 
 
@@ -136,11 +134,8 @@ class Gate:
         # Phase `shed`
         if is_for_viewer and self._may_be_shed(request, snapshot):
             questions += (Question.SHED,)
-        wait_s = 0.0
-        if is_new:  # only now, so that invalid tokens take no turns
-            wait_s = self.sessions.enter(request.received_at)
-        elif snapshot.delays_recordings and is_for_viewer and self._is_recorded_media(request.key):
-            wait_s = RECORDING_WAIT_S
+        # Only now, so that invalid tokens take no turns.
+        wait_s = self.sessions.enter(request.received_at) if is_new else 0.0
         return Decision(Outcome.ASK if questions else Outcome.SERVE, token, None, questions, wait_s)
 
     def learn(self, key: CacheKey, role: PlaylistRole) -> None:
@@ -164,13 +159,11 @@ class Gate:
         is_rendition = not role.begins_session if role else self.cache.streams.name_of(key.path) != key.path
         return not (is_rendition or self.is_watching(request))
 
-    def _is_recorded_media(self, key: CacheKey) -> bool:
-        return key.kind is Kind.SEGMENT and self.cache.live.is_recording(key.target)
-
     def _may_be_shed(self, request: Request, snapshot: GateSnapshot) -> bool:
         if self.caps and self.caps.is_withheld(request):
             return True
-        return snapshot.is_degraded and not self._continues_live_session(request)
+        is_affected = snapshot.is_degraded if request.key.kind is Kind.PLAYLIST else snapshot.refuses_media
+        return is_affected and not self._continues_live_session(request)
 
     def _continues_live_session(self, request: Request) -> bool:
         key = request.key

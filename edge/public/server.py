@@ -170,8 +170,8 @@ class PublicServer:
         """The condition of this node now."""
         if self.features.sessions is None:
             return GateSnapshot(self.draining)
-        audience = self.features.sessions.audience
-        return GateSnapshot(self.draining, not audience.policy.admits_all, audience.delays_recordings)
+        policy = self.features.sessions.audience.policy
+        return GateSnapshot(self.draining, not policy.admits_all, policy.refuses_media)
 
     async def ask(self, request: Request, questions: Sequence[Question]) -> Response | None:
         """The response to the questions of a gate in any process; None if none of them leads to one."""

@@ -134,6 +134,21 @@ async def test_partition_caps_nobody(subject, origin, monkeypatch):
     assert await has_hd(subject, "/film")
 
 
+@pytest.mark.parametrize("settings", [QUICK])
+@pytest.mark.parametrize(
+    "signals", [{"lag_s": 5.0}, {"node_load": 2.0, "side": Side.MINORITY}], ids=["lag", "load"]
+)
+async def test_overloaded_node_serves_those_who_watch_a_film(subject, origin, monkeypatch, signals):
+    publish(origin, "/film", ENDED_PLAYLIST)
+    origin.serve("/film/hd/7.m4s", BODY)
+    assert await has_hd(subject, "/film")
+    collect = monsoon.collect_signals
+    monkeypatch.setattr(monsoon, "collect_signals", lambda *given: replace(collect(*given), **signals))
+    await until(lambda: subject.node.monsoon.level == 4)
+    assert (await subject.get("/film/hd/7.m4s")).body == BODY
+    assert await has_hd(subject, "/film")
+
+
 @pytest.mark.nightly(but="embedded")
 @pytest.mark.parametrize("settings", [QUICK])
 async def test_slow_segment_is_completed_by_way_of_another_zone(subject, origin, running):

@@ -1,21 +1,20 @@
-"""A node that is behind serves running sessions first, then new ones, then recordings."""
+"""A node that is behind serves running sessions first, then new ones."""
 
 import asyncio
 import time
 
 import pytest
 
-from cache.fake_origin import ENDED_PLAYLIST, MEDIA_PLAYLIST, SEGMENT
+from cache.fake_origin import MEDIA_PLAYLIST, SEGMENT
 from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
 from edge.decide.safe_load import Strain
-from edge.public.gate import RECORDING_WAIT_S
 from nginx.site import reported, viewers_of
 from nginx.test_faults import signing
 from public.signing.signer import Signer
 from public.test_sessions import HLS, MAIN
-from wait import PATIENCE_S, until
+from wait import until
 
 RENDITIONS = ("/live/a/index.m3u8", "/live/b/index.m3u8")
 UNSTORED = HLS | {"Cache-Control": "no-cache"}
@@ -29,13 +28,11 @@ def _stream(origin):
         origin.serve(path, MEDIA_PLAYLIST, UNSTORED)
 
 
-async def measure(subject, queue_s, *, has_live=True):
+async def measure(subject, queue_s):
     """Let a node with many viewers find that requests wait so long. Tests do not measure their own process."""
     for _ in range(2):
         await asyncio.sleep(0.01)
-        (await reported(subject.node)).serving.audience.on_strain(
-            Strain(0.1, queue_s), 200, has_live=has_live
-        )
+        (await reported(subject.node)).serving.audience.on_strain(Strain(0.1, queue_s), 200)
     subject.node.serving.on_event()
 
 
@@ -115,27 +112,11 @@ async def test_invalid_tokens_take_no_turns(backend, origin, running, http, tmp_
         assert statuses == [403, 403, 403, 200, 503]
 
 
-async def test_recordings_and_prefetching_wait_for_live_segments(subject, origin):
-    origin.serve("/vod/index.m3u8", ENDED_PLAYLIST, HLS)
-    origin.serve("/vod/7.m4s", b"film")
-    await subject.get("/vod/index.m3u8")
+async def test_prefetching_waits_for_live_segments(subject, origin):
     await measure(subject, queue_s=1)
     subject.node.prewarm.announcements.announce({"path": MAIN})
     subject.node.prewarm.update()
-    started_at = time.monotonic()
-    recording = asyncio.create_task(subject.get("/vod/7.m4s"))
-    assert ((await subject.get(SEGMENT)).status, recording.done()) == (200, False)
-    assert (await recording).body == b"film"
-    assert time.monotonic() - started_at >= RECORDING_WAIT_S - 0.01
+    assert (await subject.get(SEGMENT)).status == 200
     assert not origin.counts[MAIN]
     await measure(subject, queue_s=0)
     await until(lambda: origin.counts[MAIN])
-
-
-async def test_recordings_do_not_wait_at_a_node_without_live_streams(subject, origin, monkeypatch):
-    monkeypatch.setattr("edge.public.gate.RECORDING_WAIT_S", 2 * PATIENCE_S)
-    origin.serve("/vod/index.m3u8", ENDED_PLAYLIST, HLS)
-    origin.serve("/vod/7.m4s", b"film")
-    await subject.get("/vod/index.m3u8")
-    await measure(subject, queue_s=1, has_live=False)
-    assert (await asyncio.wait_for(subject.get("/vod/7.m4s"), PATIENCE_S)).body == b"film"

@@ -38,7 +38,7 @@ def test_a_full_node_needs_no_cap():
 def test_many_viewers_need_no_cap_while_there_is_bandwidth():
     node = Node(1_000_000, capacity=100)
     assert set(node.serve([3000] * 200, 60)) == {3000}
-    assert not node.cap.relieves
+    assert node.cap.kbps is None
 
 
 def test_a_burst_of_starting_players_needs_no_cap():
@@ -52,7 +52,6 @@ def test_a_burst_of_starting_players_needs_no_cap():
 def test_viewers_lose_one_rendition_at_130_percent_and_get_it_back(node):
     node.serve([3000] * 90, 30)
     assert node.serve([3000] * 130, 10)[-1] == 1500
-    assert node.cap.relieves
     assert node.cap.load == pytest.approx(1.3)
     node.serve([3000] * 90, 11)
     assert node.cap.kbps is None
@@ -166,14 +165,6 @@ def test_a_download_is_forgotten():
     node.serve([300_000, 3000], 60)
     node.serve([3000] * 80, 30)
     assert (node.cap.kbps, node.cap.viewers) == (None, pytest.approx(100, rel=0.01))
-
-
-def test_a_cap_that_players_cannot_follow_does_not_relieve():
-    node = Node(300_000, ladder=(3000,))
-    node.serve([3000] * 130, 15)
-    assert node.cap.relieves
-    node.serve([3000] * 130, 30)
-    assert not node.cap.relieves
 
 
 def test_the_cap_is_never_below_half_of_the_setting():

@@ -13,9 +13,9 @@ from edge.decide.shortages import Shortages, ThinLink, automatic_policy, describ
 REFUSES_SESSIONS = {"session_load_max", "retry_after_s"}
 
 
-def shortages(level, cap_kbps=None, *, relieves=False, **conditions):
+def shortages(level, cap_kbps=None, **conditions):
     met = {signal: Condition(one, f"{signal} is high") for signal, one in conditions.items()}
-    return Shortages(level=level, conditions=met, cap_kbps=cap_kbps, cap_relieves=relieves, cap_load=1.3)
+    return Shortages(level=level, conditions=met, cap_kbps=cap_kbps, cap_load=1.3)
 
 
 def remedies(short, **settings):
@@ -40,12 +40,12 @@ def words(short):
             shortages(2, minority=2),
             {"stale_s", "wide_prefetch", "ttl_factor", "popular_factor", "retain_popular", "backup_channel"},
         ),
-        (shortages(1, 1200, relieves=True), {"cap_kbps"}),
-        (shortages(3, 1200, relieves=True, node_load=3), {"cap_kbps", *REFUSES_SESSIONS}),
-        (shortages(4, 1200, relieves=True, node_load=3, origin=2), {"cap_kbps", *REFUSES_SESSIONS}),
-        (shortages(3, 400, node_load=3), {"cap_kbps", "shed_recorded", *REFUSES_SESSIONS}),
+        (shortages(1, 1200), {"cap_kbps"}),
+        (shortages(3, 1200, node_load=3), {"cap_kbps", *REFUSES_SESSIONS}),
+        (shortages(4, 1200, node_load=3, origin=2), {"cap_kbps", *REFUSES_SESSIONS}),
+        (shortages(3, 400, node_load=3), {"cap_kbps", *REFUSES_SESSIONS}),
         (shortages(3), REFUSES_SESSIONS),  # the level has yet to fall
-        (shortages(4, lag=4), {"shed_recorded", "cached_only", *REFUSES_SESSIONS}),
+        (shortages(4, lag=4), REFUSES_SESSIONS),
     ],
 )
 def test_remedies_for_the_whole_node(short, expected):
@@ -86,7 +86,7 @@ def test_an_overloaded_node_says_what_it_does():
         "viewers want 130% of what this node can send",
         "bitrates are capped at 400 kbit/s",
     )
-    assert refused[2].startswith("recordings are refused; from a load of 90%, new sessions go elsewhere")
+    assert refused[2].startswith("from a load of 90%, new sessions go elsewhere")
 
 
 def test_an_override_says_what_it_does():
