@@ -71,7 +71,7 @@ class Segment(NamedTuple):
     size_bytes: int
     duration_s: float
     started_at: float
-    delay: float = 0.0  # by how many durations it has exceeded `LATE` so far
+    delay: float = 0.0  # by how many durations it exceeds `LATE`; an estimate while it arrives
 
     @property
     def kbps(self) -> float:
@@ -171,13 +171,12 @@ class OriginLink:
         self._slow_at = now
 
     def on_late(self, segment: Segment, now: float) -> None:
-        """A segment will take longer than `LATE`, or still arrives. Those from before a withdrawal do not count."""
+        """Note or correct the delay of a segment. One that has begun before the last withdrawal does not count."""
         if segment.started_at < self._withdrew_at:
             return
         self._unreported.append(segment)
-        self._late = {
-            key: late for key, late in self._late.items() if now - late.started_at < _RECENT * late.duration_s
-        }
+        since = segment.started_at - _RECENT * segment.duration_s
+        self._late = {key: late for key, late in self._late.items() if late.started_at > since}
         key = (segment.playlist, segment.started_at)
         if key in self._late or len(self._late) < WITHDRAWN_MAX:
             self._late[key] = segment
@@ -236,7 +235,7 @@ class OriginLink:
         """Whether the delays of any rendition are too long. One segment alone says nothing about the link."""
         delays = defaultdict[str, float](float)
         for segment in self._late.values():
-            delays[segment.playlist] += min(1.0, segment.delay)
+            delays[segment.playlist] += min(1.0, max(0.0, segment.delay))
         return any(delay >= _STALLING_DELAY for delay in delays.values())
 
     def _forget_if_idle(self, now: float) -> None:

@@ -46,6 +46,12 @@ def test_delays_that_players_can_absorb_withdraw_nothing(link, segments, delay):
     assert link.is_short(segments * SEGMENT_S + 2)
 
 
+def test_a_segment_that_has_caught_up_does_not_count(link):
+    late(link, 0, "high")
+    late(link, 0, "high", delay=-0.2)
+    assert late(link, 2, "high") == []
+
+
 def test_small_delays_add_up(link):
     assert [late(link, at, "high", delay=0.5) for at in (0, 2, 4)] == [[], [], ["high"]]
 

@@ -159,6 +159,7 @@ class OriginLinks:
         assert isinstance(body, ArrivingBody)
         await _wait_while_fast(response, body, duration_s)
         race = None
+        is_late = False
         received = body.received_bytes
         while not body.reading.done() and body.is_kept and not body.was_paused:
             now = time.monotonic()
@@ -171,12 +172,16 @@ class OriginLinks:
             if is_moving and share > SLOW:
                 state.on_slow(now)
             if is_moving and share > LATE and elapsed >= LATE / 2:
-                state.on_late(segment._replace(delay=max(0.0, elapsed - LATE)), now)
+                state.on_late(segment._replace(delay=share - LATE), now)
+                is_late = True
             is_unwanted = share > LATE and elapsed > LATE and not body.is_read
             if segment.playlist in state.withdrawn or (is_unwanted and state.is_short(now)):
                 body.abort(UpstreamError(Failure.THIN_LINK))
             received = body.received_bytes
             await asyncio.wait((body.reading,), timeout=duration_s / _CHECKS)
+        if is_late and body.received_bytes == segment.size_bytes:  # it may have caught up
+            now = time.monotonic()
+            state.on_late(segment._replace(delay=(now - segment.started_at) / duration_s - LATE), now)
 
     async def _race(self, state: OriginLink, fetch: Fetch, first: UpstreamResponse, way: OtherWay) -> None:
         """Complete a body with its copy, if that arrives sooner."""
