@@ -20,7 +20,7 @@ from edge.cache.segment_names import (
 )
 from edge.cache.upstream.fetch import Expected, Listing
 from edge.cache.windows import Content, Window, Windows
-from edge.http.keys import CacheKey, Kind, linked_target, without_directives
+from edge.http.keys import CacheKey, Kind, has_one_spelling, linked_target, without_directives
 from edge.playlists.dash import Mpd
 from edge.playlists.hls import MediaPlaylist
 from edge.playlists.parse import Playlist
@@ -157,10 +157,11 @@ class LiveStreams:
             self._growing.put(newest, None)
         if segment_s:
             self._expect(path, listings, segment_s, whole=() if last.byte_range else segments)
-        has_files = parts and not has_ranges
+        is_predictable = has_one_spelling(newest)  # or a prefetch may fetch a URL that no viewer requests
+        has_files = parts and not has_ranges and is_predictable
         newest_parts = (listed[len(parts) - 1], hinted[0] if hinted else "") if has_files else ("", "")
         part_s = max((part.duration_s for part in parts), default=0.0)
-        played = () if parts or hinted else tuple(segments)
+        played = tuple(segments) if is_predictable and not (parts or hinted) else ()
         self._edges.put(path, _Edge(played, tuple(listings), newest_parts, segment_s, part_s))
         for key in (newest, *(key_of(section.uri) for section in playlist.init_sections[-1:])):
             self._target_s.put(folder_of(key), segment_s)
@@ -296,7 +297,7 @@ class LiveStreams:
         return self.has_live_folder(path) or self.is_watched(path)
 
     def newest(self, target: str) -> str:
-        """The key of the last segment in a live playlist; empty if none is known, or players read its parts."""
+        """The key of the last segment in a live playlist; empty unless players will request it, whole and as listed."""
         return segments[-1] if (segments := self.last_segments(target)) else ""
 
     def last_segments(self, target: str) -> tuple[str, ...]:

@@ -18,7 +18,7 @@ import string
 from enum import Enum
 from functools import lru_cache
 from typing import NamedTuple
-from urllib.parse import quote, unquote, urljoin
+from urllib.parse import parse_qsl, quote, unquote, urlencode, urljoin
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -111,9 +111,10 @@ class CacheKey(Struct, frozen=True, eq=False, gc=False):
         return replace(self, text=text, languages=languages)
 
     def of_slice(self, part: Slice) -> "CacheKey":
-        """The key of a slice of this object or variant."""
+        """The key of a slice of this object or variant, or of the one whose slice this is."""
         name = f"{part.number},{part.size},{quote(part.validator, safe='')}"
-        return replace(self, text=f"{_with_query_mark(self.text)}{_SLICE_MARK}{name}", slice=part)
+        whole = self.text.partition(_SLICE_MARK)[0]
+        return replace(self, text=f"{_with_query_mark(whole)}{_SLICE_MARK}{name}", slice=part)
 
 
 def _with_query_mark(target: str) -> str:
@@ -197,6 +198,12 @@ def without_directives(key: str) -> str:
     path, _, query = key.partition("?")
     query = "&".join(field for field in query.split("&") if not _is_directive(field))
     return f"{path}?{query}" if query else path
+
+
+def has_one_spelling(target: str) -> bool:
+    """Whether all players request a URI as it is listed. To add CMCD, those in browsers encode its query anew."""
+    query = target.partition("?")[2]
+    return query == urlencode(parse_qsl(query, keep_blank_values=True), safe="*").replace("~", "%7E")
 
 
 def wanted_segment(key: str) -> int | None:

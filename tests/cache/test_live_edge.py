@@ -35,6 +35,15 @@ async def test_the_first_request_for_a_new_segment_is_a_hit(origin):
     assert origin.counts[NEXT] == 1
 
 
+@pytest.mark.parametrize(("query", "prefetched"), [("m=17&mac=a%2Fb", 1), ("auth=exp=9~acl=/live/*", 0)])
+async def test_a_query_that_browsers_encode_anew_is_not_prefetched(origin, query, prefetched):
+    async with edge_cache(origin, Clock()) as cache:
+        await ask(cache, SEGMENT)
+        goes_on(origin, f"8.m4s?{query}".encode())
+        await ask(cache, PLAYLIST)
+        assert cache.counters.prefetched == prefetched
+
+
 async def test_nothing_is_prefetched_for_unwatched_streams(origin):
     clock = Clock()
     async with edge_cache(origin, clock) as cache:
