@@ -28,7 +28,7 @@ from edge.cache.versions import Versions
 from edge.config import MonsoonConfig
 from edge.config.services import ServiceTable
 from edge.decide.stream_checks import StreamCheck
-from edge.http.body import BrokenBodyError, ChangedBodyError, LargeBody
+from edge.http.body import ArrivingBody, BrokenBodyError, ChangedBodyError, LargeBody, OpenEndedBody
 from edge.http.explain import explain_not_stored, reason_not_stored
 from edge.http.keys import MEDIA, CacheKey, Kind, is_slice
 from edge.http.observer import NO_OBSERVER, Observer
@@ -85,7 +85,7 @@ class EdgeCache(NodeCache):
         filler = Filler(self._sources, self.store, self.counters, self._versions, observer=observer)
         self.bodies = filler.bodies
         self.fills = Fills(filler, origins, self.store, self.counters, self._versions)
-        self._slices = SliceReader(self.store, self.fills, filler, self._sources)
+        self._slices = SliceReader(self.store, self.fills, filler, origins.settings)
         self._retained: Container[str] = ()
         self._gap_at = -math.inf  # what has been stale since then may be purged, so viewers wait for its fill
 
@@ -242,9 +242,9 @@ class EdgeCache(NodeCache):
             headers["Cache-Control"] = "no-cache"
         body = stored.body
         if isinstance(body, LargeBody):
-            if not (body.has_ranges or stored.personal):  # only its header is stored
-                explain_not_stored(request, headers, "size")
             body = SlicedBody(self._slices, body, self._fetch_for(request, request.key))
+        elif isinstance(body, ArrivingBody) and body.size is None and not self.live.expected(request.key):
+            body = OpenEndedBody(body, lambda: self.fills.body_alone(self._fetch_for(request, request.key)))
         elif isinstance(body, bytes) and len(body) > _PIECEWISE_BYTES and stored.format is None:
             body = self.bodies.open(stored.key, body)
         return Response(stored.status, headers, body, stored, stored.cookies)
@@ -261,7 +261,7 @@ class EdgeCache(NodeCache):
         outcome = fill if isinstance(fill, Failure) else await asyncio.shield(fill.ended)
         if isinstance(outcome, Failure):
             return PrewarmResult(0, reason=outcome.value)
-        if isinstance(outcome.response.body, LargeBody):  # nobody knows which slices viewers will need
+        if isinstance(outcome.response.body, LargeBody | ArrivingBody):  # nobody knows what viewers will need
             return PrewarmResult(outcome.response.status, reason="too_large")
         return self._prewarmed(key, outcome.response, options)._replace(
             filled_bytes=0 if outcome.origin_status == 304 else len(outcome.response.body),

@@ -14,6 +14,8 @@ from enum import Enum
 from functools import partial
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from edge.cache.counters import CacheCounters
 from edge.cache.fill import Fill, Filler, FillResult, Outcome, State
 from edge.cache.live import LiveStreams
@@ -23,7 +25,7 @@ from edge.cache.tiers import TieredStore
 from edge.cache.upstream.fetch import Failure, Fetch
 from edge.cache.upstream.origin import Origins
 from edge.cache.versions import Versions
-from edge.http.body import ArrivingBody
+from edge.http.body import ArrivingBody, Body, BrokenBodyError
 from edge.http.keys import without_directives
 from edge.http.request import has_credentials
 from edge.http.response import Completeness, StoredResponse
@@ -34,6 +36,7 @@ from edge.state.bounded import BoundedDict
 TAG_PURGES_MAX = 256  # that one fill remembers; after more, it counts as purged
 _JOINS_MAX = 2  # fills that a request joins before it fetches alone
 _REMEMBERED_MAX = 4096
+_NOT_REMEMBERED = frozenset({Failure.NOT_CACHED, Failure.CIRCULAR, Failure.NO_RANGES})
 _ABOUT_OBJECT = frozenset({404, 410})
 
 
@@ -122,13 +125,25 @@ class Fills:
             fill = self.start(fetch, stale, is_alone=is_alone)
             if isinstance(fill, Failure):
                 return fill
-            await fill.answered.wait()
             outcome = await _outcome_of(fill, fetch.needed)
             step = Step.USE if is_alone else next_step(fetch, fill, outcome, purges, is_first=joins == 0)
             if step is Step.USE:
                 return outcome
             stale = self._store.peek(fetch.key.text)  # it may have been purged in the meantime
             joins += 1
+
+    async def body_alone(self, fetch: Fetch) -> Body:
+        """The body of an object without a length, from a fill that nobody else can join.
+
+        Raises:
+            BrokenBodyError: there is none.
+        """
+        fill = self.start(replace(fetch, needed=0), None, is_alone=True)
+        outcome = fill if isinstance(fill, Failure) else await _outcome_of(fill, 0)
+        body = outcome.response.body if isinstance(outcome, FillResult) else None
+        if not isinstance(body, Body):
+            raise BrokenBodyError(f"{fetch.key.path} cannot be fetched again")
+        return body
 
     def start(self, fetch: Fetch, stale: StoredResponse | None, *, is_alone: bool = False) -> Fill | Failure:
         """Join the fill in flight, or start one; a failure if the last one failed a moment ago, or none is allowed."""
@@ -183,6 +198,7 @@ class Fills:
             matched: keys of the purged stored responses. There may be many, so this only looks keys up.
         """
         self._purges += 1
+        self._filler.large.purge(purge)
         for key in _keys_hit(self._failures, purge, matched):
             del self._failures[key]
         hit = set(_keys_hit([fill.fetch.key.text for fill in self._tasks], purge, matched))
@@ -197,6 +213,7 @@ class Fills:
         tasks = list(self._tasks.values())
         for task in tasks:
             task.cancel()
+        self._filler.large.purge(Purge("prefix", "/"))
         await asyncio.gather(*tasks, return_exceptions=True)
 
     def _on_end(self, fill: Fill, started_at: float, task: asyncio.Task[Outcome]) -> None:
@@ -226,7 +243,7 @@ class Fills:
             service.origin_errors += outcome.is_servers_fault
             # A prefetch may have failed only because it had to wait for the fills of viewers.
             is_for_all = fill.is_shared and fill.claim.priority is not Priority.PREFETCH
-            if is_for_all and fill.is_current and outcome not in (Failure.NOT_CACHED, Failure.CIRCULAR):
+            if is_for_all and fill.is_current and outcome not in _NOT_REMEMBERED:
                 self._remember_failure(fetch, outcome, started_at)
         elif not outcome.response.personal:
             if self._personal_until:
@@ -323,12 +340,13 @@ def _applies_to(outcome: Outcome, cause: Fetch, other: Fetch) -> bool:
 
 
 async def _outcome_of(fill: Fill, needed_bytes: float) -> Outcome:
-    """The outcome of a fill that has been answered. A body without a size must first have `needed_bytes`."""
+    """The outcome of a fill, once it has a response. A body without a size must first have `needed_bytes`."""
+    await fill.answered.wait()
     if fill.ended.done():
         return fill.ended.result()
     if fill.streamed and isinstance(body := fill.streamed.response.body, ArrivingBody):
         if body.size is None:
-            await body.wait_until(lambda: body.received_bytes >= needed_bytes or not body.is_kept)
+            await body.wait_until(lambda: body.received_bytes >= needed_bytes or not body.is_shared)
         if body.is_incomplete:
             return fill.streamed
     return await asyncio.shield(fill.ended)

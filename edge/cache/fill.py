@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from edge.cache.bodies_in_flight import BodiesInFlight
 from edge.cache.counters import CacheCounters
-from edge.cache.large_objects import LargeObjects, has_ranges
-from edge.cache.shared_limit import Claim, SharedLimit
+from edge.cache.large_objects import LargeObjects
+from edge.cache.shared_limit import Claim, Priority, SharedLimit
 from edge.cache.storing import NewResponse, ResponseBuilder, conditions
 from edge.cache.tiers import TieredStore
 from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, UpstreamResponse
@@ -22,7 +22,7 @@ from edge.cache.upstream.sources import Sources
 from edge.cache.versions import Versions
 from edge.http.body import LARGE_BYTES, ArrivingBody, LargeBody
 from edge.http.fields import joined_field
-from edge.http.keys import CacheKey
+from edge.http.keys import CacheKey, Kind
 from edge.http.observer import Observer
 from edge.http.ranges import parse_content_range
 from edge.http.response import StoredResponse
@@ -30,6 +30,8 @@ from edge.http.response import StoredResponse
 log = logging.getLogger(__name__)
 
 _HOLD_TRIES = 4  # after the first answer that a segment is missing
+_UNANSWERED_S = 8.0  # then its connection may be lost, and new requests get another fill
+_SHARED_S = 5.0  # of a body that may be endless; nginx's proxy_cache_lock_timeout
 _UNREAD_MAX_S = 1.0  # of a body that is passed on
 _CACHE_STATUS_MAX = 512  # characters
 
@@ -42,7 +44,7 @@ class State(Enum):
     RESERVING = "waits for memory for the body"
     RECEIVING = "receives a body that viewers read meanwhile"
     RESUMING = "requests the rest of an interrupted body"
-    PASSING = "passes on a body that has turned out to be too large to store"
+    PASSING = "passes on a body that may be huge or endless, as long as somebody reads it"
     DONE = "has ended with a response"
     FAILED = "has ended without one"
 
@@ -68,6 +70,7 @@ class Fill:
     stale: StoredResponse | None  # its validators make the request conditional
     claim: Claim  # with the highest priority of the requests that have joined
     is_shared: bool  # False: only one request waits for it
+    started_at: float = field(default_factory=lambda: asyncio.get_running_loop().time())
     state: State = State.REQUESTING
     source: str = ""  # for metrics: origin or peer; `waited` if the object did not exist at first
     is_purged: bool = False  # for certain, because of its key or that of a stored response
@@ -99,8 +102,13 @@ class Fill:
 
     @property
     def is_joinable(self) -> bool:
-        """Whether a new request may wait for it."""
-        return self.is_shared and self.is_current and self.state is not State.PASSING
+        """Whether a new request may wait for it. One that stalls keeps only the requests that it has."""
+        if self.streamed and isinstance(body := self.streamed.response.body, ArrivingBody):
+            is_open = body.is_shared and not body.is_stalled
+        else:
+            waited_s = asyncio.get_running_loop().time() - self.started_at
+            is_open = waited_s < _UNANSWERED_S or self.fetch.origin_hold_s > 0
+        return is_open and self.is_shared and self.is_current
 
 
 class Filler:
@@ -142,9 +150,10 @@ class Filler:
         """Run a fill until it is `DONE` or `FAILED`."""
         settings = self._settings
         key = fill.fetch.key
-        timeout_s = max(
-            settings.fill_timeout_s, settings.blocking_timeout_s if key.is_blocking_reload else 0.0
-        )
+        is_known = key.kind is not Kind.PLAYLIST or self._live.has_been_live(key.target)
+        is_live = fill.claim.priority is Priority.LIVE and is_known
+        timeout_s = settings.live_timeout_s if is_live else settings.other_timeout_s
+        timeout_s = max(timeout_s, settings.blocking_timeout_s if key.is_blocking_reload else 0.0)
         fetch = fill.fetch.within(timeout_s)
         fetch = replace(fetch, fields=conditions(fill.stale), claim=fill.claim, stale=fill.stale)
         with self._observer.fill(key) as on_failure:
@@ -177,8 +186,9 @@ class Filler:
         large = self.large
         fetch_from = self._sources.fetch
         if fetch.key.slice:
-            first = large.take_first_slice(fetch.key)
-            response = large.check_slice(fetch.key.slice, first or await fetch_from(large.slice_fetch(fetch)))
+            response = large.take_slice(fetch.key) or large.check_slice(
+                fetch.key, await fetch_from(large.slice_fetch(fetch))
+            )
         else:
             probe = large.probe(fetch)
             found = large.from_probe(fetch, await fetch_from(probe)) if probe else None
@@ -214,27 +224,18 @@ class Filler:
     async def _reserve(
         self, fill: Fill, fetch: Fetch, response: UpstreamResponse, body: ArrivingBody
     ) -> UpstreamResponse:
-        """Wait until there is memory for a body.
-
-        A large one is read in slices instead. If the origin has no ranges, it waits, and is then passed on unstored.
-        """
+        """Wait until there is memory for a body. A large one does not wait, and is read in slices instead."""
         fill.state = State.RESERVING
         key = fetch.key
-        wait_s = fetch.left_s
-        is_large = response.status == 200 and not key.slice and len(body) > LARGE_BYTES
-        if self.bodies.has_space(key.text, body, fill.claim) or not (
-            is_large and has_ranges(response.headers)
-        ):
-            with suppress(TimeoutError):
-                async with asyncio.timeout(
-                    min(wait_s, self._settings.fill_timeout_s / 2) if is_large else wait_s
-                ):
-                    await self.bodies.add(key.text, body, fill.claim)
-                    return response
-        if not is_large:
-            raise UpstreamError(Failure.NO_MEMORY)
-        self._counters.fills_split += 1
-        return self.large.split(fetch, response)
+        is_large = response.status == 200 and not key.slice and (body.size or 0) > LARGE_BYTES
+        if is_large and not self.bodies.has_space(key.text, body, fill.claim):
+            self._counters.fills_split += 1
+            return self.large.split(fetch, response)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(min(fetch.left_s, self._settings.live_timeout_s)):
+                await self.bodies.add(key.text, body, fill.claim)
+                return response
+        raise UpstreamError(Failure.NO_MEMORY)
 
     async def _receive(
         self, fill: Fill, fetch: Fetch, response: UpstreamResponse, body: ArrivingBody
@@ -249,12 +250,18 @@ class Filler:
             fill.tags = new.tags
             fill.streamed = _result(response, new, stored=storable and fill.is_current)
             fill.answered.set()
-            await body.wait_until(lambda: body.reading.done() or not body.is_kept)
+            is_worth_it = fetch.expected or fetch.is_prefetch or (storable and body.size is not None)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(None if is_worth_it else _SHARED_S):
+                    await body.wait_until(lambda: body.reading.done() or not body.is_kept)
             while not body.reading.done():
                 fill.state = State.PASSING
+                body.stop_sharing()
+                if new.ttl_s(self._clock()) <= 0 or not body.may_grow(body):
+                    body.pass_on()
                 await asyncio.wait((body.reading,), timeout=_UNREAD_MAX_S)
                 if not (body.is_read or body.reading.done()):
-                    raise UpstreamError(Failure.TOO_LARGE)
+                    return self._finish(fill, response, NewResponse(new, storable=False))
             if isinstance(error := body.reading.exception(), UpstreamError):
                 await self._resume(fill, response.headers.get("ETag", ""), body, error)
             content = body.finish()
@@ -279,7 +286,7 @@ class Filler:
         missing = body.received_bytes
         fetch = replace(fill.fetch, fields={"Range": f"bytes={missing}-", "If-Range": etag}, claim=fill.claim)
         try:
-            rest = await self._sources.fetch(fetch.within(self._settings.fill_timeout_s))
+            rest = await self._sources.fetch(fetch.within(self._settings.other_timeout_s))
         except UpstreamError:
             raise error from None
         first, last, size = parse_content_range(rest.headers) or (-1, -1, -1)
@@ -324,7 +331,7 @@ class Filler:
             self._counters.fills_overtaken += 1
             return _result(received, response, stored=False)
         storable = storable and (fill.is_shared or response.status == 200)
-        stored = storable and not self.large.is_passed_on(response.body) and self._store.put(response)
+        stored = storable and self._store.put(response)
         self._counters.not_stored += not stored
         if not stored and fill.is_shared and response.status != 429:  # a 429 says nothing about the object
             self._store.drop(key.text)

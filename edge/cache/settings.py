@@ -8,6 +8,8 @@ from edge.config.origins import OriginServer, parse_origins
 
 # Three target durations of 6 s, after which a server ends a blocking reload (RFC 8216bis §6.2.5.2), and some margin.
 BLOCKING_TIMEOUT_S = 20.0
+PATIENT_S = 60.0  # what nginx waits for a connection, a header or the next bytes of a body
+_LIVE_TIMEOUT_S = 8.0  # players of a live stream need the failure before their own timeout of 10 s
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -18,8 +20,8 @@ class CacheSettings(CacheConfig):
     origin_rules: OriginConfig = field(default_factory=OriginConfig)
 
     # Fills
-    connect_timeout_s: float = 1.0
-    read_timeout_s: float = 4.0  # longest pause within a body
+    connect_timeout_s: float = 1.0  # if another source can be asked
+    read_timeout_s: float = 4.0  # longest pause within a body that another source can complete
     stream_after_s: float = 0.005  # a body that is still incomplete so long after its header is streamed
     failover_after_s: float = 1.5  # another origin is asked if the first has not begun to answer by then
     blocking_timeout_s: float = BLOCKING_TIMEOUT_S  # for blocking reloads, if fill_timeout_s is shorter
@@ -43,6 +45,16 @@ class CacheSettings(CacheConfig):
     disk_pause_s: float = 10.0  # after an error, before the next attempt
     disk_away_max_s: float = 82_800.0  # then a disk is emptied: purges in the event log last a day
     disk_start_s: float = 1.0  # the start waits so long for the scan, which then continues in the background
+
+    @property
+    def live_timeout_s(self) -> float:
+        """The time until the response for an object of a live stream has to begin."""
+        return self.fill_timeout_s or _LIVE_TIMEOUT_S
+
+    @property
+    def other_timeout_s(self) -> float:
+        """The same for other objects."""
+        return self.fill_timeout_s or PATIENT_S
 
     @classmethod
     def from_config(cls, config: Config) -> Self:

@@ -6,9 +6,9 @@ from msgspec.structs import replace
 
 from edge.cache.collapse import Fills
 from edge.cache.fill import Filler
+from edge.cache.settings import CacheSettings
 from edge.cache.tiers import TieredStore
-from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError
-from edge.cache.upstream.sources import Sources
+from edge.cache.upstream.fetch import Failure, Fetch
 from edge.http.body import ArrivingBody, Body, BrokenBodyError, ChangedBodyError, LargeBody, Pieces
 from edge.http.keys import SLICE_BYTES
 
@@ -18,13 +18,12 @@ _TRIES = 3  # for each slice
 class SliceReader:
     """Reads stored slices, and fills missing ones."""
 
-    def __init__(self, store: TieredStore, fills: Fills, filler: Filler, sources: Sources) -> None:
+    def __init__(self, store: TieredStore, fills: Fills, filler: Filler, settings: CacheSettings) -> None:
         self._store = store
         self._fills = fills
         self._bodies = filler.bodies
         self._large = filler.large
-        self._sources = sources
-        self._settings = sources.origins.settings
+        self._settings = settings
 
     async def read(self, body: LargeBody, fetch: Fetch, first: int, end: int) -> Pieces:
         """The bytes from offset `first` up to `end`; `fetch` is that of the viewer's request.
@@ -35,13 +34,13 @@ class SliceReader:
         """
         fetch = Fetch(fetch.key, fetch.forwarded, fetch.cdn_loop, source=fetch.source)
         failures = 0
-        while first < end and body.has_ranges:
+        while first < end:
             number, offset = divmod(first, SLICE_BYTES)
             slice_end = min((number + 1) * SLICE_BYTES, end)
-            has_next = slice_end < end and not body.personal  # a personal one would not be stored
+            # A personal one would not be stored. Without ranges, one that is evicted early costs all before it.
+            has_next = slice_end < end and body.has_ranges and not body.personal
             try:
-                if (content := await self._slice(body, replace(fetch, key=body.slice_key(number)))) is None:
-                    break
+                content = await self._slice(body, fetch, number)
                 async for piece in content.pieces(offset, slice_end - first):
                     first += len(piece)
                     if has_next and first % SLICE_BYTES >= SLICE_BYTES // 2:
@@ -56,21 +55,24 @@ class SliceReader:
                 if failures == _TRIES or isinstance(error, ChangedBodyError):
                     raise
                 await asyncio.sleep(self._settings.failure_memory_s)
-        if first < end:
-            async for piece in self._read_through(body, replace(fetch, key=body.key), first, end):
-                yield piece
 
-    async def _slice(self, body: LargeBody, fetch: Fetch) -> Body | None:
-        """The content of a slice; None if the origin sends no ranges."""
-        key = fetch.key.text
-        if not (stored := self._store.get(key) or await self._store.load(key)):
-            outcome = await self._fills.outcome(fetch, None)
-            if outcome is Failure.NO_RANGES:
+    async def _slice(self, body: LargeBody, fetch: Fetch, wanted: int) -> Body:
+        """The content of a slice. If the origin sends no ranges, those before it are filled first."""
+        key = body.slice_key(wanted).text
+        while not (stored := self._store.get(key) or await self._store.load(key)):
+            number = self._large.next_slice(body, wanted)
+            outcome = await self._fills.outcome(replace(fetch, key=body.slice_key(number)), None)
+            # Each response of a personal body without a validator may be another one.
+            if outcome is Failure.NO_RANGES and (body.validator or not body.personal):
                 body.has_ranges = False
-                return None
-            if isinstance(outcome, Failure):
+            elif isinstance(outcome, Failure):
                 raise self._error(body, outcome)
-            stored = outcome.response
+            elif number == wanted:
+                stored = outcome.response
+                break
+            elif isinstance(passed := outcome.response.body, ArrivingBody):
+                async for _ in passed.pieces():
+                    pass
         assert not isinstance(stored.body, LargeBody)
         return self._bodies.open(key, stored.body) if isinstance(stored.body, bytes) else stored.body
 
@@ -78,27 +80,6 @@ class SliceReader:
         """Request the next slice while a viewer still receives this one, unless fills are scarce."""
         if self._fills.may_prefetch(fetch) and not self._store.holds(fetch.key.text):
             self._fills.start(replace(fetch, is_prefetch=True), None)
-
-    async def _read_through(self, body: LargeBody, fetch: Fetch, first: int, end: int) -> Pieces:
-        """A range of an object whose origin sends no ranges: request all of it, and store nothing."""
-        try:
-            response = await self._sources.fetch(fetch.within(self._settings.fill_timeout_s))
-        except UpstreamError as error:
-            raise self._error(body, error.failure) from None
-        content = response.body
-        try:
-            if response.status != 200 or not isinstance(content, ArrivingBody) or content.size != body.size:
-                raise self._error(body, Failure.CHANGED)
-            content.pass_on()
-            content.reading.add_done_callback(
-                lambda reading: (
-                    content.cancel() if reading.cancelled() or reading.exception() else content.finish()
-                )
-            )
-            async for piece in content.pieces(first, end - first):
-                yield piece
-        finally:
-            response.discard()
 
     def _error(self, body: LargeBody, failure: Failure) -> BrokenBodyError:
         if failure is not Failure.CHANGED:

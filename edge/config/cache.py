@@ -86,12 +86,12 @@ class CacheConfig:
     fill_timeout_s: Annotated[
         float,
         setting(
-            "Maximum time until an origin's response begins, with retries, seconds. The body may take "
-            "longer, but must not pause for more than 4 s.",
-            ge=0.1,
+            "Maximum time until an origin's response begins, with retries, seconds. 0: 8 for a running "
+            "live stream, else 60. The body may take longer.",
+            ge=0,
             le=300,
         ),
-    ] = 8
+    ] = 0
     hold_max_s: Annotated[
         float,
         setting(

@@ -66,8 +66,6 @@ async def check_repeats(viewer: Viewer, first: Reply, byte_range: str = "", *, i
         return False
     is_hit = any(cache_status(repeat).is_hit for repeat in replies)
     reason = last.headers.get(NOT_STORED, "")
-    if reason == "size" and "ttl" in status.parameters:  # the node has only the header; nginx sends no ttl
-        is_hit = False
     if reason.startswith(BY_NGINX) and (known := _NGINX_REASONS.get(reason.removeprefix(BY_NGINX))):
         text = f"nginx does not store {shown(last.url)}, so each request costs a worker process: {known[0]}."
         report.add("warning", "cache", text, known[1], cause=reason)
@@ -150,8 +148,8 @@ def _fault(report: Report, repeats: Sequence[Reply]) -> tuple[str, str] | None:
         return _personal_fault(last, reason, [name for name in ("private", "no-store") if name in control])
     if reason == "size":
         remedy = (
-            "Raise cache.object_max_bytes and cache.memory_bytes. Or let the origin support ranges and send "
-            "Content-Length and ETag, so that it is stored in slices."
+            "Raise cache.object_max_bytes and cache.memory_bytes. Or let the origin send Content-Length, "
+            "so that it is stored in slices."
         )
         return "it is too large to be stored", remedy
     statuses = [cache_status(repeat) for repeat in repeats]

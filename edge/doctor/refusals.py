@@ -35,7 +35,7 @@ _FAILURES = {
     "connect": "nothing accepts a connection",
     "connect_timeout": "the connection times out",
     "tls": "TLS fails, e.g. because of its certificate",
-    "timeout": "it does not answer within cache.fill_timeout_s",
+    "timeout": "it does not answer in time (cache.fill_timeout_s)",
     "slow": "it answers too slowly",
     "broken": "its response breaks off",
     "peer_stale": "another node gets no newer copy from it",

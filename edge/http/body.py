@@ -5,9 +5,11 @@ the whole.
 """
 
 import asyncio
+import zlib
 from abc import abstractmethod
 from bisect import bisect_right
-from collections.abc import AsyncGenerator, Callable, Coroutine
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
+from contextlib import aclosing, suppress
 from dataclasses import dataclass
 from typing import Any, Self
 
@@ -16,7 +18,7 @@ from edge.http.keys import CacheKey, Slice
 PIECE_BYTES = 256 * 1024
 LARGE_BYTES = 8 * 1024 * 1024  # of a larger object, ranges are fetched without the rest
 _JOINED_BYTES = 4096  # smaller pieces of an arriving body are joined, so that their number has a bound
-_UNREAD_MAX_BYTES = 256 * 1024  # of a body that is paused, or that has a single reader
+_UNREAD_MAX_BYTES = 256 * 1024  # of a body that is paused, or that is not kept
 
 Pieces = AsyncGenerator[bytes | memoryview, None]
 
@@ -27,6 +29,10 @@ class BrokenBodyError(ConnectionError):
 
 class ChangedBodyError(BrokenBodyError):
     """The origin has replaced a body that was being read."""
+
+
+class LeftBehindError(BrokenBodyError):
+    """A body that is not kept has gone on without a slow reader."""
 
 
 class Body:
@@ -68,7 +74,7 @@ class LargeBody:
     key: CacheKey  # of the object
     slices_of: CacheKey  # that of the variant; for a personal body, one that nobody else has
     size: int
-    validator: str  # a strong ETag or a Last-Modified date; "" if the origin gives none
+    validator: str  # an ETag or a Last-Modified date; "" if the origin gives none
     has_ranges: bool  # whether the origin sends single slices, as far as is known
     personal: bool
 
@@ -83,7 +89,8 @@ class LargeBody:
 class ArrivingBody(Body):
     """A body that viewers read while it arrives. There is one copy in memory, and each viewer has its own pace.
 
-    A body above `size_max` is not kept: what all readers have read is dropped, and the origin waits for the slowest.
+    A body above `size_max` is not kept. It arrives at the pace of its fastest reader, and drops those who lag by more
+    than `size_max` and `LARGE_BYTES`.
 
     Args:
         size: its Content-Length, bytes; None if there is none.
@@ -101,7 +108,7 @@ class ArrivingBody(Body):
         self.is_kept = size is None or size <= size_max
         self.is_incomplete = True  # whether more may arrive
         self._size_max = size_max
-        self._unread_max = size_max if size is None else _UNREAD_MAX_BYTES  # once it is not kept
+        self.is_shared = self.is_kept  # whether further requests may wait for it
         self.received_bytes = 0
         self._pieces: list[bytes] = []  # as they have arrived; a single one once it is complete
         self._offsets: list[int] = []  # of each piece
@@ -109,6 +116,7 @@ class ArrivingBody(Body):
         self._is_paused = False
         self._has_copy = False
         self._error: Exception | None = None  # see `abort`
+        self.is_stalled = False  # whether its source has been silent for seconds
         self.was_paused = False  # then its speed says nothing about the network
         self._positions: dict[object, int] = {}  # of its readers
         # Called when viewers begin to read the body, and when the last of them has ended.
@@ -164,7 +172,9 @@ class ArrivingBody(Body):
             self._pieces.append(piece)
             self._offsets.append(self.received_bytes)
         self.received_bytes += len(piece)
-        self.is_kept = self.is_kept and self._held_bytes <= self._size_max
+        self.is_stalled = False
+        if self._held_bytes > self._size_max:
+            self.pass_on()
         self._notify()
 
     def complete_with(self, copy: bytes) -> bool:
@@ -183,10 +193,15 @@ class ArrivingBody(Body):
         self._error = error
         self.reading.cancel()
 
+    def stop_sharing(self) -> None:
+        """Leave the body to those who have asked for it so far."""
+        self.is_shared = False
+        self._notify()
+
     def pass_on(self) -> None:
-        """Do not keep the body, because it has a single reader."""
+        """Do not keep the body."""
         self.is_kept = False
-        self._unread_max = _UNREAD_MAX_BYTES
+        self.stop_sharing()
 
     def pause(self) -> None:
         """Receive no more until `resume`."""
@@ -224,7 +239,7 @@ class ArrivingBody(Body):
             await self._changed.wait()
 
     async def wait_until_needed(self) -> None:
-        """Wait while the body is paused or may not grow, or its readers are too far behind."""
+        """Wait while the body is paused or may not grow, or its readers have enough."""
         await self.wait_until(self._needs_more)
 
     async def _receive(self, read: Callable[["ArrivingBody"], Coroutine[Any, Any, None]]) -> None:
@@ -242,14 +257,16 @@ class ArrivingBody(Body):
             return True
         if self.is_kept:
             return not self._is_paused and (self.size is not None or self.may_grow(self))
-        read = min(self._positions.values(), default=0)
+        fastest = max(self._positions.values(), default=0)
+        oldest = max(fastest - max(self._size_max, LARGE_BYTES), self._offsets[0])
+        read = min((position for position in self._positions.values() if position >= oldest), default=0)
         done = (
             len(self._pieces)
             if read >= self.received_bytes
             else max(0, bisect_right(self._offsets, read) - 1)
         )
         del self._pieces[:done], self._offsets[:done]
-        return self._held_bytes < max(self._unread_max, _UNREAD_MAX_BYTES)
+        return self.received_bytes - fastest < _UNREAD_MAX_BYTES
 
     async def pieces(self, first: int = 0, size: int | None = None) -> Pieces:
         """See `Body.pieces`. The origin may pause only for a limited time, so this does not wait for ever."""
@@ -276,8 +293,10 @@ class ArrivingBody(Body):
 
     def _piece(self, first: int, size: int) -> bytes | memoryview:
         """At most `size` bytes from offset `first`; empty at the end of the body."""
-        if self._is_broken or first < self.received_bytes - self._held_bytes:
+        if self._is_broken:
             raise BrokenBodyError("the origin's response was interrupted")
+        if first < self.received_bytes - self._held_bytes:
+            raise LeftBehindError("other viewers are too far ahead")
         number = bisect_right(self._offsets, first) - 1
         first -= self._offsets[number]
         return memoryview(self._pieces[number])[first : first + min(size, PIECE_BYTES)]
@@ -285,3 +304,41 @@ class ArrivingBody(Body):
     def _notify(self) -> None:
         self._changed.set()
         self._changed.clear()
+
+
+class OpenEndedBody(Body):
+    """A body without a length that may be huge or endless. A reader that is left behind goes on with its own copy.
+
+    Args:
+        shared: the body of the fill.
+        fetch_alone: requests another one.
+    """
+
+    def __init__(self, shared: ArrivingBody, fetch_alone: Callable[[], Awaitable[Body]]) -> None:
+        self.size = None
+        self._shared = shared
+        self._fetch_alone = fetch_alone
+
+    def __len__(self) -> int:
+        return len(self._shared)
+
+    async def pieces(self, first: int = 0, size: int | None = None) -> Pieces:
+        """See `Body.pieces`. Such bodies seldom have a validator, so a checksum shows that the copy is the same."""
+        sent_bytes = 0
+        checksum = 0
+        with suppress(LeftBehindError):
+            async with aclosing(self._shared.pieces(first, size)) as pieces:
+                async for piece in pieces:
+                    sent_bytes += len(piece)
+                    checksum = zlib.crc32(piece, checksum)
+                    yield piece
+            return
+        own = await self._fetch_alone()
+        own_checksum = 0
+        async for piece in own.pieces(first, sent_bytes):
+            own_checksum = zlib.crc32(piece, own_checksum)
+        if own_checksum != checksum:
+            raise ChangedBodyError("the origin has sent another body")
+        async with aclosing(own.pieces(first + sent_bytes, size and size - sent_bytes)) as pieces:
+            async for piece in pieces:
+                yield piece

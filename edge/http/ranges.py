@@ -73,13 +73,11 @@ def requested_range(
     body = stored.body
     if request.method != "GET" or "Range" not in fields:
         return None
-    if isinstance(body, LargeBody):
-        if request.client is Client.PEER and not body.has_ranges:
-            return None  # for each of the peer's slices, this node would request the whole body
-    elif request.client is Client.FRONT and not may_grow(stored):
-        return None  # nginx stores the whole body, and sends ranges of it
-    if isinstance(body, Body) and body.size is None and size < bytes_needed(request):
-        return None  # it is too large to wait for
+    if isinstance(body, Body) and body.size is None:
+        if size < bytes_needed(request):
+            return None  # it is too large or too slow to wait for
+    elif request.client is Client.FRONT and not (isinstance(body, LargeBody) or may_grow(stored)):
+        return None  # nginx stores the whole body, and sends ranges of it if it knows the length
     condition = fields.get("If-Range")
     if condition is not None and (
         condition.startswith("W/")  # parts can only be combined with a strong validator

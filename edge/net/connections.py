@@ -2,7 +2,7 @@
 
 The header of the PROXY protocol, the TLS handshake and each request's header must be complete within `HEAD_S`. A
 client that does not read its response for `STALLED_S` is disconnected. When the limit is reached, a new connection
-replaces the oldest one without a request; if all have a request in progress, the new one is closed.
+replaces the oldest one that has no request or has not read for `HEAD_S`; if there is none, the new one is closed.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ HEAD_S = 5.0
 HEAD_MAX_BYTES = 64 * 1024
 IDLE_S = 30.0  # between requests
 LINGER_S = 2.0  # time to discard an unread body, so that the client receives the response
-STALLED_S = 20.0
+STALLED_S = 60.0  # nginx's send_timeout
 _CHECK_EVERY_S = 0.5
 _CANDIDATES = 4096  # connections that are considered when one must be closed
 
@@ -213,10 +213,12 @@ class ConnectionLimiter:
             accepted.close()
 
     def _close_idle(self) -> bool:
-        """Close the oldest connection without a request; False if there is none."""
-        idle_since = asyncio.get_running_loop().time() - self._limits.keep_s
+        """Close the oldest connection that has no request, or whose client does not read; False if there is none."""
+        now = asyncio.get_running_loop().time()
+        idle_since = now - self._limits.keep_s
         for connection in islice(self._connections, _CANDIDATES):
-            if not connection.busy and connection.request_at <= idle_since and connection.has_sent_all:
+            is_idle = not connection.busy and connection.request_at <= idle_since and connection.has_sent_all
+            if is_idle or 0 < connection.stalled_since < now - HEAD_S:
                 del self._connections[connection]
                 connection.close("connections")
                 return True

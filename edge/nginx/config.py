@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
-from edge.cache.settings import BLOCKING_TIMEOUT_S
+from edge.cache.settings import PATIENT_S
 from edge.config import TOKEN_FIELD, Config
 from edge.config.services import DEFAULT_CERTIFICATE, QueryRule
 from edge.decide.degradation import REFUSALS, RETRY_AFTER_S
@@ -74,7 +74,7 @@ def _render(config: Config, machine: Machine, rules_digest: str) -> str:
         marks=marks,
         modules=modules,
         pacing=pacing,
-        BLOCKING_TIMEOUT_S=BLOCKING_TIMEOUT_S,
+        PATIENT_S=PATIENT_S,
         CONNECTION_HEADER=CONNECTION_HEADER,
         DEFAULT_CERTIFICATE=DEFAULT_CERTIFICATE,
         ECHO_PATH=ECHO_PATH,

@@ -5,7 +5,10 @@ flag for each period from now on, and nginx looks for that of the current one. S
 crashed and nothing else runs.
 """
 
+import asyncio
+import time
 from collections.abc import Collection
+from contextlib import suppress
 
 from edge.nginx import protocol
 from edge.nginx.shared_folder import SharedFolder
@@ -15,7 +18,7 @@ _PERIOD_S = 10  # nginx finds the period by leaving out the last digit of the ti
 
 
 class FlagFiles:
-    """The flags in a shared folder. All methods raise OSError if that is not writable."""
+    """The flags in a shared folder. Methods that block raise OSError if that is not writable."""
 
     def __init__(self, folder: SharedFolder) -> None:
         self._folder = folder.flags
@@ -53,3 +56,11 @@ class FlagFiles:
     def stop_vouching(self) -> None:
         """Let nginx serve nothing from its cache."""
         self.set_only(protocol.VOUCHED_FLAG, ())
+
+    async def keep_working(self) -> None:
+        """Tell nginx that a worker runs, until cancelled. The flags lapse within a second after all have stopped."""
+        while True:
+            now = int(2 * time.time()) / 2
+            with suppress(OSError):  # another worker has been faster
+                await asyncio.to_thread(self.set_only, protocol.WORKING_FLAG, (f"{now}", f"{now + 0.5}"))
+            await asyncio.sleep(0.5 - time.time() % 0.5)

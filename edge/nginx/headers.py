@@ -8,7 +8,8 @@ which is at most one second too long. Cache-Control must be the first header, or
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from edge.cache.lifetime import is_playlist
+from edge.cache.lifetime import UNVALIDATED_S, is_playlist
+from edge.http.body import OpenEndedBody
 from edge.http.explain import BY_NGINX, explain_not_stored
 from edge.http.keys import MEDIA, kind_of, path_of
 from edge.http.request import Client, Request
@@ -84,6 +85,8 @@ def reason_not_storable(response: Response, stored: StoredResponse, key: str, no
     may_be_stale = lifetime.stale_if_error_s > 0 or lifetime.stale_while_revalidate_s > 0
     if lifetime.fresh_s <= 0 or (stored.ttl_s(now) <= 0 and not may_be_stale):
         return "lifetime"
+    if isinstance(response.body, OpenEndedBody) and lifetime.fresh_s <= UNVALIDATED_S:
+        return "lifetime"  # it may be endless, and nginx reads what it stores even after the viewer has left
     if sum(len(name) + len(value) for name, value in response.headers.items()) > _HEADERS_MAX_BYTES:
         return "headers"
     if stored.format is Format.MULTIVARIANT:

@@ -33,7 +33,7 @@ _PURGE_WAIT_S = 2.0
 def version_tag(stored: StoredResponse | None) -> str:
     """The tag of the slices of an object; empty if nginx cannot store it in slices."""
     body = stored.body if stored else None
-    if not (stored and isinstance(body, LargeBody) and body.has_ranges) or may_grow(stored):
+    if not (stored and isinstance(body, LargeBody) and body.validator) or may_grow(stored):
         return ""
     text = f"{body.size} {body.validator}".encode(errors="surrogateescape")
     return f"edge-version-{hashlib.sha256(text).hexdigest()[:16]}"

@@ -53,6 +53,7 @@ MODULE = "Edge-Module-"  # followed by the name of each optional module that it 
 
 # Empty files in the folder `flags`. nginx checks once a second whether they exist, so they need no reload.
 VOUCHED_FLAG = "vouched-"  # followed by a period of time in which nginx may serve what it has stored
+WORKING_FLAG = "working-"  # followed by a half second in which a worker counts as running
 SECRET_FLAG = "secret-"  # noqa: S105  (followed by the id of a secret whose seals count)
 REVOKED_FLAG = "revoked"  # there are revocations: nginx looks for the files of each seal's ids
 REVOKING_FLAG = "revoking"  # there was one lately: nginx uses no stored answer about a token

@@ -132,6 +132,23 @@ async def test_client_that_does_not_read_is_disconnected(running, connect, monke
     await until(lambda: len(node._admin.connections) == 0)
 
 
+async def test_client_may_pause_as_with_nginx_unless_connections_are_short(
+    running, http, connect, monkeypatch
+):
+    assert connections.STALLED_S >= 60  # not waited for: full socket buffers keep virtual time from jumping
+    monkeypatch.setattr(connections, "HEAD_S", 0.5)
+    node = await running.start("pune", admin__connections_max="16")
+    _, writer = await connect(node.member.admin, 1000 * (HEAD.replace(b"/healthz", b"/metrics") + b"\r\n"))
+    writer.transport.pause_reading()
+    await until(lambda: any(one.stalled_since for one in node._admin.connections._connections))
+    await asyncio.sleep(0.6)
+    request = HEAD.replace(b"/healthz", b"/v1/stream") + b"\r\n"
+    streams = [await connect(node.member.admin, request) for _ in range(15)]
+    await asyncio.gather(*(reader.readuntil(b"event: view") for reader, _ in streams))
+    assert await duration_of(node, http, "/healthz") < PROMPT_S
+    assert (refused(node, "connections"), refused(node, "stalled")) == (1, 0)
+
+
 async def test_unfinished_tls_handshakes_end_and_do_not_keep_others_out(
     running, connect, monkeypatch, authority
 ):

@@ -17,10 +17,12 @@ from cache.fake_origin import (
     body_of,
     cluster_of,
     create_cache,
+    read,
 )
 from edge.cache.settings import CacheSettings
 from edge.config.origins import OriginServer
 from edge.decide.placement import ORIGIN, FillSource
+from edge.http.body import BrokenBodyError
 from edge.wire.peer_auth import HEADER
 
 NEVER = 1000
@@ -66,15 +68,16 @@ async def timed(cache, *target):
     ("delays_s", "nodes", "winner", "took_s"),
     [
         ([7], 0, 0, 7),
-        ([NEVER], 0, None, 8),
+        ([20], 0, 0, 20),  # a transcoder that starts
+        ([NEVER], 0, None, 60),
         ([NEVER, 2], 0, 1, 3.5),  # failover after 1.5 s
         ([NEVER, NEVER, 4], 0, 2, 7),
-        ([NEVER, NEVER, 6], 0, None, 8),
+        ([NEVER, NEVER, 58], 0, None, 60),
         ([0.5, 0], 1, 0, 0.5),
         ([NEVER, 2], 1, 1, 3),  # a hedged request after 1 s
         ([1.5, 2], 1, 0, 1.5),  # the first source may still win
         ([NEVER, NEVER, 1], 2, 2, 4),
-        ([NEVER, NEVER, NEVER], 2, None, 8),
+        ([NEVER, NEVER, NEVER], 2, None, 60),
     ],
 )
 async def test_sources_are_asked_in_turn_until_the_deadline(servers, delays_s, nodes, winner, took_s):
@@ -85,6 +88,86 @@ async def test_sources_are_asked_in_turn_until_the_deadline(servers, delays_s, n
         response, seconds = await timed(cache)
     assert seconds == took_s
     assert response.status == 504 if winner is None else body_of(response) == servers[winner].url.encode()
+
+
+@pytest.mark.parametrize(("limits", "took_s"), [({}, 8), ({"fill_timeout_s": 30}, 30)])
+async def test_a_live_segment_fails_before_its_player_gives_up(servers, limits, took_s):
+    servers[0].serve(PLAYLIST, MEDIA_PLAYLIST)
+    answers_after(servers[0], NEVER)
+    async with cache_for(servers[:1], **limits) as cache:
+        await ask(cache, PLAYLIST)
+        response, seconds = await timed(cache)
+    assert (response.status, seconds) == (504, took_s)
+
+
+async def test_a_request_without_an_answer_does_not_keep_later_ones_waiting(servers):
+    answers_after(servers[0], NEVER)
+    async with cache_for(servers[:1]) as cache:
+        first = asyncio.create_task(ask(cache))
+        await asyncio.sleep(9)
+        answers_after(servers[0], 0)
+        response, seconds = await timed(cache)
+        assert (response.status, seconds, first.done()) == (200, 0, False)
+    await first
+
+
+async def test_the_only_origin_is_not_down_while_its_queue_of_connections_is_full(servers):
+    with socket.socket() as full, socket.socket() as first, socket.socket() as second:
+        full.bind(("127.0.0.1", 0))
+        full.listen(0)
+        for one in (first, second):
+            one.setblocking(False)
+            one.connect_ex(full.getsockname())
+        servers[0].url = f"http://127.0.0.1:{full.getsockname()[1]}"
+        async with cache_for(servers[:1]) as cache:
+            burst = asyncio.gather(*(timed(cache, f"/vod/{number}.m4s") for number in range(5)))
+            await asyncio.sleep(30)
+            assert not cache.origins.pools[""].is_down
+            assert {(response.status, seconds) for response, seconds in await burst} == {(504, 60)}
+            assert cache.counters.fill_errors == {"connect_timeout": 5}
+
+
+def pauses(server, pause_s):
+    async def answer(request):
+        response = web.StreamResponse(headers={HEADER: "0", "Cache-Control": "max-age=60"})
+        await response.prepare(request)
+        await response.write(b"first")
+        await asyncio.sleep(pause_s)
+        await response.write(b"last")
+        return response
+
+    server.on(SEGMENT, answer)
+    server.serve(PLAYLIST, MEDIA_PLAYLIST, {HEADER: "0"})
+
+
+@pytest.mark.parametrize(
+    ("origins", "nodes", "pause_s", "broken_after_s"),
+    [(1, 0, 55, None), (1, 0, NEVER, 60), (1, 1, 55, None), (2, 0, NEVER, 4)],
+)
+async def test_a_pause_ends_a_segment_early_only_for_another_origin(
+    servers, origins, nodes, pause_s, broken_after_s
+):
+    pauses(servers[0], pause_s)
+    async with cache_for(servers[nodes : nodes + origins], servers[:nodes]) as cache:
+        await ask(cache, PLAYLIST)
+        began = time.monotonic()
+        body = (await ask(cache)).body
+        if broken_after_s is None:
+            assert await read(body) == b"firstlast"
+        else:
+            with pytest.raises(BrokenBodyError):
+                await read(body)
+            assert round(time.monotonic() - began) == broken_after_s
+
+
+async def test_a_player_that_asks_again_does_not_join_a_body_that_has_stalled(servers):
+    pauses(servers[0], NEVER)
+    async with cache_for(servers[:1]) as cache:
+        await ask(cache, PLAYLIST)
+        await ask(cache)
+        await asyncio.sleep(4.5)
+        servers[0].serve(SEGMENT, b"whole")
+        assert body_of(await ask(cache)) == b"whole"
 
 
 async def test_a_preload_hint_is_not_given_up_while_the_origin_holds_it(servers):

@@ -59,7 +59,7 @@ async def test_segments_do_not_wait_for_films(origin, clock):
     async with edge_cache(origin, clock, in_flight_bytes=20 * MIB) as cache, served(cache) as port:
         taps(origin, FILMS[:2], 9 * MIB)
         films = [asyncio.create_task(ask(cache, path)) for path in FILMS[:2]]
-        await until(lambda: cache.counters.fills_delayed == 1)
+        await until(lambda: cache.counters.fills_split == 1)
         origin.on(SEGMENT, LargeFile(6 * MIB))
         async with asyncio.timeout(3):
             assert await get(port, SEGMENT, 6 * MIB) == (200, True)

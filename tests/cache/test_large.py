@@ -1,15 +1,17 @@
 """Large objects are fetched and stored in slices."""
 
 import asyncio
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 
 import aiohttp
 import pytest
 
-from cache.fake_origin import edge_cache
+from cache.fake_origin import ask, edge_cache
 from cache.large_files import FILM, MIB, LargeFile
 from cache.tap import served
+from edge.cache import large_objects
 from edge.cache.purge import Purge
+from edge.http.body import BrokenBodyError
 from edge.http.keys import SLICE_BYTES
 from wait import until
 
@@ -101,11 +103,62 @@ async def test_an_origin_without_ranges(origin, clock, tells):
     async with edge_cache(origin, clock) as cache, viewer(cache) as get:
         assert await get() == (200, film.body)
         assert await get(30 * MIB, 30 * MIB + 9) == (206, film.body[30 * MIB : 30 * MIB + 10])
-        assert cache.store.memory.size_bytes < MIB
+        assert len(film.ranges) == 1
+        assert cache.purge(Purge("url", FILM)) == 1
         film.body = film.body[: 20 * MIB]
-        cache.purge(Purge("url", FILM))
         assert await get(10 * MIB, 10 * MIB + 9) == (206, film.body[10 * MIB : 10 * MIB + 10])
         await until(lambda: cache.store.memory.size_bytes > 20 * MIB)  # it fits
+
+
+async def test_a_film_without_ranges_that_exceeds_the_memory_is_sent_once_for_a_viewer(origin, clock):
+    origin.on(FILM, film := LargeFile(40 * MIB, has_ranges=False))
+    async with edge_cache(origin, clock, memory_bytes=8 * MIB) as cache, viewer(cache) as get:
+        for first in range(10 * MIB, 30 * MIB, 3 * MIB):
+            assert await get(first, first + MIB) == (206, film.body[first : first + MIB + 1])
+        assert film.sent_bytes < 1.5 * len(film.body)  # socket buffers take some more than is read
+        firsts = (35 * MIB, MIB, 20 * MIB)
+        parts = await asyncio.gather(*(get(first, first + 9) for first in firsts))
+        assert parts == [(206, film.body[first : first + 10]) for first in firsts]
+
+
+async def test_a_response_without_ranges_is_closed_if_nobody_needs_more(origin, clock, monkeypatch):
+    monkeypatch.setattr(large_objects, "_OPEN_S", 0.2)  # full socket buffers keep virtual time from jumping
+    origin.on(FILM, film := LargeFile(40 * MIB, has_ranges=False))
+    async with edge_cache(origin, clock) as cache, viewer(cache) as get:
+        await get(0, 99)
+        await until(lambda: not origin.seen[0].transport)
+        assert film.sent_bytes < 20 * MIB
+
+
+async def test_a_purge_ends_the_response_of_an_origin_without_ranges(origin, clock):
+    origin.on(FILM, film := LargeFile(40 * MIB, has_ranges=False))
+    async with edge_cache(origin, clock) as cache, viewer(cache) as get:
+        await get(0, 99)
+        film.body = film.body[::-1]  # with the same ETag
+        cache.purge(Purge("url", FILM))
+        assert await get(3 * MIB, 3 * MIB + 9) == (206, film.body[3 * MIB : 3 * MIB + 10])
+
+
+@pytest.mark.parametrize("is_personal", [False, True])
+async def test_a_broken_response_without_ranges_is_continued_unless_it_may_differ(origin, clock, is_personal):
+    origin.on(FILM, film := LargeFile(40 * MIB, has_ranges=False))
+    film.fields = {"Cache-Control": "private"} if is_personal else film.fields
+    async with edge_cache(origin, clock, failure_memory_s=0.0) as cache:
+        pieces = (await ask(cache, FILM)).body.pieces()
+        got = [bytes(await anext(pieces))]
+        origin.seen[0].transport.abort()
+        with pytest.raises(BrokenBodyError) if is_personal else nullcontext():
+            got += [piece async for piece in pieces]
+            assert b"".join(got) == film.body
+
+
+async def test_slices_without_a_validator_last_only_as_long_as_the_object_is_fresh(origin, clock, film):
+    del film.fields["ETag"]
+    async with edge_cache(origin, clock) as cache, viewer(cache) as get:
+        await get(0, 99)
+        film.body = film.body[::-1]
+        clock.now += 601
+        assert await get(0, 99) == (206, film.body[:100])
 
 
 async def test_slices_survive_a_restart(origin, clock, film, tmp_path):

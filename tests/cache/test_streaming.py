@@ -12,6 +12,7 @@ from cache.fake_origin import SEGMENT, PretendOrigin, ask, edge_cache
 from cache.tap import Client, Tap, served
 from edge.cache.cache import EdgeCache
 from edge.cache.purge import Purge
+from edge.cache.settings import PATIENT_S
 from wait import until
 
 BODY = random.Random(7).randbytes(300_000)
@@ -161,8 +162,9 @@ async def test_an_interrupted_body_closes_connections_and_is_not_stored(site, cl
 
 
 async def test_a_stalled_body_closes_connections(origin, clock):
-    async with site_with(origin, clock, read_timeout_s=0.2) as site:
+    async with site_with(origin, clock) as site:
         _, viewer = await site.first_half(len(BODY))
+        await asyncio.sleep(PATIENT_S)
         assert len(await viewer.rest()) == HALF
         assert (len(site.cache.store.memory), site.cache.counters.fill_errors) == (0, {"timeout": 1})
 
@@ -185,8 +187,8 @@ async def test_an_oversized_body_that_nobody_reads_is_not_received(origin, clock
         origin.on(SEGMENT, tap)
         await ask(site.cache, method="HEAD")
         tap.let(BODY)
-        await until(lambda: site.cache.counters.fill_errors == {"too_large": 1})
-        assert site.cache.bodies.size_bytes == 0
+        await site.given_up()
+        assert (site.cache.counters.not_stored, site.cache.bodies.size_bytes) == (1, 0)
 
 
 async def test_closing_the_cache_closes_connections(site):

@@ -45,7 +45,10 @@ async def test_forwarded_credentials(running, recording, tmp_path):
 
 async def test_object_that_is_too_large(running, recording):
     recording.media = bytes(1536 * 1024)
-    node = await running.start("pune", cache__object_max_bytes="1MiB")
+    sliced = await running.start("goa", cache__object_max_bytes="1MiB")
+    assert faults(await findings(sliced.member.public + HLS)) == []
+    await running.crash("goa")
+    node = await running.start("pune", cache__memory_bytes="1MiB")
     assert has(await only_fault(node.member.public + HLS), "too large", "cache.object_max_bytes")
 
 

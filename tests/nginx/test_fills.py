@@ -8,6 +8,7 @@ import pickle
 import signal
 import subprocess
 import sys
+import time
 from contextlib import asynccontextmanager, closing
 from urllib.parse import unquote
 
@@ -166,8 +167,13 @@ async def test_a_crowd_waits_at_all_workers_for_one_fill(site, running, origin, 
     await until((site.folder / "flags" / "crowded").exists)
     await flags_seen()
     origin.on(SEGMENTS[0], tap)
+    if size is None:  # or it might be endless
+        origin.serve(INDEX, f"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\n{SEGMENTS[0]}\n".encode(), HLS)
+        await site.get(INDEX)
+    await reported(node)
+    before = total(node, "worker_relayed")
     answers = asyncio.create_task(many_viewers(site, SEGMENTS[0]))
-    await until(lambda: total(node, "worker_relayed") == WORKERS - 1)
+    await until(lambda: total(node, "worker_relayed") == before + WORKERS - 1)
     tap.let(body)
     tap.end()
     assert ({one.body == body for one in await answers}, origin.counts[SEGMENTS[0]]) == ({True}, 1)
@@ -306,6 +312,7 @@ async def test_node_stays_ready_while_workers_restart_unless_they_stay_away(site
     assert await readiness() == b"ready\n"
 
 
+@pytest.mark.worker_processes
 async def test_nginx_answers_a_check_in_time_while_the_main_process_hangs(site, running):
     def check(fields):
         """This blocks the event loop, in which the node runs."""
@@ -319,6 +326,21 @@ async def test_nginx_answers_a_check_in_time_while_the_main_process_hangs(site, 
     assert check({"Prefer": "wait=1"}) == 503
     with pytest.raises(TimeoutError):
         check({})
+    assert check({"Prefer": "wait=1"}) == 503  # the workers still run
+
+
+async def test_checks_fail_in_quick_succession_once_all_processes_hang(site, running):
+    node = await site.start_node(running)
+    await until(lambda: nodes_for_viewers(node))
+    time.sleep(1.0)  # noqa: ASYNC251  (the main process and the workers run in this event loop)
+    began = time.monotonic()
+    for _ in range(3):
+        with closing(http.client.HTTPConnection(site.url.removeprefix("http://"), timeout=2)) as connection:
+            connection.request("GET", "/v1/ready", headers={"Prefer": "wait=1"})
+            with pytest.raises(ConnectionError):
+                connection.getresponse()
+    assert time.monotonic() - began < 2.4  # three of those that wait for the main process alone
+    assert (await site.get("/v1/ready", Prefer="wait=1")).body == b"ready\n"
 
 
 async def test_nginx_does_not_repeat_a_request_that_fails_in_a_worker(site, running, origin, monkeypatch):

@@ -134,6 +134,8 @@ def test_viewers_get_their_own_fields_in_place_of_the_stored_ones(locations, set
 
 def test_every_response_has_cors_and_offers_http_3(locations, settings):
     for name, location in locations.items():
+        if name == "@unsatisfiable":  # it has those of the location with the object
+            continue
         added = location.first_arguments("add_header")
         assert ("Alt-Svc" in added) == ("nginx__http3" in settings), name
         if name not in ("/v1/", "@node", "@main"):  # here the node sets them

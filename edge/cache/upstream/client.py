@@ -8,9 +8,10 @@ streamed to viewers while they arrive.
 import asyncio
 import math
 import zlib
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
+from typing import Any
 from weakref import WeakValueDictionary
 
 import aiohttp
@@ -18,7 +19,7 @@ from multidict import CIMultiDict
 from yarl import URL
 
 from edge.cache.lifetime import is_playlist
-from edge.cache.settings import CacheSettings
+from edge.cache.settings import PATIENT_S, CacheSettings
 from edge.cache.shared_limit import Claim, SharedLimit
 from edge.cache.upstream.cookies import drop_cookies
 from edge.cache.upstream.dns import CachingResolver, FollowingConnector
@@ -28,11 +29,13 @@ from edge.http.keys import MEDIA, SLICE_BYTES, Kind
 from edge.http.ranges import parse_content_range
 from edge.http_client import ClientTls, create_client
 from edge.playlists.parse import format_of
-from edge.wire.peer_auth import HEADER as PEER_HEADER
 
 SMALL_BYTES = 64 * 1024  # arrives in a few packets, so streaming it gains nothing
+_MOMENT_S = 0.01
 _PAGE_MAX_BYTES = 512 * 1024
 _FIELD_MAX_BYTES = 70 * 1024  # CDNs accept response headers of 69 KB, which may be one field
+
+_Read = Callable[[aiohttp.ClientResponse, ArrivingBody], Coroutine[Any, Any, None]]
 
 
 class UpstreamClient:
@@ -67,7 +70,6 @@ class UpstreamClient:
         self._resolver = CachingResolver()
         self._session = create_client(
             connector=FollowingConnector(self._resolver),
-            timeout=aiohttp.ClientTimeout(sock_connect=self.settings.connect_timeout_s),
             auto_decompress=False,
             trace_configs=self._traces,
             middlewares=(_disable_retries,),
@@ -89,9 +91,16 @@ class UpstreamClient:
                 self._resolver.look_up_again(url)
 
     async def get(
-        self, fetch: Fetch, url: URL, fields: Mapping[str, str], tls: ClientTls, slow_at: float = math.inf
+        self,
+        fetch: Fetch,
+        url: URL,
+        fields: Mapping[str, str],
+        tls: ClientTls,
+        slow_at: float = math.inf,
+        *,
+        is_lost: Callable[[], bool] | None = None,
     ) -> UpstreamResponse:
-        """Send a GET request with the conditions of `fetch` and further `fields`.
+        """Send a GET request with the conditions of `fetch` and further `fields`; `is_lost` is given for nodes.
 
         Raises:
             UpstreamError: there is no usable response until the deadline, or no header until the loop's time `slow_at`.
@@ -103,12 +112,17 @@ class UpstreamClient:
         timeout = asyncio.timeout_at(min(slow_at, fetch.deadline))
         with self._failures(url, timeout, fetch), ExitStack() as release:
             async with timeout:
+                slot = release.enter_context(ExitStack())
                 if not (fetch.origin_hold_s or fetch.is_probe):
-                    await self._take_slot(fetch, url, release)
+                    await self._take_slot(fetch, url, slot)
+                connect_s = self.settings.connect_timeout_s
+                if not fetch.has_alternative:  # it ends before the deadline, so that the failure has its name
+                    connect_s = max(connect_s, min(fetch.left_s, PATIENT_S) - _MOMENT_S)
                 response = await self._session.get(
                     url,
                     headers=headers,
                     allow_redirects=False,
+                    timeout=aiohttp.ClientTimeout(sock_connect=connect_s, ceil_threshold=math.inf),
                     ssl=tls.context,
                     server_hostname=tls.name if url.scheme == "https" else None,
                 )
@@ -116,8 +130,10 @@ class UpstreamClient:
                 if slow_at < fetch.deadline:
                     timeout.reschedule(fetch.deadline)
                 delay_s = self.clock() - started_at
-                _check_status(response, fetch, is_node=PEER_HEADER in fields)
-                body = await self._receive(response, fetch, release)
+                _check_status(response, fetch, is_node=is_lost is not None)
+                body = await self._receive(
+                    response, fetch, release, partial(self._read, fetch, slot, is_lost)
+                )
         received = UpstreamResponse(response.status, CIMultiDict(response.headers), body, delay_s)
         drop_cookies(received.headers, fetch.key.service.ignore_cookies)
         return _as_whole(received, fetch, self.settings.object_max_bytes)
@@ -132,7 +148,7 @@ class UpstreamClient:
         release.callback(slots.release, holder)
 
     async def _receive(
-        self, response: aiohttp.ClientResponse, fetch: Fetch, release: ExitStack
+        self, response: aiohttp.ClientResponse, fetch: Fetch, release: ExitStack, read: _Read
     ) -> bytes | ArrivingBody:
         """The body. If it is streamed, `release` is put off until it has ended."""
         size = response.content_length
@@ -143,7 +159,8 @@ class UpstreamClient:
         may_stream = _may_stream(response, fetch, size_max)
         content = bytearray()
         # A body that stalls must leave time for another origin.
-        pause_s = min(self.settings.read_timeout_s, self.settings.fill_timeout_s / 2)
+        pause_s = min(self.settings.read_timeout_s, self.settings.live_timeout_s / 2)
+        pause_s = pause_s if fetch.has_alternative else PATIENT_S
         if may_stream and fetch.key.kind is Kind.OTHER and (size or 0) <= LARGE_BYTES:
             # Only the first bytes tell whether it is a playlist.
             content += await self._read_piece(response, pause_s)
@@ -154,7 +171,7 @@ class UpstreamClient:
                     return bytes(content)
                 content += piece
             raise UpstreamError(Failure.TOO_LARGE)
-        body = ArrivingBody(size, size_max, partial(self._read, response))
+        body = ArrivingBody(size, size_max, partial(read, response))
         body.add(bytes(content))
         later = release.pop_all()
         body.reading.add_done_callback(lambda _: later.close())  # it may be cancelled before it begins
@@ -171,15 +188,33 @@ class UpstreamClient:
         body.reading.result()
         return body.finish()
 
-    async def _read(self, response: aiohttp.ClientResponse, body: ArrivingBody) -> None:
-        try:
-            while piece := await self._read_piece(response, self.settings.read_timeout_s):
-                body.add(piece)
-                del piece  # the traceback of an error would keep it
-                await body.wait_until_needed()
-        except UpstreamError as error:
-            self._on_failure(response.url, error.failure)
-            raise
+    async def _read(
+        self,
+        fetch: Fetch,
+        slot: ExitStack,
+        is_lost: Callable[[], bool] | None,
+        response: aiohttp.ClientResponse,
+        body: ArrivingBody,
+    ) -> None:
+        """Receive a streamed body. After a short pause, it is given up only if another source would do better."""
+        has_rest = fetch.key.slice or (body.size and response.headers.get("ETag", "").startswith('"'))
+        # A node may only pass on the pause of the origin.
+        is_replaceable = fetch.has_alternative and (has_rest or (fetch.expected and not is_lost))
+        paused_s = 0.0
+        while not response.content.at_eof() or response.content.exception():
+            try:
+                body.add(await self._read_piece(response, self.settings.read_timeout_s))
+                paused_s = 0.0
+            except UpstreamError as error:
+                body.is_stalled = True
+                paused_s += self.settings.read_timeout_s
+                is_in_vain = paused_s >= PATIENT_S or is_replaceable or (is_lost and is_lost())
+                if is_in_vain or error.failure is not Failure.TIMEOUT:
+                    self._on_failure(response.url, error.failure)
+                    raise
+            if not body.is_shared:  # it has the pace of a viewer, for whom other fills must not wait
+                slot.close()
+            await body.wait_until_needed()
 
     async def _read_piece(self, response: aiohttp.ClientResponse, pause_s: float) -> bytes:
         """The next bytes of a body; empty at its end. The server may pause for `pause_s`."""

@@ -205,6 +205,7 @@ class Fetch(Struct, frozen=True):
     reload_s: float = math.inf  # how long it usually takes if it is a blocking reload
     source: Source = NO_SOURCE
     stale: StoredResponse | None = None  # the version that the conditions in `fields` are about
+    has_alternative: bool = False  # another source can be asked if this one is slow
     is_played: bool = False  # it is for a live playlist that has advanced until now
 
     @property

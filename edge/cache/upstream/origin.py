@@ -100,7 +100,8 @@ class Origin:
         while True:
             is_last = state in tried or len(tried) == _TRIES - 1
             tried.append(state)
-            has_other = not is_last and not is_exclusive and self.pool.has_alternative(tried, clock())
+            fetch = replace(fetch, has_alternative=not is_last and self.pool.has_alternative(tried, clock()))
+            has_other = fetch.has_alternative and not is_exclusive
             try:
                 response = await self._request(fetch, state, has_other=has_other)
                 if reopen and await reopen(fetch, response):
@@ -139,9 +140,8 @@ class Origin:
             state and (pool.passes_checks(state) if even_if_paused else pool.is_usable(state, self.clock()))
         ):
             raise UpstreamError(Failure.NOBODY_TO_ASK)
-        return await self._request(
-            fetch.within(self._shared.settings.failover_after_s), state, has_other=False
-        )
+        fetch = replace(fetch.within(self._shared.settings.failover_after_s), has_alternative=True)
+        return await self._request(fetch, state, has_other=False)
 
     def probe_if_due(self, state: OriginState) -> None:
         """Begin to find out whether an origin that has failed works."""
@@ -314,7 +314,7 @@ class Origin:
     ) -> None:
         """Tell the pool how a request went. A timeout says nothing if others had used most of the time."""
         failure = error.failure if isinstance(error, UpstreamError) else None
-        is_late = failure is Failure.TIMEOUT and allowed_s < self._shared.settings.fill_timeout_s / 2
+        is_late = failure is Failure.TIMEOUT and allowed_s < self._shared.settings.live_timeout_s / 2
         if is_late or failure is Failure.NOT_YET or isinstance(error, asyncio.CancelledError):
             self.pool.on_abort(state)
         elif failure and failure.is_servers_fault:

@@ -122,8 +122,8 @@ class Peers:
             UpstreamError: the request failed, or the response cannot be used.
         """
         # Half of the time is left for other sources.
-        fetch = fetch.within(min(fetch.left_s, self._settings.fill_timeout_s / 2 + fetch.node_hold_s))
-        fetch = fetch.for_origin(fetch.source.origin)
+        fetch = fetch.within(min(fetch.left_s, self._settings.live_timeout_s / 2 + fetch.node_hold_s))
+        fetch = replace(fetch.for_origin(fetch.source.origin), has_alternative=True)
         fields = {
             **fetch.viewer_fields,
             **_expected_fields(fetch.expected),
@@ -144,7 +144,8 @@ class Peers:
         asked_at = self._clock()
         is_lost = partial(self._is_lost, source.node)
         try:
-            request = self._client.get(fetch, parse_url(server + fetch.key.target), fields, self._tls)
+            url = parse_url(server + fetch.key.target)
+            request = self._client.get(fetch, url, fields, self._tls, is_lost=is_lost)
             if fetch.node_hold_s or source.cached_only:  # for other requests, a second source is asked soon
                 request = unless_lost(request, is_lost)
             response = self._accept(fetch, await request, asked_at)

@@ -146,9 +146,11 @@ class Collapser:
         arriving = body if isinstance(body, ArrivingBody) else None
         bytes_max = BODIES_MAX_BYTES if reply.is_live or arriving is None else BODIES_MAX_BYTES // 2
         has_room = self._size_bytes + len(body) <= bytes_max and len(self._leaders) < LEADERS_MAX
-        if isinstance(body, RelayedBody) and not (lease and lease.viewers_max and has_room and body.is_kept):
-            body.pass_on()
-            return None
+        if isinstance(body, RelayedBody):
+            is_finite = reply.is_live or body.size is not None  # else only its fill knows who may share it
+            if not (lease and lease.viewers_max and has_room and body.is_kept and is_finite):
+                body.pass_on()
+                return None
         if not (lease and lease.viewers_max):
             return None
         leader.followers_left = lease.viewers_max

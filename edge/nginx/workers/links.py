@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from edge.cache.settings import BLOCKING_TIMEOUT_S
+from edge.cache.settings import PATIENT_S
 from edge.config import Config
 from edge.http.body import PIECE_BYTES, ArrivingBody, Body, BrokenBodyError
 from edge.nginx.workers.channel import Call, Channel, Result
@@ -142,7 +142,7 @@ class Links:
     """
 
     def __init__(self, config: Config, outboxes: Sequence[socket.socket]) -> None:
-        self._timeout_s = BLOCKING_TIMEOUT_S + config.cache.fill_timeout_s
+        self._timeout_s = PATIENT_S + config.cache.fill_timeout_s
         self._outboxes = outboxes
         self._links: dict[int, _Link] = {}  # by worker
         self._connecting = asyncio.Lock()

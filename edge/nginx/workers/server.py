@@ -16,7 +16,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from edge.http.body import Body
+from edge.http.body import Body, OpenEndedBody
 from edge.http.keys import MEDIA, BadTargetError
 from edge.http.request import Client, Relay, Request
 from edge.http.response import Response
@@ -162,7 +162,8 @@ class WorkerServer:
         elif request.client is Client.PEER:
             response.headers[FOR_NODE] = "1"
         response.lease = final_lease(request, response)
-        is_live = isinstance(response.body, Body) and self.local.cache.live.is_live(request.key)
+        is_finite = isinstance(response.body, Body) and not isinstance(response.body, OpenEndedBody)
+        is_live = is_finite and self.local.cache.live.is_live(request.key)
         return Reply(
             response, response.stored is not None, is_live, role, partial(self._on_sent, request, write)
         )

@@ -20,6 +20,7 @@ from edge.net.log_file import RESULTS
 from edge.net.logs import configure_logging
 from edge.net.machine import allow_open_files
 from edge.nginx.access_log import AccessLog
+from edge.nginx.flags import FlagFiles
 from edge.nginx.headers import accepted_encodings, identify
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers.barrier import Epoch, WriteLog
@@ -129,7 +130,9 @@ class Worker:
         self._observer = setup.observer.create(config)
         self._local = WorkerCache(setup, first, self._observer, lambda: self._channel.send(self._report()))
         self._locator = Locator(config.routing, must_exist=False)
-        self._log = AccessLog(SharedFolder(Path(config.nginx.folder)).access_log_of(setup.number))
+        folder = SharedFolder(Path(config.nginx.folder))
+        self._log = AccessLog(folder.access_log_of(setup.number))
+        self._flags = FlagFiles(folder)
         sampler = Sampler(SAMPLES_PER_S) if config.quality.enabled else None
         self._log_lines = dict.fromkeys(RESULTS, 0)
         self._reported_lines = dict.fromkeys(RESULTS, 0)
@@ -222,6 +225,7 @@ class Worker:
             self._follow(),
             self._count(),
             self._lag.run(),
+            self._flags.keep_working(),
             self._locator.places.files.run(),
         )
         tasks = [asyncio.create_task(job) for job in jobs]
