@@ -5,7 +5,7 @@ from itertools import islice
 import pytest
 
 from loadtest.checks.match.incidents import INCIDENTS
-from loadtest.checks.match.plan import KNOWN_TO_STALL, plan
+from loadtest.checks.match.plan import plan
 from loadtest.checks.match.topology import DESCRIPTION
 
 
@@ -20,7 +20,7 @@ def test_a_seed_repeats_its_incidents():
 @pytest.mark.parametrize("seed", range(5))
 def test_each_incident_comes_before_any_is_repeated(seed):
     names = [step.name for step in steps(seed)]
-    expected = INCIDENTS.keys() - KNOWN_TO_STALL
+    expected = INCIDENTS.keys()
     assert set(names[: len(expected)]) == expected
     assert names.index("upgrade") == names.index("rollback") + 1
 

@@ -9,7 +9,6 @@ from loadtest.checks.match.incidents import INCIDENTS
 from loadtest.checks.match.topology import CITIES, City
 from loadtest.load.nodes.network import Host
 
-KNOWN_TO_STALL = ["node-freeze"]  # no seed gives these
 _RESTART_ALL = (["rollback", "upgrade"], ["settings"])
 _LASTS_S = (15.0, 75.0)  # the longer faults give alerts time to fire
 _PAUSE_S = (10.0, 15.0)
@@ -37,7 +36,7 @@ def plan(seed: int, only: Sequence[str] = ()) -> Iterator[Step]:
 
 def _names(rng: random.Random) -> Iterator[str]:
     """Each incident comes before any is repeated. Those that restart all nodes come early, and once."""
-    repeated = [name for name in INCIDENTS if name not in chain(*_RESTART_ALL, KNOWN_TO_STALL)]
+    repeated = [name for name in INCIDENTS if name not in chain(*_RESTART_ALL)]
     rng.shuffle(repeated)
     early = [*_RESTART_ALL, *([name] for name in repeated[:_EARLY])]
     rng.shuffle(early)
