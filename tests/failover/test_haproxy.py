@@ -224,6 +224,12 @@ async def test_get_is_repeated_at_another_node_and_post_is_not(zone, pair):
     assert {(await zone.get(method="POST"))[0] for _ in range(40)} == {200, 502}
 
 
+async def test_node_whose_fills_fail_gets_few_connections(zone, pair):
+    pair[0].status, pair[0].agent = 504, "ready 1%\n"
+    await until(lambda: _equals(zone.column("weight"), ["1", "100"]))
+    assert [(await zone.get())[0] for _ in range(100)].count(200) >= 90
+
+
 async def test_full_nodes_and_unready_nodes_still_get_requests(zone, pair):
     for one in pair:
         one.agent = "ready 1%\n"
