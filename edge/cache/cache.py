@@ -170,8 +170,6 @@ class EdgeCache(NodeCache):
         # Only the first response tells that an object has variants.
         if variant := _variant_key(request, key, outcome.response):
             return await self._find(request, variant)
-        if outcome.response.playlist:
-            await self.fills.wait_for_newest(key.target)
         if outcome.is_stale_copy:  # or else the next node would conclude that the origin works
             status += f"; detail={peer.STALE_COPY}"
         status += f"; fwd-status={outcome.origin_status}"

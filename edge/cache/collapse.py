@@ -185,11 +185,6 @@ class Fills:
         if result.stored:
             self._prefetch_newest(fetch)
 
-    async def wait_for_newest(self, target: str) -> None:
-        """Wait a moment for the fill of the newest segment in a live playlist."""
-        if fill := self._shared.get(self._live.newest(target)):
-            await asyncio.wait((fill.ended,), timeout=self._settings.edge_wait_s)
-
     def purge(self, purge: Purge, matched: Mapping[str, object]) -> None:
         """Make sure that new requests get neither failures nor responses from before a purge.
 
@@ -275,7 +270,7 @@ class Fills:
     def _prefetch_newest(self, playlist: Fetch) -> None:
         """Fill the newest segment of a live playlist, if viewers of this node watch the stream.
 
-        So the first of them gets a hit, and the node has all that the playlist lists even if it loses the origin.
+        So it is on its way while the playlist travels to them, and their requests back.
         """
         newest = self._live.newest(playlist.key.target)
         if not (newest and self._live.is_watched(newest) and self.is_local(newest)):

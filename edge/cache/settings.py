@@ -30,7 +30,6 @@ class CacheSettings(CacheConfig):
     failure_memory_s: float = 0.25  # a failed fill answers further requests for so long
     hit_for_miss_s: float = 60.0  # after a personal response, requests for the object are not collapsed
     retry_share: float = 0.1  # retries per fill, on average, so that they do not overload a weak origin
-    edge_wait_s: float = 0.5  # a live playlist is delayed at most so long for its newest segment
 
     # Stored responses
     objects_max: int = 65_536  # in memory

@@ -1,5 +1,6 @@
-"""The newest segment of a watched live playlist is filled before the playlist is served."""
+"""The newest segment of a watched live playlist is filled before viewers ask for it."""
 
+import asyncio
 import time
 
 import pytest
@@ -30,6 +31,7 @@ async def test_the_first_request_for_a_new_segment_is_a_hit(origin):
         goes_on(origin)
         clock.now += 2
         assert b"8.m4s" in body_of(await ask(cache, PLAYLIST))
+        await asyncio.sleep(0.1)  # the round trip of a viewer
         assert "hit" in (await ask(cache, NEXT)).headers["Cache-Status"]
         assert cache.counters.prefetched == 1
     assert origin.counts[NEXT] == 1
@@ -56,15 +58,15 @@ async def test_nothing_is_prefetched_for_unwatched_streams(origin):
         assert cache.counters.prefetched == 0
 
 
-async def test_a_slow_segment_delays_the_playlist_only_briefly(origin):
+async def test_a_slow_segment_does_not_delay_the_playlist(origin):
     clock = Clock()
     release = origin.hold(NEXT)
-    async with edge_cache(origin, clock, edge_wait_s=0.05) as cache:
+    async with edge_cache(origin, clock) as cache:
         await ask(cache, SEGMENT)
         goes_on(origin)
         began = time.monotonic()
         assert (await ask(cache, PLAYLIST)).status == 200
-        assert time.monotonic() - began < 1
+        assert time.monotonic() - began < 0.1
         release.set()
 
 

@@ -20,7 +20,7 @@ from edge.playlists.dash import Mpd
 from edge.playlists.hls import MediaPlaylist, MultivariantPlaylist
 from edge.playlists.parse import Playlist, needed_part, parse_playlist
 
-_WAIT_S = 0.75  # for other processes; a little longer than they wait for the newest segment
+_WAIT_S = 0.75  # for other processes
 _LATEST = 64  # segments of a live playlist
 _SENDING_MAX = 4096
 
@@ -63,7 +63,6 @@ class PlaylistExchange:
         cache.streams.on_name(key.path, version.stream)
         cache.fills.learn(Fetch(key, version.forwarded), FillResult(stored, 200, version.is_stored))
         self._local.caps.learn(key.target, stored)
-        await cache.fills.wait_for_newest(key.target)
         await self.wait("")
 
     def close(self) -> None:
