@@ -199,8 +199,9 @@ class LargeObjects:
         slices_of = key.of_variant(
             key.languages, digest if validator and not personal else secrets.token_hex(16)
         )
-        may_have_ranges = headers.get("Accept-Ranges", "").lower() != "none"
-        return LargeBody(key, slices_of, size, validator, may_have_ranges, personal)
+        may_be_joined = validator != "" or not personal  # from several responses
+        has_ranges = may_be_joined and headers.get("Accept-Ranges", "").lower() != "none"
+        return LargeBody(key, slices_of, size, validator, has_ranges, personal)
 
 
 def _offers_ranges(headers: Mapping[str, str]) -> bool:

@@ -62,9 +62,10 @@ class SliceReader:
         while not (stored := self._store.get(key) or await self._store.load(key)):
             number = self._large.next_slice(body, wanted)
             outcome = await self._fills.outcome(replace(fetch, key=body.slice_key(number)), None)
-            # Each response of a personal body without a validator may be another one.
-            if outcome is Failure.NO_RANGES and (body.validator or not body.personal):
+            if outcome is Failure.NO_RANGES:
                 body.has_ranges = False
+                if body.personal and not body.validator:  # each response may be another one
+                    raise self._error(body, Failure.CHANGED)
             elif isinstance(outcome, Failure):
                 raise self._error(body, outcome)
             elif number == wanted:

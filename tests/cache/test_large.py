@@ -152,6 +152,14 @@ async def test_a_broken_response_without_ranges_is_continued_unless_it_may_diffe
             assert b"".join(got) == film.body
 
 
+async def test_a_range_of_a_personal_film_without_ranges_and_validator(origin, clock):
+    origin.on(FILM, film := LargeFile(40 * MIB, has_ranges=False))
+    film.fields = {"Cache-Control": "private"}
+    async with edge_cache(origin, clock) as cache, viewer(cache) as get:
+        assert await get(35 * MIB) == (206, film.body[35 * MIB :])
+        assert (len(film.ranges), len(cache.store.memory)) == (1, 0)
+
+
 async def test_slices_without_a_validator_last_only_as_long_as_the_object_is_fresh(origin, clock, film):
     del film.fields["ETag"]
     async with edge_cache(origin, clock) as cache, viewer(cache) as get:
