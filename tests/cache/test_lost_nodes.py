@@ -1,7 +1,6 @@
 """A node falls silent while it is asked for an object. The test says what gossip thinks of it."""
 
 import asyncio
-import sys
 import time
 
 import pytest
@@ -9,9 +8,8 @@ from aiohttp import web
 
 from cache.fake_origin import SEGMENT, cluster_of, edge_cache
 from edge.cache.upstream.fetch import Expected, Fetch, Listing
-from edge.cache.upstream.lost_nodes import CHECK_EVERY_S, abort_when_lost
+from edge.cache.upstream.lost_nodes import CHECK_EVERY_S
 from edge.decide.placement import ORIGIN, FillSource
-from edge.http.body import ArrivingBody
 from edge.http.services import ServiceIndex
 from edge.wire.peer_auth import HEADER
 
@@ -66,11 +64,3 @@ async def test_lost_owner_is_not_waited_for(fill, origin, pauses_s, listing):
 async def test_other_owner_finishes_its_response(fill, origin, pauses_s, is_lost):
     await fill(pauses_s, Listing.HINTED, is_lost=is_lost)
     assert origin.counts[SEGMENT] == 0
-
-
-async def test_finished_body_is_not_kept():
-    watched, other = (ArrivingBody(1, 1, lambda _: asyncio.sleep(1.2)) for _ in range(2))
-    abort_when_lost(watched, lambda: False)
-    await asyncio.sleep(1.3)
-    references = sys.getrefcount(watched) - sys.getrefcount(other)
-    assert references == 0

@@ -24,6 +24,7 @@ from edge.cache.shared_limit import Claim, SharedLimit
 from edge.cache.upstream.cookies import drop_cookies
 from edge.cache.upstream.dns import CachingResolver, FollowingConnector
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
+from edge.cache.upstream.lost_nodes import CHECK_EVERY_S
 from edge.http.body import LARGE_BYTES, ArrivingBody
 from edge.http.keys import MEDIA, SLICE_BYTES, Kind
 from edge.http.ranges import parse_content_range
@@ -200,15 +201,18 @@ class UpstreamClient:
         has_rest = fetch.key.slice or (body.size and response.headers.get("ETag", "").startswith('"'))
         # A node may only pass on the pause of the origin.
         is_replaceable = fetch.has_alternative and (has_rest or (fetch.expected and not is_lost))
+        is_urgent = fetch.expected and body.size  # one without a size may pause with its encoder
         paused_s = 0.0
         while not response.content.at_eof() or response.content.exception():
             try:
-                body.add(await self._read_piece(response, self.settings.read_timeout_s))
+                body.add(await self._read_piece(response, CHECK_EVERY_S))
                 paused_s = 0.0
             except UpstreamError as error:
-                body.is_stalled = True
-                paused_s += self.settings.read_timeout_s
-                is_in_vain = paused_s >= PATIENT_S or is_replaceable or (is_lost and is_lost())
+                paused_s += CHECK_EVERY_S
+                body.is_stalled = paused_s >= self.settings.read_timeout_s
+                # Gossip may suspect a node wrongly, so that counts only during a pause.
+                is_gone = (body.is_stalled or is_urgent) and is_lost and is_lost()
+                is_in_vain = is_gone or (body.is_stalled and is_replaceable) or paused_s >= PATIENT_S
                 if is_in_vain or error.failure is not Failure.TIMEOUT:
                     self._on_failure(response.url, error.failure)
                     raise

@@ -31,7 +31,7 @@ from edge.cache.upstream.fetch import (
     UpstreamError,
     UpstreamResponse,
 )
-from edge.cache.upstream.lost_nodes import abort_when_lost, unless_lost
+from edge.cache.upstream.lost_nodes import unless_lost
 from edge.cache.upstream.origin import Origins
 from edge.config.services import Service
 from edge.decide.placement import FillSource
@@ -164,8 +164,6 @@ class Peers:
         self._counters.peer_fills += 1
         if isinstance(response.body, ArrivingBody):
             response.body.reading.add_done_callback(self._on_body_end)
-            if fetch.expected and response.body.size:  # one without a size may pause with its encoder
-                abort_when_lost(response.body, is_lost)
         if is_stale_copy(response):
             self._counters.fill_failed(STALE_COPY)
             self._services.counters_of(fetch.key.service).origin_errors += 1
