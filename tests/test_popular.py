@@ -1,8 +1,7 @@
-"""Popular segments have more owners in a zone, and are kept longer while service is degraded."""
+"""Popular segments have more owners in a zone."""
 
 import asyncio
 import time
-from functools import partial
 
 import pytest
 
@@ -16,7 +15,6 @@ from wait import until
 
 SEGMENTS = [f"/live/v240/{number}.m4s" for number in range(12)]
 CROWD = 5
-HOT, OTHER = "/live/v240/hot.m4s", "/live/v240/other.m4s"
 
 
 @pytest.fixture(autouse=True)
@@ -91,52 +89,3 @@ async def test_failure_of_the_first_owner_costs_one_more_origin_request(running,
     answered = [one.status for one in found if not isinstance(one, BaseException)]
     assert answered.count(200) == len(answered) >= 7
     assert origin.counts[path] <= 2  # one request per zone
-
-
-async def set_level(node, level):
-    node.monsoon.order_override({"level": level})
-    await until(partial(is_at, node, level))
-    await asyncio.sleep(0.3)  # until the popular segments are updated
-
-
-def is_at(node, level):
-    return node.monsoon.level == level
-
-
-@pytest.mark.parametrize(("level", "requests"), [(0, 2), (1, 2), (2, 1), (3, 1)])
-async def test_from_level_2_popular_segments_are_not_evicted(running, origin, http, level, requests):
-    node = await running.start("pune", cache__memory_bytes=str(1 << 20))
-    for path in (HOT, *(f"/vod/{number}.m4s" for number in range(60))):
-        origin.serve(path, bytes(50_000), {"Cache-Control": "max-age=300"})
-    url = node.member.public
-    for _ in range(2):
-        await fetch(http, url + HOT)
-    await until(lambda: node.prewarm.status()["retained"] == 1)
-    await set_level(node, level)
-    for number in range(60):
-        for _ in range(3):  # so that they enter the main queue
-            await fetch(http, f"{url}/vod/{number}.m4s")
-        node.traffic._segments._sums.pop(f"/vod/{number}.m4s", None)  # but are not popular
-    answer = await fetch(http, url + HOT)
-    assert answer.status == 200
-    assert answer.cache.startswith("hit") == (requests == 1)
-    assert origin.counts[HOT] == requests
-
-
-async def test_from_level_2_popular_segments_stay_fresh_longer(running, origin, http):
-    node = await running.start("pune")
-    for path in (HOT, OTHER):
-        origin.serve(path, b"media", {"Cache-Control": "max-age=1"})
-    hot, other = node.member.public + HOT, node.member.public + OTHER
-    await fetch(http, hot)
-    await until(lambda: node.prewarm.status()["retained"] == 1)
-    await set_level(node, 2)
-    await fetch(http, hot)  # it has expired, and is fetched again or extended
-    await node.cache.prewarm(OTHER)  # without a viewer
-    await asyncio.sleep(4.5)
-    assert (await fetch(http, hot)).cache.startswith("hit; ttl=-")
-    assert (await fetch(http, other)).cache.startswith("fwd=stale")
-    assert (origin.counts[HOT], origin.counts[OTHER]) == (1, 2)
-    await set_level(node, 0)
-    assert (await fetch(http, hot)).cache.startswith("fwd=stale")
-    assert origin.counts[HOT] == 2

@@ -3,7 +3,7 @@
 import asyncio
 import math
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from edge.cache.backend import Figures
@@ -77,10 +77,6 @@ class NodeCache(ABC):
     @abstractmethod
     async def check_stream(self, path: str) -> StreamCheck:
         """Ask all origins for the stream with a normal path."""
-
-    @abstractmethod
-    def retain(self, keys: Collection[str]) -> None:
-        """Evict responses for these keys last, and use them longer if `remedies` say so."""
 
     @abstractmethod
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:

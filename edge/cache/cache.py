@@ -3,7 +3,7 @@
 import asyncio
 import math
 import time
-from collections.abc import Callable, Container
+from collections.abc import Callable
 from contextlib import nullcontext, suppress
 from pathlib import Path
 
@@ -86,7 +86,6 @@ class EdgeCache(NodeCache):
         self.bodies = filler.bodies
         self.fills = Fills(filler, origins, self.store, self.counters, self._versions)
         self._slices = SliceReader(self.store, self.fills, filler, origins.settings)
-        self._retained: Container[str] = ()
         self._gap_at = -math.inf  # what has been stale since then may be purged, so viewers wait for its fill
 
     def lookup(self, request: Request) -> Response | None:
@@ -103,9 +102,7 @@ class EdgeCache(NodeCache):
             stored = _if_fitting(request, self.store.get(variant.text) if variant else stored)
         if stored is None or isinstance(stored.body, LargeBody):
             return None
-        policy = self.remedies.stale_policy(key)
-        size_min = size_needed(request, stored, self.live, now)
-        is_hit = look_up(request, stored, policy, now, size_min=size_min) is Lookup.HIT
+        is_hit = look_up(stored, now, size_needed(request, stored, self.live, now)) is Lookup.HIT
         return self._hit(request, stored, now) if is_hit else None
 
     def _for_peer(self, request: Request, stored: StoredResponse | None) -> StoredResponse | None:
@@ -136,11 +133,8 @@ class EdgeCache(NodeCache):
             return await self._find(request, variant)
         stored = _if_accepted(request, _if_fitting(request, stored))
         now = self._clock()
-        policy = self.remedies.stale_policy(key)
         size_min = size_needed(request, stored, self.live, now)
-        found = look_up(
-            request, stored, policy, now, is_popular=key.text in self._retained, size_min=size_min
-        )
+        found = look_up(stored, now, size_min)
         if stored and found is Lookup.HIT:
             self.counters.disk_hits += from_disk
             return self._hit(request, stored, now)
@@ -149,15 +143,15 @@ class EdgeCache(NodeCache):
         fetch = self._fetch_for(request, key, size_min)
         if refusal := self._refusal(request, fetch):
             return refusal
-        if stored and found in (Lookup.STALE_SERVE, Lookup.STALE_REFRESH):
-            if found is Lookup.STALE_REFRESH:
-                self.fills.start(Fetch(key, fetch.forwarded, fetch.cdn_loop, source=fetch.source), stored)
+        if stored and found is Lookup.STALE_REFRESH:
+            self.fills.start(Fetch(key, fetch.forwarded, fetch.cdn_loop, source=fetch.source), stored)
             self.counters.stale_served += 1
             return self._respond(request, stored, f'"{self._name}"; hit; ttl={int(stored.ttl_s(now))}', now)
         status = f'"{self._name}"; fwd={found.value}'
         collapsed = self.fills.joinable(fetch) is not None
         self.counters.collapsed += collapsed
         self.counters.misses += not collapsed
+        policy = self.remedies.stale_policy(key)
         # The fill continues after this time, and later requests get its response.
         patience_s = policy.patience_s if stored and is_usable_on_error(stored, policy, now) else None
         try:
@@ -286,11 +280,6 @@ class EdgeCache(NodeCache):
     def holds(self, target: str) -> bool:
         """Whether a response is stored for a raw path and query, fresh or stale, without counting a use."""
         return self.store.holds(self.services.text_of(target))
-
-    def retain(self, keys: Container[str]) -> None:
-        """See `NodeCache.retain`."""
-        self._retained = keys
-        self.store.retain(keys)
 
     def figures(self) -> Figures:
         """See `NodeCache.figures`."""

@@ -26,9 +26,9 @@ from edge.cache.upstream.fetch import Failure, Fetch
 from edge.cache.upstream.origin import Origins
 from edge.cache.versions import Versions
 from edge.http.body import ArrivingBody, Body, BrokenBodyError
-from edge.http.keys import without_directives
+from edge.http.keys import CacheKey, without_directives
 from edge.http.request import has_credentials
-from edge.http.response import Completeness, StoredResponse
+from edge.http.response import StoredResponse
 from edge.http.variants import fits, variant_key
 from edge.playlists.parse import Format
 from edge.state.bounded import BoundedDict
@@ -36,7 +36,7 @@ from edge.state.bounded import BoundedDict
 TAG_PURGES_MAX = 256  # that one fill remembers; after more, it counts as purged
 _JOINS_MAX = 2  # fills that a request joins before it fetches alone
 _REMEMBERED_MAX = 4096
-_NOT_REMEMBERED = frozenset({Failure.NOT_CACHED, Failure.CIRCULAR, Failure.NO_RANGES})
+_NOT_REMEMBERED = frozenset({Failure.CIRCULAR, Failure.NO_RANGES})
 _ABOUT_OBJECT = frozenset({404, 410})
 
 
@@ -96,8 +96,7 @@ class Fills:
         self._failures = BoundedDict[str, _RecentFailure](_REMEMBERED_MAX)
         self._personal_until = BoundedDict[tuple[str, bool], float](_REMEMBERED_MAX)  # hit-for-miss
         self._is_closed = False
-        # For a cache that is divided among processes: whether a target is in this part, and who tells the others.
-        self.is_local: Callable[[str], bool] = lambda _: True
+        # For a cache that is divided among processes: tells the others.
         self.on_playlist: Callable[[Fetch, FillResult], None] = lambda *_: None
 
     def __len__(self) -> int:
@@ -179,11 +178,9 @@ class Fills:
         """Whether the service of a request has room for a fill that nobody waits for."""
         return self._limit.has_space(Claim(fetch.key.service.name, Priority.PREFETCH))
 
-    def learn(self, fetch: Fetch, result: FillResult) -> None:
-        """Act on a playlist that another process has filled."""
-        self._filler.learn(fetch.key, result.response)
-        if result.stored:
-            self._prefetch_newest(fetch)
+    def learn(self, key: CacheKey, playlist: StoredResponse) -> None:
+        """Take over a playlist that another process has filled."""
+        self._filler.learn(key, playlist)
 
     def purge(self, purge: Purge, matched: Mapping[str, object]) -> None:
         """Make sure that new requests get neither failures nor responses from before a purge.
@@ -243,8 +240,6 @@ class Fills:
         elif not outcome.response.personal:
             if self._personal_until:
                 self._personal_until.pop(_personal_key(fetch), None)
-            if outcome.stored and outcome.response.playlist:
-                self._prefetch_newest(fetch)
             if outcome.response.format is Format.PATCH and not fetch.cdn_loop.from_peer:
                 self._refresh_mpd(fetch)
         elif fill.is_current:
@@ -266,22 +261,6 @@ class Fills:
         return (
             bool(self._personal_until) and self._personal_until.get(_personal_key(fetch), 0) > self._clock()
         )
-
-    def _prefetch_newest(self, playlist: Fetch) -> None:
-        """Fill the newest segment of a live playlist, if viewers of this node watch the stream.
-
-        So it is on its way while the playlist travels to them, and their requests back.
-        """
-        newest = self._live.newest(playlist.key.target)
-        if not (newest and self._live.is_watched(newest) and self.is_local(newest)):
-            return
-        stored = self._store.peek(newest)
-        is_early = stored is not None and stored.completeness is Completeness.EARLY
-        if (is_early or not self._store.holds(newest)) and newest not in self._shared:
-            self._counters.prefetched += 1
-            key = self._services.key_of(newest)
-            forwarded = playlist.forwarded if key.service.name == playlist.key.service.name else {}
-            self.start(self._versions.describe(Fetch(key, forwarded)), stored)
 
     def _refresh_mpd(self, patch: Fetch) -> None:
         """Fill the MPD that a patch is for. Its players no longer do, but it tells whether the stream advances."""
@@ -324,12 +303,12 @@ def _applies_to(outcome: Outcome, cause: Fetch, other: Fetch) -> bool:
     """Whether the outcome of a fill is also right for another request.
 
     The origin may have refused because of the CDN-Loop field of the request that caused the fill. And a request that
-    has passed fewer caches, or that is no prefetch from certain nodes, may ask more sources.
+    has passed fewer caches may ask more sources.
     """
     is_shared = cause.cdn_loop.client in ("", other.cdn_loop.client)
     if isinstance(outcome, FillResult):
         return is_shared or outcome.origin_status < 400 or outcome.origin_status in _ABOUT_OBJECT
-    if cause.only_from or (cause.is_prefetch and outcome is Failure.THIN_LINK):
+    if cause.is_prefetch and outcome is Failure.THIN_LINK:
         return False
     return is_shared and len(cause.cdn_loop.caches) <= len(other.cdn_loop.caches)
 

@@ -29,7 +29,6 @@ class CacheCounters:
     fills_delayed: int = 0  # fills that waited because other bodies in flight took too much memory
     fills_split: int = 0  # fills of large objects that were read part by part for the same reason
     resumed: int = 0  # of those: bodies that were interrupted and continued by a range request
-    prefetched: int = 0  # fills of the newest segment of a live playlist before a viewer requested it
     held: int = 0  # fills that waited for a segment that the origin did not have yet
     held_in_vain: int = 0  # of those: the segment did not appear in time
     peer_fills: int = 0  # fills that another node answered

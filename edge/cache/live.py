@@ -296,12 +296,8 @@ class LiveStreams:
         """Whether a path belongs to a running stream. Whole folders count: viewers may have another node's playlist."""
         return self.has_live_folder(path) or self.is_watched(path)
 
-    def newest(self, target: str) -> str:
-        """The key of the last segment in a live playlist; empty unless players will request it, whole and as listed."""
-        return segments[-1] if (segments := self.last_segments(target)) else ""
-
     def last_segments(self, target: str) -> tuple[str, ...]:
-        """As `newest`, with some of the segments before it, in their order."""
+        """The keys of the last segments in a live playlist; none unless players request them whole and as listed."""
         edge = self._edges.get(without_directives(target))
         return edge.segments if edge else ()
 

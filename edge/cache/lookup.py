@@ -6,7 +6,6 @@ from edge.cache.live import LiveStreams
 from edge.cache.settings import StalePolicy
 from edge.cache.upstream.fetch import MISSING
 from edge.cache.upstream.peer import size_min_in
-from edge.http.keys import Kind
 from edge.http.ranges import may_grow, size_for_range
 from edge.http.request import Client, Request
 from edge.http.response import Completeness, StoredResponse
@@ -22,22 +21,13 @@ class Lookup(Enum):
     """What to do for a request. The values of those that wait for a fill are `fwd` of Cache-Status (RFC 9211)."""
 
     HIT = "hit"
-    STALE_SERVE = "serve stale"  # degraded service extends its lifetime
     STALE_REFRESH = "serve stale and refresh"  # stale-while-revalidate
     REVALIDATE = "stale"
     PARTIAL = "partial"  # it is fresh, but lacks the requested range
     MISS = "uri-miss"
 
 
-def look_up(
-    request: Request,
-    stored: StoredResponse | None,
-    policy: StalePolicy,
-    now: float,
-    *,
-    is_popular: bool = False,
-    size_min: int = 0,
-) -> Lookup:
+def look_up(stored: StoredResponse | None, now: float, size_min: int = 0) -> Lookup:
     """What to do with the stored response for a request; `size_min` is from `size_needed`."""
     if stored is None:
         return Lookup.MISS
@@ -45,13 +35,7 @@ def look_up(
         return Lookup.PARTIAL
     if (ttl_s := stored.ttl_s(now)) > 0:
         return Lookup.HIT
-    life = stored.lifetime
-    factor = policy.ttl_factor * (policy.popular_factor if is_popular else 1.0)
-    is_playlist = stored.format is not None or request.key.kind is Kind.PLAYLIST
-    may_extend = life.stale_if_error_s > 0 and now < stored.stale_from and not is_playlist
-    if may_extend and stored.age_s(now) < factor * life.fresh_s:
-        return Lookup.STALE_SERVE
-    return Lookup.STALE_REFRESH if -ttl_s < life.stale_while_revalidate_s else Lookup.REVALIDATE
+    return Lookup.STALE_REFRESH if -ttl_s < stored.lifetime.stale_while_revalidate_s else Lookup.REVALIDATE
 
 
 def size_needed(request: Request, stored: StoredResponse | None, live: LiveStreams, now: float) -> int:

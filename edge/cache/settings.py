@@ -75,7 +75,5 @@ class StalePolicy:
     This never applies to responses that have to be revalidated (`must-revalidate`, `no-cache`, `stale-if-error=0`).
     """
 
-    ttl_factor: float = 1.0  # multiplies freshness lifetimes, except those of playlists and purged objects
-    popular_factor: float = 1.0  # multiplies them again for retained objects
     stale_s: float = 0.0  # if the origin fails, responses may be stale at least so long
     patience_s: float = 2.0  # the origin counts as failed after so long if there is such a response

@@ -6,13 +6,9 @@ and their keys enter the ghost queue. An object whose key is still in the ghost 
 There are two differences to the paper. Eviction counts bytes as well as objects. And one `put` passes over a bounded
 number of used objects: if all of 100,000 had been used, the paper's algorithm would go round three times, and block the
 event loop.
-
-Besides, keys can be retained. Their objects stay although nobody uses them, but leave half of the store to objects that
-are used.
 """
 
 from collections import OrderedDict
-from collections.abc import Container
 from typing import Generic, TypeVar
 
 import msgspec
@@ -23,7 +19,6 @@ _SMALL_SHARE = 0.1
 _FREQUENCY_MAX = 3
 _SPARED_MAX = 4096  # used objects that one `put` passes over; after that it evicts the next one in any case
 _GHOST_MIN = 16
-_RETAINED_SHARE = 0.5
 
 
 class _Entry(msgspec.Struct, Generic[Value], eq=False, gc=False):
@@ -51,8 +46,6 @@ class Store(Generic[Value]):
         self._small_bytes = 0
         self._main_bytes = 0
         self._spares_left = 0  # objects that the current `put` may still pass over
-        self._retained_bytes_left = 0.0  # and bytes of retained ones
-        self.retained: Container[str] = ()
         # Keys that a purge matched, and when they became stale, or None if they are removed. Subclasses fill this, and
         # `_apply_pending_purge` runs before such a key is looked up.
         self._pending_purges: dict[str, float | None] = {}
@@ -156,7 +149,6 @@ class Store(Generic[Value]):
     def _evict_for(self, size: int, objects: int = 1) -> None:
         """Evict until there is space for so many more bytes and objects."""
         self._spares_left = _SPARED_MAX
-        self._retained_bytes_left = _RETAINED_SHARE * self._bytes_max
         while self.size_bytes + size > self._bytes_max or len(self) + objects > self._objects_max:
             small_is_full = (
                 self._small_bytes > _SMALL_SHARE * self._bytes_max
@@ -167,14 +159,10 @@ class Store(Generic[Value]):
             else:
                 self._evict_main()
 
-    def _is_spared(self, key: str, entry: _Entry[Value], uses: int) -> bool:
-        """Whether an object stays, because it was used more than `uses` times or is retained."""
-        if not self._spares_left:
+    def _is_spared(self, entry: _Entry[Value], uses: int) -> bool:
+        """Whether an object stays, because it was used more than `uses` times."""
+        if not self._spares_left or entry.frequency <= uses:
             return False
-        if entry.frequency <= uses:
-            if key not in self.retained or entry.size > self._retained_bytes_left:
-                return False
-            self._retained_bytes_left -= entry.size
         self._spares_left -= 1
         return True
 
@@ -182,7 +170,7 @@ class Store(Generic[Value]):
         """Evict the oldest object of the small queue, or move it to the main queue."""
         key, entry = self._small.popitem(last=False)
         self._small_bytes -= entry.size
-        if self._is_spared(key, entry, 1):
+        if self._is_spared(entry, 1):
             entry.frequency = 0
             self._to_main(key, entry)
             return
@@ -195,7 +183,7 @@ class Store(Generic[Value]):
     def _evict_main(self) -> None:
         """Evict the oldest object of the main queue, or move it to the end."""
         key, entry = self._main.popitem(last=False)
-        if self._is_spared(key, entry, 0):
+        if self._is_spared(entry, 0):
             entry.frequency = max(0, entry.frequency - 1)
             self._main[key] = entry
             return

@@ -5,7 +5,7 @@ read from disk. Uses in memory count for the disk as well; otherwise popular res
 """
 
 import asyncio
-from collections.abc import Callable, Container
+from collections.abc import Callable
 from typing import NamedTuple
 
 from edge.cache.counters import CacheCounters
@@ -17,7 +17,6 @@ from edge.cache.index import IndexedStore
 from edge.cache.purge import Purge
 from edge.cache.settings import CacheSettings
 from edge.http.body import LargeBody
-from edge.http.keys import target_of
 from edge.http.response import StoredResponse
 
 Clock = Callable[[], float]
@@ -53,16 +52,6 @@ class _Memory(IndexedStore[StoredResponse]):
         super()._on_removed(key, value)
         for subscriber in self.subscribers:
             subscriber(key)
-
-
-class _WithSlices:
-    """Cache keys, and those of all slices of the same objects."""
-
-    def __init__(self, keys: Container[str]) -> None:
-        self._keys = keys
-
-    def __contains__(self, key: object) -> bool:
-        return isinstance(key, str) and target_of(key) in self._keys
 
 
 class TieredStore:
@@ -147,13 +136,6 @@ class TieredStore:
                 self.disk.drop(response.key)
             return in_memory
         return (self.disk.put(response) if self.disk else False) or in_memory
-
-    def retain(self, keys: Container[str]) -> None:
-        """Keep responses for these keys although nobody uses them, as long as they fit into half of each tier."""
-        keys = _WithSlices(keys)
-        self.memory.retained = keys
-        if self.disk:
-            self.disk.retain(keys)
 
     def drop(self, key: str) -> None:
         """Remove the response for `key`."""

@@ -81,8 +81,8 @@ class MonsoonConfig:
     stale_s: Annotated[
         float,
         setting(
-            "During an outage, a partition or packet loss, expired objects may be served for this "
-            "long if the origin fails, seconds.",
+            "During an outage of the origin, expired objects may be served for this long, seconds. "
+            "This does not apply to live playlists.",
             ge=0,
             le=86_400,
         ),

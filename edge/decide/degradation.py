@@ -11,8 +11,6 @@ from edge.state.view import NodeView
 RESTRICTED_LEVEL = 3  # from this level on a node accepts new viewers only below `RESTRICTED_LOAD_MAX`
 RESTRICTED_LOAD_MAX = 0.9  # viewers over capacity
 _LAST_RESORT_LEVEL = 4  # at this level a node gets viewers only if no other node can take them
-_TTL_FACTOR = 4.0
-_POPULAR_FACTOR = 4.0
 RETRY_AFTER_S = 5  # the shortest at level 3; twice as long at level 4
 
 # Text of the 503 response, by the reason in `edge_monsoon_refused_total`.
@@ -32,11 +30,7 @@ class DegradationPolicy:
     hides_renditions: bool = (
         False  # new sessions do not learn of those above the cap, so they never play them
     )
-    wide_prefetch: bool = False  # prefetch less popular segments too, from reachable nodes that have them
     stale_s: float = 0.0  # how long expired objects may be served while the origin fails
-    ttl_factor: float = 1.0  # multiplies the freshness lifetime of everything except playlists
-    retain_popular: bool = False  # keep popular segments in the cache after they left the playlist
-    popular_factor: float = 1.0  # does the same for popular segments, on top of `ttl_factor`
     cross_zone_fills: bool = True  # False: spare the origin; ask the zone first for what it has cached
     backup_channel: bool = False  # send urgent messages over the backup network too
     shed_recorded: bool = False  # reject DVR and VOD requests
@@ -88,11 +82,7 @@ def policy_for_level(level: int, config: MonsoonConfig) -> DegradationPolicy:
         level=level,
         cap_kbps=config.ladder_kbps if level <= 2 else config.ladder_kbps // 2,
         hides_renditions=True,
-        wide_prefetch=True,
         stale_s=config.stale_s,
-        ttl_factor=_TTL_FACTOR if strict else 1.0,
-        retain_popular=strict,
-        popular_factor=_POPULAR_FACTOR if strict else 1.0,
         cross_zone_fills=not strict,
         backup_channel=strict,
         shed_recorded=restricted,

@@ -129,13 +129,6 @@ def without_failing(view: ClusterView, failing: Collection[str]) -> ClusterView:
     return replace(view, nodes=tuple(nodes))
 
 
-def cached_sources(view: ClusterView, path: str, names: Sequence[str]) -> Iterator[FillSource]:
-    """Yield up to two of the named nodes, to ask for what they have cached. Each asking node prefers other ones."""
-    nodes = (node for node in view.nodes if node.name in names and node.name != view.self_name)
-    ranked = rank_nodes(f"{path} {view.self_name}", (node for node in nodes if node.takes_viewers))
-    yield from (_source(node, cached_only=True) for node in ranked[:_CACHED_SOURCES_MAX])
-
-
 def _owners_to_ask(me: NodeView, in_zone: Sequence[NodeView], replicas: int) -> list[NodeView]:
     """The owner that this node is assigned to, then the first owner; empty if this node is the first owner."""
     if not in_zone or in_zone[0] is me:

@@ -8,7 +8,6 @@ nodes and those that left do not count; an old report of any other node loses we
 import heapq
 import math
 import re
-from collections import OrderedDict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
@@ -20,7 +19,6 @@ from edge.state.view import ClusterView
 
 EVERY_S = 1.0  # minimum interval between two snapshots
 TRENDS_MAX = 64
-RETAINED_MAX = 2048  # paths
 STALE_AFTER_S = 5.0  # rates always change, so a report that is unchanged for this long is outdated
 FADE_S = 15.0  # time constant of the exponential decay from then on
 LANGUAGES = "lang"  # tag of a node with the languages of its viewers, e.g. lang=hi+mr
@@ -81,36 +79,6 @@ class Popularity:
     def stream_rate(self, path: str, now: float) -> float:
         """Requests per second in this zone for segments of the stream that `path` belongs to."""
         return self.snapshot(now).stream_rates.get(stream_of(path), 0.0)
-
-
-class RecentlyPopular:
-    """Paths that were popular recently. In degraded service the cache keeps them, even if no playlist lists them.
-
-    Args:
-        retention_s: how long a path stays here after it was last popular.
-    """
-
-    def __init__(self, retention_s: float) -> None:
-        self._retention_s = retention_s
-        self._last_popular: OrderedDict[str, float] = OrderedDict()  # times by path, oldest first
-
-    def update(self, snapshot: PopularitySnapshot, now: float) -> None:
-        """Add the popular paths at `now`, and drop the outdated ones."""
-        times = self._last_popular
-        for trend in snapshot.trends:
-            times[trend.path] = now
-            times.move_to_end(trend.path)
-        while times and (len(times) > RETAINED_MAX or next(iter(times.values())) < now - self._retention_s):
-            times.popitem(last=False)
-
-    def __contains__(self, path: object) -> bool:
-        return path in self._last_popular
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._last_popular)
-
-    def __len__(self) -> int:
-        return len(self._last_popular)
 
 
 def build_snapshot(view: ClusterView, now: float, prefer: Sequence[str] = ()) -> PopularitySnapshot:

@@ -5,7 +5,7 @@ and only an override refuses viewers who are watching.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import groupby
 from typing import NamedTuple
@@ -70,25 +70,14 @@ class Shortages:
 
 def automatic_policy(shortages: Shortages, config: MonsoonConfig) -> DegradationPolicy:
     """What applies to the whole node. The cache adds the remedies for single streams and services."""
+    if not (config.enabled and config.level_max):
+        return DegradationPolicy(level=shortages.level)
     allowed = policy_for_level(config.level_max, config)
     summary = policy_for_level(shortages.level, config)
-    policy = DegradationPolicy(level=shortages.level)
-    if not (config.enabled and config.level_max):
-        return policy
-    is_partitioned = shortages.reaches("minority", 2)
-    if is_partitioned or shortages.reaches("loss", 1):
-        policy = replace(policy, stale_s=allowed.stale_s, wide_prefetch=True)
-    if is_partitioned:
-        policy = replace(
-            policy,
-            ttl_factor=allowed.ttl_factor,
-            popular_factor=allowed.popular_factor,
-            backup_channel=allowed.backup_channel,
-        )
-    return replace(
-        policy,
-        retain_popular=allowed.retain_popular and (is_partitioned or bool(shortages.outages)),
+    return DegradationPolicy(
+        level=shortages.level,
         cap_kbps=shortages.cap_kbps,
+        backup_channel=allowed.backup_channel and shortages.reaches("minority", 2),
         session_load_max=summary.session_load_max,  # other nodes send none here at this level either
         retry_after_s=summary.retry_after_s,
     )
@@ -107,12 +96,10 @@ def describe(shortages: Shortages, policy: DegradationPolicy) -> Iterator[Shorta
     yield from map(_describe_link, shortages.links)
     conditions = shortages.conditions
     if shortages.reaches("minority", 2):
-        remedy = "viewers stay on this side, content is kept longer, and urgent messages use the backup path"
+        remedy = "viewers stay on this side, and urgent messages use the backup path"
         yield Shortage(Kind.PARTITION, "", conditions["minority"].text, remedy, _EVERYBODY)
     if shortages.reaches("loss", 1):
-        remedy = (
-            "more segments are copied from other nodes in advance, and expired ones are served if fills fail"
-        )
+        remedy = "none; viewers on the same network may lose packets, too"
         yield Shortage(Kind.LOSS, "", conditions["loss"].text, remedy, _EVERYBODY)
     if shortages.cap_kbps and policy.cap_kbps:
         what = f"viewers want {shortages.cap_load:.0%} of what this node can send"
@@ -127,7 +114,7 @@ def describe(shortages: Shortages, policy: DegradationPolicy) -> Iterator[Shorta
 def describe_override(policy: DegradationPolicy, target: str) -> Shortage:
     """An operator's override of the cluster, a zone or a node, in words."""
     remedies = [f"bitrates are capped at {policy.cap_kbps} kbit/s"] if policy.cap_kbps else []
-    remedies += ["content is kept longer, and the origin is spared"] if policy.retain_popular else []
+    remedies += [] if policy.cross_zone_fills else ["the origin is spared"]
     remedy = "; ".join([*remedies, *_refusals(policy)]) or "no remedy is applied, whatever is measured"
     what = f"an operator has set level {policy.level}"
     return Shortage(Kind.OVERRIDE, "", what, remedy, f"all viewers of {target}")

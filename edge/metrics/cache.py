@@ -95,7 +95,6 @@ def fill_metrics(cache: NodeCache) -> Iterator[Metric]:
         "edge_cache_in_flight_max_bytes", "Limit of these bodies.", cache.figures().in_flight_max_bytes
     )
     yield total("resumed", "Streamed fills that broke off and were resumed.")
-    yield total("prefetched", "Fills of new live segments before a viewer requested them.")
     yield total("held", "Fills that waited for a segment the origin did not have yet.")
     yield total("held_in_vain", "Fills that waited for a segment that did not appear.")
     yield total(

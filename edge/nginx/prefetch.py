@@ -35,10 +35,10 @@ class Demand:
         total.add(requests, now)
         self._requests.put(folder, total)
 
-    def is_high(self, target: str, now: float) -> bool:
-        """Whether several viewers will request a new segment at the same time."""
+    def is_high(self, target: str, now: float, every_s: float = 1.0) -> bool:
+        """Whether several viewers will request new media at the same time. With parts, each asks `every_s` seconds."""
         total = self._requests.get(path_of(target).rpartition("/")[0] + "/")
-        return total is not None and total.rate(now) >= HIGH_RATE
+        return total is not None and total.rate(now) * min(every_s, 1.0) >= HIGH_RATE
 
 
 class Prefetcher:

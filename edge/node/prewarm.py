@@ -8,8 +8,6 @@ A job has one of three reasons:
 
 The last two rest on what several viewers request. What one viewer requests may belong to their session, and fetching it
 would report an ad or start a transcoder.
-
-The recently popular segments are also remembered, because degraded service keeps them longer.
 """
 
 import asyncio
@@ -30,14 +28,7 @@ from edge.cache.segment_names import folder_of
 from edge.config import Config
 from edge.decide.announced import DELAY_MAX_S
 from edge.decide.degradation import DegradationPolicy
-from edge.decide.popularity import (
-    Popularity,
-    RecentlyPopular,
-    Trend,
-    popular_rewinds,
-    popular_streams,
-    stream_of,
-)
+from edge.decide.popularity import Popularity, Trend, popular_rewinds, popular_streams, stream_of
 from edge.decide.prewarm import ReadyStreams, may_prefetch, select_rewinds
 from edge.model import Durable, EventKind, Status
 from edge.node.announcements import ANNOUNCED_MAX, Announcements
@@ -109,7 +100,6 @@ class Prewarmer:
         self._config = config.prewarm
         self._runner = JobRunner(config, cache, backend, is_behind)
         self._ready_streams = ReadyStreams(config.prewarm.rate_min)
-        self._recently_popular = RecentlyPopular(config.monsoon.stale_s)
         self.announcements = Announcements(view, events, config.prewarm.events, wall)
         self._tasks: dict[Job, asyncio.Task[None]] = {}
         # By path
@@ -148,8 +138,6 @@ class Prewarmer:
         now = time.monotonic()
         policy = self._policy()
         schedule = self._schedule
-        self._recently_popular.update(self._popularity.snapshot(now), now)
-        self._cache.retain(self._recently_popular if policy.retain_popular else ())
         self._runner.update_unused(self._traffic.was_requested, now)
         due = self.announcements.due()
         if schedule:
@@ -181,7 +169,6 @@ class Prewarmer:
             "announced": self._announced_json(),
             "counters": asdict(self.counters),
             "unused_bytes": self.unused_bytes,
-            "retained": len(self._recently_popular),
         }
 
     async def cluster_status(self) -> dict[str, Any]:

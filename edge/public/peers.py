@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 from edge.cache.upstream.sources import Cluster
 from edge.config.checks import is_loopback
-from edge.decide.placement import FillSource, Order, cached_sources, fill_sources, without_failing
+from edge.decide.placement import FillSource, Order, fill_sources, without_failing
 from edge.http_client import ClientTls
 from edge.model import Status
 from edge.state.view import ClusterView
@@ -123,7 +123,6 @@ class FillSources:
         path: str,
         hops: Sequence[str],
         failing: Collection[str] = (),
-        only_from: Sequence[str] = (),
         order: Order = Order.USUAL,
     ) -> Iterator[FillSource]:
         """Yield the sources for an object, in order.
@@ -132,12 +131,8 @@ class FillSources:
             path: path of the object.
             hops: names of the nodes that have forwarded the request so far.
             failing: names of nodes that are passed over; "" for the origin.
-            only_from: names of the only nodes to ask, and only for their copies; empty: any source.
             order: whom to ask before the origin.
         """
-        if only_from:
-            yield from cached_sources(self._view(), path, only_from)
-            return
         copies = 1 + int(self._stream_rate(path, self._clock()) / self._hot_rate)
         asked = set()
         for source in fill_sources(

@@ -116,8 +116,8 @@ async def test_invalid_requests_are_not_forwarded(site, origin, method, path, st
 
 async def test_every_response_is_counted_once(site, clock):
     for path in (SEGMENT, SEGMENT, PLAYLIST, "/nothing", "/a/../b", "/%6Cive/v240/7.m4s"):
-        await site.ask(path)
+        await site.ask(path)  # the last one is revalidated, since it was stored before the playlist listed it
     clock.now += 2
     await site.ask(PLAYLIST)
     counters = site.cache.counters
-    assert (counters.requests, counters.hits, counters.misses, counters.refused) == (7, 2, 4, 1)
+    assert (counters.requests, counters.hits, counters.misses, counters.refused) == (7, 1, 5, 1)

@@ -52,7 +52,7 @@ async def delhi():
 async def cache(origin, delhi, clock):
     remote = FillSource("delhi", delhi.url)
 
-    def choose(_target, _hops, _failing, _only_from, order):
+    def choose(_target, _hops, _failing, order):
         return (remote, ORIGIN) if order is Order.DETOUR else (ORIGIN, remote)
 
     origin.serve(PLAYLIST, LIVE)

@@ -1,7 +1,6 @@
-"""The newest segment of a watched live playlist is filled before viewers ask for it."""
+"""What the cache knows of the end of a live playlist. It fetches nothing that viewers have not requested."""
 
 import asyncio
-import time
 
 import pytest
 
@@ -23,7 +22,7 @@ def goes_on(origin, name=b"8.m4s", end=b""):
     origin.serve(PLAYLIST, MEDIA_PLAYLIST + b"#EXTINF:2,\n" + name + b"\n" + end)
 
 
-async def test_the_first_request_for_a_new_segment_is_a_hit(origin):
+async def test_a_new_segment_is_not_fetched_before_a_viewer_requests_it(origin):
     clock = Clock()
     async with edge_cache(origin, clock) as cache:
         await ask(cache, PLAYLIST)
@@ -31,43 +30,16 @@ async def test_the_first_request_for_a_new_segment_is_a_hit(origin):
         goes_on(origin)
         clock.now += 2
         assert b"8.m4s" in body_of(await ask(cache, PLAYLIST))
-        await asyncio.sleep(0.1)  # the round trip of a viewer
-        assert "hit" in (await ask(cache, NEXT)).headers["Cache-Status"]
-        assert cache.counters.prefetched == 1
-    assert origin.counts[NEXT] == 1
+        await asyncio.sleep(0.1)
+    assert origin.counts[NEXT] == 0
 
 
-@pytest.mark.parametrize(("query", "prefetched"), [("m=17&mac=a%2Fb", 1), ("auth=exp=9~acl=/live/*", 0)])
-async def test_a_query_that_browsers_encode_anew_is_not_prefetched(origin, query, prefetched):
+@pytest.mark.parametrize(("query", "is_known"), [("m=17&mac=a%2Fb", True), ("auth=exp=9~acl=/live/*", False)])
+async def test_a_query_that_browsers_encode_anew_is_not_offered_to_nginx(origin, query, is_known):
     async with edge_cache(origin, Clock()) as cache:
-        await ask(cache, SEGMENT)
         goes_on(origin, f"8.m4s?{query}".encode())
         await ask(cache, PLAYLIST)
-        assert cache.counters.prefetched == prefetched
-
-
-async def test_nothing_is_prefetched_for_unwatched_streams(origin):
-    clock = Clock()
-    async with edge_cache(origin, clock) as cache:
-        await ask(cache, PLAYLIST)
-        await ask(cache, "/live/v1080/7.m4s")
-        await ask(cache, SEGMENT)
-        goes_on(origin)
-        clock.now += 20  # the viewer has left
-        await ask(cache, PLAYLIST)
-        assert cache.counters.prefetched == 0
-
-
-async def test_a_slow_segment_does_not_delay_the_playlist(origin):
-    clock = Clock()
-    release = origin.hold(NEXT)
-    async with edge_cache(origin, clock) as cache:
-        await ask(cache, SEGMENT)
-        goes_on(origin)
-        began = time.monotonic()
-        assert (await ask(cache, PLAYLIST)).status == 200
-        assert time.monotonic() - began < 0.1
-        release.set()
+        assert (f"{NEXT}?{query}" in cache.live.last_segments(PLAYLIST)) is is_known
 
 
 @pytest.mark.parametrize(

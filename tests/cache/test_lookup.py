@@ -4,13 +4,13 @@ import math
 
 import pytest
 
-from cache.fake_origin import PLAYLIST, SEGMENT, request
+from cache.fake_origin import SEGMENT, request
 from edge.cache.live import LiveStreams
 from edge.cache.lookup import Lookup, is_usable_on_error, look_up, size_needed
 from edge.cache.settings import StalePolicy
 from edge.http.response import Lifetime, StoredResponse
 
-NORMAL, DEGRADED = StalePolicy(), StalePolicy(ttl_factor=3, popular_factor=2, stale_s=600)
+NORMAL, DEGRADED = StalePolicy(), StalePolicy(stale_s=600)
 LIFE = Lifetime(10, stale_while_revalidate_s=5, stale_if_error_s=60)
 
 
@@ -19,32 +19,23 @@ def stored(life=LIFE, purged_at=math.inf):
 
 
 @pytest.mark.parametrize(
-    ("asked", "response", "policy", "age_s", "expected"),
+    ("asked", "response", "age_s", "expected"),
     [
-        (request(), None, NORMAL, 0, Lookup.MISS),
-        (request(), stored(), NORMAL, 9, Lookup.HIT),
-        (request(), stored(), NORMAL, 10, Lookup.STALE_REFRESH),
-        (request(), stored(), NORMAL, 15, Lookup.REVALIDATE),
-        (request(), stored(purged_at=1), NORMAL, 7, Lookup.REVALIDATE),
-        (request(Range="bytes=0-99"), stored(), NORMAL, 2, Lookup.HIT),
-        (request(Range="bytes=0-100"), stored(), NORMAL, 2, Lookup.PARTIAL),
-        (request(Range="bytes=0-100"), stored(), NORMAL, 0.5, Lookup.HIT),
-        (request(Range="bytes=100-"), stored(), NORMAL, 0.5, Lookup.PARTIAL),
-        (request(Range="bytes=100-"), stored(), NORMAL, 0.01, Lookup.HIT),
-        (request(), stored(), DEGRADED, 29, Lookup.STALE_SERVE),
-        (request(), stored(), DEGRADED, 30, Lookup.REVALIDATE),
-        (request(PLAYLIST), stored(), DEGRADED, 20, Lookup.REVALIDATE),
-        (request(), stored(purged_at=1), DEGRADED, 20, Lookup.REVALIDATE),
-        (request(), stored(Lifetime(10)), DEGRADED, 20, Lookup.REVALIDATE),
+        (request(), None, 0, Lookup.MISS),
+        (request(), stored(), 9, Lookup.HIT),
+        (request(), stored(), 10, Lookup.STALE_REFRESH),
+        (request(), stored(), 15, Lookup.REVALIDATE),
+        (request(), stored(purged_at=1), 7, Lookup.REVALIDATE),
+        (request(Range="bytes=0-99"), stored(), 2, Lookup.HIT),
+        (request(Range="bytes=0-100"), stored(), 2, Lookup.PARTIAL),
+        (request(Range="bytes=0-100"), stored(), 0.5, Lookup.HIT),
+        (request(Range="bytes=100-"), stored(), 0.5, Lookup.PARTIAL),
+        (request(Range="bytes=100-"), stored(), 0.01, Lookup.HIT),
     ],
 )
-def test_lookup(asked, response, policy, age_s, expected):
+def test_lookup(asked, response, age_s, expected):
     size_min = size_needed(asked, response, LiveStreams(lambda: age_s), age_s)
-    assert look_up(asked, response, policy, age_s, size_min=size_min) is expected
-
-
-def test_popular_objects_are_served_stale_for_longer():
-    assert look_up(request(), stored(), DEGRADED, 59, is_popular=True) is Lookup.STALE_SERVE
+    assert look_up(response, age_s, size_min) is expected
 
 
 @pytest.mark.parametrize(

@@ -10,8 +10,7 @@ from edge.cache.purge import Purge
 from edge.cache.settings import StalePolicy
 from wait import until
 
-OTHER = "/live/v240/8.m4s"
-STRICT = StalePolicy(ttl_factor=4.0, stale_s=900, patience_s=0.05)
+STRICT = StalePolicy(stale_s=900, patience_s=0.05)
 
 
 def apply(cache, policy):
@@ -98,57 +97,13 @@ async def test_a_stale_response_is_served_if_the_origin_is_slow(origin, clock):
         assert origin.counts[PLAYLIST] == 2  # all requests shared the slow fill
 
 
-async def test_media_stays_fresh_longer(origin, clock):
+async def test_a_working_origin_is_asked_as_soon_as_media_has_expired(origin, clock):
     async with edge_cache(origin, clock) as cache:
         await ask(cache)
-        apply(cache, STRICT)
-        clock.now += 239
-        answer = await ask(cache)
-        assert answer.headers["Cache-Status"] == '"pune"; hit; ttl=-179'
-        assert origin.counts[SEGMENT] == 1
-        clock.now += 2
-        await ask(cache)
-        assert origin.counts[SEGMENT] == 2
-
-
-async def test_retained_media_stays_fresh_even_longer(origin, clock):
-    origin.serve(OTHER, b"media", {"Cache-Control": "max-age=60"})
-    async with edge_cache(origin, clock) as cache:
-        for path in (SEGMENT, OTHER):
-            await ask(cache, path)
-        apply(cache, replace(STRICT, popular_factor=4.0))
-        cache.retain((SEGMENT,))
-        clock.now += 959
-        assert (await ask(cache)).headers["Cache-Status"] == '"pune"; hit; ttl=-899'
-        assert (await ask(cache, OTHER)).headers["Cache-Status"].startswith('"pune"; fwd=stale')
-        assert (origin.counts[SEGMENT], origin.counts[OTHER]) == (1, 2)
-        clock.now += 2
-        await ask(cache)
-        assert origin.counts[SEGMENT] == 2
-
-
-async def test_retained_responses_are_not_evicted(origin, world):
-    cache = await world.start(objects_max=16, disk_objects_max=16)
-    await ask(cache)
-    cache.retain((SEGMENT,))
-    for number in range(100, 160):
-        origin.serve(f"/live/v240/{number}.m4s", b"media", {"Cache-Control": "max-age=60"})
-        await ask(cache, f"/live/v240/{number}.m4s")
-    assert cache.store.memory.evictions > 30
-    assert cache.store.disk
-    assert cache.store.disk.holds(SEGMENT)
-    assert (await ask(cache)).headers["Cache-Status"].startswith('"pune"; hit')
-    assert origin.counts[SEGMENT] == 1
-
-
-async def test_a_soft_purge_ends_extended_freshness(origin, clock):
-    async with edge_cache(origin, clock) as cache:
-        await ask(cache)
-        apply(cache, STRICT)
-        cache.purge(Purge("url", SEGMENT, soft=True))
-        clock.now += 1
-        await ask(cache)
-        assert origin.counts[SEGMENT] == 2
+        apply(cache, replace(STRICT, patience_s=3.0))
+        origin.serve(SEGMENT, b"newer", {"Cache-Control": "max-age=60"})
+        clock.now += 61
+        assert body_of(await ask(cache)) == b"newer"
 
 
 async def test_a_response_purged_during_a_slow_fill_is_not_served(origin, clock):
@@ -168,7 +123,7 @@ async def test_a_response_purged_during_a_slow_fill_is_not_served(origin, clock)
 @pytest.mark.parametrize(
     "control", ["max-age=60, must-revalidate", "no-cache", "max-age=60, stale-if-error=0"]
 )
-async def test_must_revalidate_ends_extended_freshness(origin, clock, control):
+async def test_what_must_be_revalidated_is_never_served_stale(origin, clock, control):
     origin.serve(SEGMENT, b"media", {"Cache-Control": control})
     async with edge_cache(origin, clock) as cache:
         await ask(cache)

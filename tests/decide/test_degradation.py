@@ -22,11 +22,7 @@ def test_each_level_adds_to_the_one_below():
         level=2,
         cap_kbps=800,
         hides_renditions=True,
-        wide_prefetch=True,
         stale_s=900,
-        ttl_factor=4,
-        retain_popular=True,
-        popular_factor=4,
         cross_zone_fills=False,
         backup_channel=True,
     )
@@ -40,7 +36,7 @@ def test_each_level_adds_to_the_one_below():
     )
     assert [
         DegradationPolicy(),
-        DegradationPolicy(level=1, cap_kbps=800, hides_renditions=True, wide_prefetch=True, stale_s=900),
+        DegradationPolicy(level=1, cap_kbps=800, hides_renditions=True, stale_s=900),
         level_2,
         level_3,
         replace(level_3, level=4, cached_only=True, retry_after_s=10),

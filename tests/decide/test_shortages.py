@@ -32,14 +32,11 @@ def words(short):
     ("short", "expected"),
     [
         (shortages(1, zone_load=1), set()),
-        (shortages(1, loss=1), {"stale_s", "wide_prefetch"}),
+        (shortages(1, loss=1), set()),
         (shortages(2, origin=2), set()),
-        (Shortages(outages=[Stream("tv")]), {"retain_popular"}),
+        (Shortages(outages=[Stream("tv")]), set()),
         (shortages(2, thin_link=2), set()),
-        (
-            shortages(2, minority=2),
-            {"stale_s", "wide_prefetch", "ttl_factor", "popular_factor", "retain_popular", "backup_channel"},
-        ),
+        (shortages(2, minority=2), {"backup_channel"}),
         (shortages(1, 1200), {"cap_kbps"}),
         (shortages(3, 1200, node_load=3), {"cap_kbps", *REFUSES_SESSIONS}),
         (shortages(4, 1200, node_load=3, origin=2), {"cap_kbps", *REFUSES_SESSIONS}),
@@ -55,7 +52,7 @@ def test_remedies_for_the_whole_node(short, expected):
 def test_settings_limit_the_remedies():
     short = shortages(1, 400, minority=2, node_load=3)
     assert remedies(short, enabled=False) == remedies(short, level_max=0) == set()
-    assert remedies(short, level_max=1) == {"cap_kbps", "stale_s", "wide_prefetch"}
+    assert remedies(short, level_max=1) == {"cap_kbps"}
 
 
 @pytest.mark.parametrize(

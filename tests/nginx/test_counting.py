@@ -118,18 +118,25 @@ async def test_first_viewer_of_a_new_segment_gets_a_hit(site, running, origin, m
     assert node.traffic.viewer_count(time.monotonic()) == 1  # the prefetches are not counted
 
 
-async def test_nginx_prefetches_nothing_for_one_viewer(site, running, origin):
-    for number in range(5):
-        origin.serve(f"/live/v240/{number}.m4s", b"media", MEDIA)
+@pytest.mark.parametrize(
+    ("query", "requests"),
+    [("", 1), ("?session=7", 60), ("?_HLS_msn=4&_HLS_part=0", 6)],
+    ids=["one viewer", "a session among many", "one viewer of parts"],
+)
+async def test_nothing_is_prefetched_for_one_viewer(site, running, origin, query, requests):
+    for name in ("3", "4", "5.0", "5.1"):
+        origin.serve(f"/live/v240/{name}.m4s", b"media", MEDIA)
     node = await site.start_node(running)
-    await site.get("/live/v240/3.m4s")
-    await until(lambda: node.cache.live.is_watched("/live/v240/3.m4s"))
-    origin.serve(PLAYLIST, playlist(2))
-    await site.get(PLAYLIST)
-    caches = caches_of(node)
-    await until(lambda: any(cache.holds("/live/v240/4.m4s") for cache in caches))
-    assert backend(node).figures().totals["nginx_warmed"] == 0
-    assert (await site.get("/live/v240/4.m4s")).cache.startswith("hit; ttl=")  # of the main process
+    for _ in range(requests):
+        await site.get("/live/v240/3.m4s")
+    await until(lambda: backend(node).totals.reasons["nginx_served"]["HIT"] == requests - 1)
+    await until(lambda: any(cache.live.is_watched("/live/v240/3.m4s") for cache in caches_of(node)))
+    await asyncio.sleep(1)  # until the workers know of all requests
+    parts = b'#EXT-X-PART:DURATION=0.3,URI="5.0.m4s"\n#EXT-X-PRELOAD-HINT:TYPE=PART,URI="5.1.m4s"\n'
+    origin.serve(PLAYLIST + query, playlist(2) + (parts if "part" in query else b""))
+    assert (await site.get(PLAYLIST + query)).status == 200
+    await asyncio.sleep(0.3)
+    assert [path for path in origin.counts if path.endswith(".m4s")] == ["/live/v240/3.m4s"]
 
 
 async def force_level(node, level):

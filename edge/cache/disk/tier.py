@@ -16,7 +16,7 @@ removed after it was written.
 import asyncio
 import logging
 import os
-from collections.abc import Callable, Container, Coroutine
+from collections.abc import Callable, Coroutine
 from functools import partial
 from pathlib import Path
 
@@ -180,10 +180,6 @@ class DiskTier:
         on_written = partial(self._on_written, response.key, entry)
         self._writer.add(Job(entry.serial, meta, response.body, done=on_written))
         return True
-
-    def retain(self, keys: Container[str]) -> None:
-        """Evict the responses for these keys last."""
-        self._index.retained = keys
 
     def drop(self, key: str) -> None:
         """Remove the response for `key`, also if the scan has not reached it yet."""

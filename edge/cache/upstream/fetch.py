@@ -58,7 +58,6 @@ class Failure(StrEnum):
     STRANGER = "stranger"  # it does not accept this node as a member
     OTHER_SERVICE = "other_service"  # it does not know the service; or this node has removed it
     PURGED = "purged"  # its copy is older than a purge
-    NOT_CACHED = "not_held"  # by the nodes that alone may be asked
     CIRCULAR = "circular"  # only nodes that wait for this fill might still have the object
     NOBODY_TO_ASK = "nobody_to_ask"
     # Of this node
@@ -196,7 +195,6 @@ class Fetch(Struct, frozen=True):
     needed: float = 0  # bytes of the body that a range needs, counted from the start; 0 without a range
     size_min: int = 0  # bytes that a file which grows must have for that range
     expected: Expected | None = None
-    only_from: tuple[str, ...] = ()  # names of the only nodes to ask, and only for their copies
     fields: Mapping[str, str] = {}  # conditions and range
     deadline: float = math.inf  # the event loop's time until which a response has to begin, with all attempts
     is_prefetch: bool = False  # no viewer has asked for the object yet

@@ -65,8 +65,6 @@ class Remedies:
 
 def _stale_policy(policy: DegradationPolicy) -> StalePolicy:
     return StalePolicy(
-        ttl_factor=policy.ttl_factor,
-        popular_factor=policy.popular_factor,
         stale_s=policy.stale_s,
         patience_s=StalePolicy().patience_s if policy.cross_zone_fills else _ORIGIN_TIMEOUT_S,
     )

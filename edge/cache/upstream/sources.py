@@ -33,9 +33,8 @@ from edge.http_client import ClientTls
 
 _CONGESTED_PATIENCE_S = 3.0  # so that only a source that is dead leads to a second request
 
-# Gets the target, the names of the caches that the request has passed and of failing sources, `Fetch.only_from`,
-# and the order.
-ChooseSources = Callable[[str, Sequence[str], Collection[str], Sequence[str], Order], Iterable[FillSource]]
+# Gets the target, the names of the caches that the request has passed and of failing sources, and the order.
+ChooseSources = Callable[[str, Sequence[str], Collection[str], Order], Iterable[FillSource]]
 
 
 class Cluster(NamedTuple):
@@ -143,7 +142,7 @@ class Sources:
                     return self._follow(fetch, origin, turn, *first)
             if first := await self._first_response(attempts, math.inf, last=True):
                 return self._follow(fetch, origin, turn, *first)
-            raise UpstreamError(_failure_of(fetch, attempts))
+            raise UpstreamError(_failure_of(attempts))
 
     @contextmanager
     def _attempting(self, fetch: Fetch) -> Iterator[list[_Attempt]]:
@@ -204,7 +203,7 @@ class Sources:
         order = self._remedies.order(fetch.key)
         failing = health.failing(self._clock())
         last = []
-        for source in self._cluster.choose(target, fetch.cdn_loop.caches, failing, fetch.only_from, order):
+        for source in self._cluster.choose(target, fetch.cdn_loop.caches, failing, order):
             if source.is_shield and not health.shield.admit(self._clock(), is_held=fetch.shield_hold_s > 0):
                 last.append(dataclasses.replace(source, is_extra=True))
             else:
@@ -245,7 +244,7 @@ class Sources:
         if origin and response.status in DELIVERED and not failed:
             origin.pool.on_delivered(response.origin, fetch.source.stream, fetch.key.path)
         is_old_live_media = fetch.source.origin and (response.age_s or 0.0) > WINDOW_S
-        if failed or not (fetch.only_from or is_old_live_media):
+        if failed or not is_old_live_media:
             self._record(fetch, failed=failed)
 
     def _record(self, fetch: Fetch, *, failed: bool, is_certain: bool = False) -> None:
@@ -257,13 +256,13 @@ class Sources:
 
     def _other_way(self, fetch: Fetch, origin: Origin, node: str) -> OtherWay | None:
         """What else could send the object that comes from a source. In the zone, its owner looks after that."""
-        if not (self._cluster and self._peers) or fetch.only_from:
+        if not (self._cluster and self._peers):
             return None
         is_remote = self._cluster.is_remote
         failing = self._health_of(fetch).failing(self._clock())
         if node != ORIGIN:
             return OtherWay(True, origin.fetch) if is_remote(node) and ORIGIN not in failing else None
-        sources = self._cluster.choose(fetch.key.target, fetch.cdn_loop.caches, failing, (), Order.DETOUR)
+        sources = self._cluster.choose(fetch.key.target, fetch.cdn_loop.caches, failing, Order.DETOUR)
         remote = next((source for source in sources if is_remote(source.node)), None)
         return OtherWay(False, partial(self._peers.fetch, source=remote)) if remote else None
 
@@ -374,12 +373,10 @@ def _is_not_yet(attempts: Sequence[_Attempt]) -> bool:
     return any(attempt.failure is Failure.NOT_YET for attempt in attempts)
 
 
-def _failure_of(fetch: Fetch, attempts: Sequence[_Attempt]) -> Failure:
+def _failure_of(attempts: Sequence[_Attempt]) -> Failure:
     """Why all attempts have failed. The origin's failure says more than those of nodes."""
     if any(attempt.running for attempt in attempts):
         return Failure.CIRCULAR
-    if fetch.only_from:
-        return Failure.NOT_CACHED
     failures = (
         attempt.failure for attempt in sorted(attempts, key=lambda attempt: attempt.source.node != ORIGIN)
     )

@@ -31,10 +31,8 @@ def describe(moment: Moment, passed_s: float, before: Figures, now: Figures) -> 
     if (begins_s := round(moment.crowd_after_s - passed_s)) > 0:
         viewers += f"; play begins in {begins_s} s"
     actions = _list_moves(now.elsewhere)
-    if moment.crowd:
-        prefetched = now.prefetched - before.prefetched
-        missing = f"prefetched {prefetched:,} objects" if prefetched else "had the newest segments already"
-        actions.insert(0, f"the nodes {missing}")
+    if moment.crowd and (prefetched := now.prefetched - before.prefetched):
+        actions.insert(0, f"the nodes prefetched {prefetched:,} objects")
     if now.degraded:
         many = len(now.degraded) > _DEGRADED_MAX
         cities = f"{len(now.degraded)} cities" if many else _join(now.degraded)

@@ -87,7 +87,6 @@ class WorkerCache:
             monsoon=config.monsoon,
             broadcast_path=broadcast_path(config.cache_folders, setup.number),
         )
-        self.cache.fills.is_local = self.is_local
         self.cache.streams.on_moved = self._on_moved
         self.caps = CapEnforcer(config.node.name, self.snapshot.caps)
         self._moves: list[StreamMoved] = []
@@ -142,7 +141,6 @@ class WorkerCache:
         self.snapshot = snapshot
         self.caps.audience = snapshot.caps
         follow(cache, snapshot.origins)
-        cache.retain(snapshot.retained)
         cache.store.memory.limit(int(self.share * self._settings.memory_bytes))
         cache.bodies.limit(int(self.share * self._settings.in_flight_bytes))
         for target, ladder in changed.get("ladders", {}).items():

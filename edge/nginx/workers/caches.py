@@ -3,7 +3,7 @@
 import math
 import time
 from collections import Counter, defaultdict, deque
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from itertools import chain
 
@@ -52,7 +52,6 @@ class WorkerCaches(NodeCache):
         self.workers = workers
         self._has_disk = config.cache.disk_path != ""
         self.streams.on_moved = lambda stream, moved: workers.tell(StreamMoved(stream, moved))
-        self.retained: frozenset[str] = frozenset()
         self._filled = defaultdict[int, DecayingSum](DecayingSum)  # bytes, by worker
         self._tiers: dict[int, list[Tier]] = {}  # by worker, as last reported
         self._earlier_evictions = Counter[str]()  # of workers that have ended, by tier
@@ -94,10 +93,6 @@ class WorkerCaches(NodeCache):
         worker = worker_of(path, self.workers.filling)
         result = await self.workers.call(worker, CheckStream(path), CHECK_MAX_S + 1)
         return result or StreamCheck(path, "the worker process has not answered")
-
-    def retain(self, keys: Collection[str]) -> None:
-        """See `NodeCache.retain`."""
-        self.retained = frozenset(keys)
 
     def figures(self) -> Figures:
         """See `NodeCache.figures`."""

@@ -2,12 +2,13 @@
 
 import time
 from contextlib import suppress
+from functools import partial
 
 from msgspec.structs import replace
 
 from edge.cache.base import PrewarmOptions, PrewarmResult
 from edge.http.body import LargeBody
-from edge.http.keys import Kind, kind_of, path_of
+from edge.http.keys import Kind, kind_of, path_of, without_directives
 from edge.http.request import Request
 from edge.http.response import Completeness, Response, StoredResponse
 from edge.model import Address
@@ -177,22 +178,22 @@ class FillResponder:
         return ""
 
     async def _prefetch_newest(self, request: Request) -> None:
-        """Let nginx have what the viewers of a playlist will request next, all at once."""
+        """Let nginx have what several viewers of a playlist will request next, all at once."""
         live = self._cache.live
         target = request.key.target
-        if "_HLS_part=" in target:  # this process fetches no parts by itself, so one viewer is enough
+        if "?" in without_directives(target):  # it may be one viewer's, in a folder that many share
+            return
+        is_high = partial(self._demand.is_high, now=time.monotonic())
+        if "_HLS_part=" in target:
             newest, upcoming = live.newest_parts(target)
-            if upcoming and live.is_watched(upcoming):
-                # The origin holds it, so it arrives with the next playlist.
+            if not is_high(newest or upcoming, every_s=live.reload_s(target)):
+                return
+            if upcoming:  # the origin holds it, so it arrives with the next playlist
                 self.prefetcher.start_fetch(upcoming)
-            wanted = [newest] if newest and live.is_watched(newest) else []
+            wanted = [newest] if newest else []
         else:
             last = live.last_segments(target)
-            wanted = (
-                self.prefetcher.new_of(last)
-                if last and self._demand.is_high(last[-1], time.monotonic())
-                else []
-            )
+            wanted = self.prefetcher.new_of(last) if last and is_high(last[-1]) else []
         await self.prefetcher.prefetch(*(segment for segment in wanted if not live.is_growing(segment)))
 
     async def _may_be_stale(self, key: str, *, is_deleted: bool = False) -> bool:

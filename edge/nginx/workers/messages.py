@@ -101,7 +101,6 @@ class Snapshot:
     peer_tls: int  # changes when the main process has read `public.tls_ca_file` again
     hot_rates: Mapping[str, float]  # of the streams that need several owners in the zone
     origins: OriginSnapshot
-    retained: frozenset[str]  # see `NodeCache.retain`
     durations: Mapping[str, float]  # see `edge.cache.durations`
     stuck_streams: frozenset[str]
     shares: Sequence[float]  # see `WorkerCaches.shares`
@@ -227,8 +226,6 @@ class NewPlaylist(Call[bool]):
     body: bytes
     origin: str
     stream: str
-    forwarded: dict[str, str | None]
-    is_stored: bool
 
 
 @dataclass(frozen=True, slots=True)

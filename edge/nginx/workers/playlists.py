@@ -61,7 +61,7 @@ class PlaylistExchange:
             playlist=parse_playlist(version.body), origin=version.origin,
         )  # fmt: skip
         cache.streams.on_name(key.path, version.stream)
-        cache.fills.learn(Fetch(key, version.forwarded), FillResult(stored, 200, version.is_stored))
+        cache.fills.learn(key, stored)
         self._local.caps.learn(key.target, stored)
         await self.wait("")
 
@@ -86,9 +86,7 @@ class PlaylistExchange:
         if not (others and isinstance(stored.body, bytes)):
             return
         stream = self._cache.streams.name_of(key.path)
-        version = NewPlaylist(
-            key.target, needed_part(stored.body), stored.origin, stream, dict(fetch.forwarded), result.stored
-        )
+        version = NewPlaylist(key.target, needed_part(stored.body), stored.origin, stream)
         for worker in others:
             if len(self._sending) >= _SENDING_MAX:
                 self._counts.playlist_errors += 1
@@ -98,7 +96,7 @@ class PlaylistExchange:
             task.add_done_callback(self._sending.pop)
 
     async def _send(self, worker: int, version: NewPlaylist) -> None:
-        await self.wait("")  # or it might prefetch a segment just before the purge
+        await self.wait("")  # or it might fill a segment just before the purge
         if not await self._links.call(worker, version):
             self._counts.playlist_errors += 1
 

@@ -109,7 +109,6 @@ class Snapshots:
                 stream: rate for stream, rate in rates.items() if rate >= caches.origins.settings.hot_rate
             },
             origins=origin_snapshot(caches),
-            retained=caches.retained,
             durations=dict(caches.live.durations),
             stuck_streams=frozenset(caches.stuck_streams()),
             shares=caches.shares(),
