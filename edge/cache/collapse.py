@@ -124,6 +124,7 @@ class Fills:
             fill = self.start(fetch, stale, is_alone=is_alone)
             if isinstance(fill, Failure):
                 return fill
+            await fill.answered.wait()
             outcome = await _outcome_of(fill, fetch.needed)
             step = Step.USE if is_alone else next_step(fetch, fill, outcome, purges, is_first=joins == 0)
             if step is Step.USE:
@@ -138,11 +139,12 @@ class Fills:
             BrokenBodyError: there is none.
         """
         fill = self.start(replace(fetch, needed=0), None, is_alone=True)
-        outcome = fill if isinstance(fill, Failure) else await _outcome_of(fill, 0)
-        body = outcome.response.body if isinstance(outcome, FillResult) else None
-        if not isinstance(body, Body):
-            raise BrokenBodyError(f"{fetch.key.path} cannot be fetched again")
-        return body
+        if isinstance(fill, Fill):
+            await fill.answered.wait()
+            outcome = await _outcome_of(fill, 0)
+            if isinstance(outcome, FillResult) and isinstance(outcome.response.body, Body):
+                return outcome.response.body
+        raise BrokenBodyError(f"{fetch.key.path} cannot be fetched again")
 
     def start(self, fetch: Fetch, stale: StoredResponse | None, *, is_alone: bool = False) -> Fill | Failure:
         """Join the fill in flight, or start one; a failure if the last one failed a moment ago, or none is allowed."""
@@ -314,8 +316,7 @@ def _applies_to(outcome: Outcome, cause: Fetch, other: Fetch) -> bool:
 
 
 async def _outcome_of(fill: Fill, needed_bytes: float) -> Outcome:
-    """The outcome of a fill, once it has a response. A body without a size must first have `needed_bytes`."""
-    await fill.answered.wait()
+    """The outcome of a fill that has been answered. A body without a size must first have `needed_bytes`."""
     if fill.ended.done():
         return fill.ended.result()
     if fill.streamed and isinstance(body := fill.streamed.response.body, ArrivingBody):

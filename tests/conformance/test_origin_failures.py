@@ -2,12 +2,12 @@
 
 import asyncio
 import os
+import time
 
 import pytest
 from aiohttp import web
 
 from cache.fake_origin import SEGMENT
-from virtual_time import CLOCK
 from wait import PATIENCE_S, until
 
 DATA = os.urandom(300_000)
@@ -42,10 +42,12 @@ async def test_truncated_response_of_the_origin_is_not_stored(subject, origin, d
 
 
 @pytest.mark.nightly(but="embedded")
-async def test_slow_origin_causes_a_timeout(subject, origin):
+async def test_the_only_origin_has_as_long_as_with_nginx(subject, origin, speed_limit):
     release = origin.hold(SEGMENT, DATA, {"Cache-Control": "max-age=60"})
-    async with asyncio.timeout(15 if CLOCK.is_virtual else PATIENCE_S):
-        answer = await subject.get(SEGMENT)
+    started_at = time.monotonic()
+    answer = await subject.get(SEGMENT)
+    assert time.monotonic() - started_at > 59
+    speed_limit(time.monotonic() - started_at, 65)
     assert answer.status in (502, 503, 504)
     assert answer.headers["Cache-Control"] == "no-store"
     assert "Retry-After" in answer.headers

@@ -37,15 +37,15 @@ async def test_a_long_transfer_is_not_cut(subject, origin, size):
 
 
 @pytest.mark.nightly(but="embedded")
-async def test_a_silent_transfer_is_cut(subject, origin, speed_limit):
+async def test_a_silent_transfer_is_cut_as_late_as_by_nginx(subject, origin, speed_limit):
     tap = Tap(len(BODY), HOUR)
     origin.on(SEGMENT, tap)
     tap.let(BODY[:2_000_000])
     started_at = time.monotonic()
     with pytest.raises(aiohttp.ClientPayloadError):
         await subject.get(SEGMENT)
-    assert time.monotonic() - started_at > 3
-    speed_limit(time.monotonic() - started_at, 8)
+    assert time.monotonic() - started_at > 59
+    speed_limit(time.monotonic() - started_at, 65)
 
 
 @pytest.mark.parametrize("settings", [SHORT], ids=["fills begin within 1 s"])

@@ -49,8 +49,8 @@ DIFFERENCES = (
         lambda case: case.row.kind != "playlist" and "header Cmsd-Dynamic" not in case.nginx,
     ),
     Difference(
-        "In monsoon mode, nginx refuses all paths in `nginx.recorded`, and serves its other hits. The node goes by "
-        "what playlists say, and may send a refused viewer to another CDN.",
+        "During an override to level 3 or 4, nginx refuses all paths in `nginx.recorded`, and serves its other "
+        "hits. The node goes by what playlists say, and may send a refused viewer to another CDN.",
         ALL,
         lambda case: (
             "/vod/" in case.row.folder

@@ -28,8 +28,7 @@ BEFORE = Figures(watching=300, stalls=2, prefetched=5)
         (
             TOSS,
             BEFORE,
-            "Toss: 300 viewers; play begins in 20 s. The nodes had the newest segments already and no player had to "
-            "wait.",
+            "Toss: 300 viewers; play begins in 20 s. No player had to wait.",
         ),
         (
             WICKET,
