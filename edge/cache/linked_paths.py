@@ -1,6 +1,6 @@
 """The objects that a player requests after a playlist, until it has its first picture."""
 
-from edge.http.keys import BadTargetError, linked_target, normal_target
+from edge.http.keys import BadTargetError, has_one_spelling, linked_target, normal_target
 from edge.playlists.dash import Mpd
 from edge.playlists.hls import RENDITION, VARIANT, MediaPlaylist, MultivariantPlaylist, Segment
 from edge.playlists.mpd_timeline import START_SEGMENTS, start_uris
@@ -24,7 +24,8 @@ def linked_paths(
         playlist: the parsed body.
         body: of the response.
         now: Unix time, for a live MPD without a timeline.
-        only_lowest: only the lowest video and its default audio, in place of all renditions.
+        only_lowest: nobody has announced it. So only the lowest video and its default audio, and only under keys that
+            all players use.
     """
     match playlist:
         case MultivariantPlaylist():
@@ -39,7 +40,7 @@ def linked_paths(
         # Players may repeat that query. A refusal of the origin would look like a stream that is gone.
         uris = [uri for uri in uris if "?" in uri]
     paths = dict.fromkeys(_linked_key(key, uri) for uri in dict.fromkeys(uris) if uri and "{$" not in uri)
-    return [path for path in paths if path][:LINKED_MAX]
+    return [path for path in paths if path and (has_one_spelling(path) or not only_lowest)][:LINKED_MAX]
 
 
 def _all_uris(playlist: MultivariantPlaylist) -> list[str]:

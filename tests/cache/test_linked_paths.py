@@ -125,3 +125,9 @@ def test_uris_to_which_players_may_add_a_query_are_only_fetched_if_announced():
     assert follow(text, "/main?clip=7", only_lowest=True) == []
     assert follow(text.replace("low", "low?clip=7"), "/main?clip=7", only_lowest=True) == ["/low?clip=7"]
     assert follow(text, "/main?clip=7") == ["/high?clip=7", "/low"]
+
+
+def test_a_query_that_browsers_encode_anew_is_followed_only_if_it_is_announced():
+    playlist = HEAD + MAP + "#EXTINF:2,\n1.m4s?auth=exp=9~acl=/live/*\n"
+    assert names(playlist) == "init.mp4"
+    assert names(playlist, only_lowest=False) == "init.mp4 1.m4s?auth=exp=9~acl=/live/*"
