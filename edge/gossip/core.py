@@ -9,7 +9,6 @@ from edge.gossip.adaptive_interval import AdaptiveInterval, Intervals
 from edge.gossip.broadcast import Broadcasts, retransmit_limit
 from edge.gossip.counters import Counters
 from edge.gossip.detection.awareness import Awareness
-from edge.gossip.detection.phi_accrual import HeartbeatHistory, PhiThreshold
 from edge.gossip.detection.probe_success import ProbeSuccessRate
 from edge.gossip.event_queue import Emit, EventQueue
 from edge.gossip.keys import Keys
@@ -59,7 +58,6 @@ class Core:
     waiting_update: bytes = b""  # the newest urgent update of a batch that is not yet forwarded
     overloaded: bool = False  # whether more datagrams arrive than this node accepts
     suppress_rebroadcast: bool = False  # while a bulk sync brings records that other nodes have already
-    phi_threshold: PhiThreshold = field(default_factory=PhiThreshold)
     probe_success: ProbeSuccessRate = field(default_factory=ProbeSuccessRate)
     cluster_offset_s: float = field(init=False)  # as `wall_offset_s`, by the clocks of most nodes
     emit: Emit = field(init=False)  # adds to `events`
@@ -125,26 +123,15 @@ class Core:
                 drawn[member.name] = member
         return list(drawn.values())
 
-    def record_heartbeat(self, address: Address, now: float) -> Peer | None:
-        """Count a datagram as a heartbeat of the member at `address`. Return that member, if there is one."""
+    def on_datagram_from(self, address: Address, now: float) -> Peer | None:
+        """Note that a datagram has come from the member at `address`. Return that member, if there is one."""
         peer = self.members.by_address(address)
         if peer is None:
             return None
         peer.port_closed = False
         if self.regions.are_summed and peer.member.region != self.me.region:
             self.regions.heard_at = now
-        if peer.heartbeats is None:
-            expected_s = max(0.1, len(self.members) * self.intervals(now).probe_period_s / 2)
-            peer.heartbeats = HeartbeatHistory(now, expected_s)
-        else:
-            self.phi_threshold.adapt(peer.heartbeats.phi(now))
-            peer.heartbeats.record(now)
         return peer
-
-    def doubt(self, name: str, now: float) -> float:
-        """Return how unusual the silence of a member is, from 0 to 1; 0 if it never sent a datagram."""
-        peer = self.members.get(name)
-        return self.phi_threshold.doubt(peer.heartbeats.phi(now)) if peer and peer.heartbeats else 0.0
 
     def intervals(self, now: float) -> Intervals:
         """Return the present intervals of gossip rounds and probes."""

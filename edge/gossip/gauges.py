@@ -9,7 +9,6 @@ def read_gauges(core: Core, events: Events, now: float) -> dict[str, float]:
     return {
         "durable_events": len(events.events()),
         "durable_dropped": events.dropped,
-        "false_alarms": core.phi_threshold.false_alarms,
         "limited": core.rate_limiter.limited,
         "quality_ratio": core.interval.quality,
         "tick_seconds": core.intervals(now).tick_s,

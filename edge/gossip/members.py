@@ -9,7 +9,6 @@ from typing import NamedTuple
 
 import msgspec
 
-from edge.gossip.detection.phi_accrual import HeartbeatHistory
 from edge.gossip.detection.rtt import RttEstimator
 from edge.gossip.member_counts import MemberCounts
 from edge.gossip.outbox import MESSAGE_MAX_BYTES
@@ -56,7 +55,6 @@ class Peer:
     __slots__ = (
         "clock_offset_s",
         "digest",
-        "heartbeats",
         "hidden",
         "measured_rtt",
         "member",
@@ -70,7 +68,6 @@ class Peer:
         self.member = member
         self.status_since = now
         self.measured_rtt: RttEstimator | None = None  # created by the first probe
-        self.heartbeats: HeartbeatHistory | None = None  # created by the first datagram
         self.clock_offset_s: float | None = None  # its wall clock minus ours, a moving mean
         self.port_closed = False  # ICMP port unreachable, and no datagram since: the process has ended
         self.partitioned = False  # lost in the current partition
@@ -280,7 +277,6 @@ class MemberTable:
     def _replace(self, peer: Peer, member: Member) -> None:
         if peer.member.address != member.address:
             peer.measured_rtt = None
-            peer.heartbeats = None
         self._remove_address(peer.member)
         self._names[member.address] = member.name
         peer.member = member

@@ -182,7 +182,7 @@ class GossipNode:
                 self._core.rate_limiter.admit(address, len(self._core.members), now)
             return
         core = self._core
-        if (peer := core.record_heartbeat(address, now)) and peer.partitioned:
+        if (peer := core.on_datagram_from(address, now)) and peer.partitioned:
             self._reconnector.on_datagram(peer.member, now)
         received = self.trust.filter_messages(received, peer, now)
         updates = len(core.broadcasts)

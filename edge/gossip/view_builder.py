@@ -106,7 +106,7 @@ def _build_node(core: Core, peer: Peer, load: Report[Load] | None, now: float) -
     rtt = peer.measured_rtt
     link = None
     if rtt and rtt.srtt_s is not None:
-        link = Link(rtt.srtt_s, rtt.loss, peer.clock_offset_s or 0.0, core.doubt(name, now))
+        link = Link(rtt.srtt_s, rtt.loss, peer.clock_offset_s or 0.0)
     reputation = core.reputation
     if load is not None and load.value.capacity > core.capacity_max and name != core.name:
         capacity_max = core.capacity_override.get(name) or int(core.capacity_max)

@@ -146,11 +146,6 @@ def gossip_state_metrics(node: GossipNode) -> Iterator[Metric]:
         state["durable_dropped"],
     )
     yield counter(
-        "edge_gossip_false_alarms",
-        "Members that answered after their silence had reached the suspicion threshold.",
-        state["false_alarms"],
-    )
-    yield counter(
         "edge_gossip_limited",
         "Datagrams over the rate limit; only part of each was processed.",
         state["limited"],

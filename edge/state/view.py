@@ -13,7 +13,6 @@ VIEW_AGE_S = (
     0.05  # thousands of load reports arrive each second; a new view for each would cost more than all answers
 )
 _NODES_FAST = 500  # up to so many, building a view and what is derived from it takes a few milliseconds
-LOSS_IGNORED = 0.05  # share of unanswered pings that may be chance
 _FAILING_HEALTH = 50  # of a node whose fills fail (`edge.state.traffic.health`)
 _OTHERS_LOAD_MAX = 0.9  # viewers over capacity
 
@@ -25,7 +24,6 @@ class Link:
     rtt_s: float  # smoothed round-trip time (RFC 6298)
     loss: float  # smoothed share of pings without an answer, 0 to 1
     clock_ahead_s: float = 0.0  # the other node's wall clock minus this node's
-    doubt: float = 0.0  # how unusual its silence was when the view was built, 0 to 1 (`phi_accrual.py`)
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,17 +58,6 @@ class NodeView:
     def level(self) -> int:
         """Level of degradation; 0 if the load is unknown."""
         return self.load.value.level if self.load else 0
-
-    @property
-    def trust(self) -> float:
-        """Weight for routing, 0 to 1. It is lower if the node is unusually silent or the link to it loses datagrams.
-
-        Doubt counts from 0.5 on, loss above `LOSS_IGNORED`.
-        """
-        if self.link is None:
-            return 1.0
-        delivered = 1.0 if self.link.loss <= LOSS_IGNORED else 1.0 - self.link.loss
-        return min(1.0, 2 * (1 - self.link.doubt)) * delivered
 
     @property
     def serves(self) -> bool:

@@ -121,13 +121,9 @@ def test_a_node_that_stays_empty_does_not_attract_all_viewers_of_a_busy_zone():
     assert 50 < crowd(cluster, spread_path(cluster))["n00"] < 250
 
 
-def test_spreading_in_a_busy_zone_avoids_unreliable_and_restricted_nodes():
-    reliable = busy_zone(0, *[800] * 19)
-    unreliable = busy_zone(0, *[800] * 19, link=Link(0.01, 0.0, doubt=1.0))
-    paths = [path for path in PATHS[:10] if crowd(reliable, path)["n00"]]
-    assert len(paths) == 10
-    assert sum(bool(crowd(unreliable, path)["n00"]) for path in paths) <= 3
-    assert not crowd(busy_zone(905, 500, *[950] * 18, level=3), spread_path(reliable))["n00"]
+def test_spreading_in_a_busy_zone_avoids_restricted_nodes():
+    path = spread_path(busy_zone(0, *[800] * 19))
+    assert not crowd(busy_zone(905, 500, *[950] * 18, level=3), path)["n00"]
 
 
 def test_explanation_in_a_busy_zone():
@@ -231,14 +227,6 @@ def test_of_other_zones_the_nearest_is_chosen_if_distances_are_known():
     # A node knows only the distances from its zone.
     assert chosen(view(*nodes, me="b"), zone="a") == {"b", "c"}
     assert chosen(view(*nodes), zone="d") == {"b", "c"}
-
-
-@pytest.mark.parametrize("link", [Link(0.01, 0.75), Link(0.01, 0.0, doubt=0.9)])
-def test_a_node_with_an_unreliable_link_gets_few_of_its_paths(link):
-    cluster = view(node("reliable", link=Link(0.01, 0.04)), node("unreliable", link=link))
-    names = [answer(cluster, f"/{number}").node for number in range(2000)]
-    assert 0.1 < names.count("unreliable") / 2000 < 0.15  # a quarter of its half
-    assert chosen(view(node("unreliable", link=link))) == {"unreliable"}
 
 
 @pytest.mark.parametrize(

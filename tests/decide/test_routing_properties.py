@@ -26,7 +26,7 @@ def clusters(draw):
 
     def draw_node(name):
         zone = draw(st.sampled_from(ZONES))
-        link = Link(draw(st.floats(0.001, 0.2)), draw(st.floats(0, 1)), 0.0, draw(st.floats(0, 1)))
+        link = Link(draw(st.floats(0.001, 0.2)), draw(st.floats(0, 1)))
         drawn = node(
             name,
             draw(st.integers(0, 1500)),

@@ -14,9 +14,6 @@ With these rules alone, a popular path holds its first nodes at the bound while 
 harmless only while there is room. So in a busy zone the first few nodes of a path keep its viewers only up to the mean
 load, and each further viewer gets the least loaded of a few nodes that a hash of the viewer picks. Choosing the least
 loaded of all would send every viewer to one node that wrongly seems empty.
-
-A node with an unreliable link, or one that may have failed, gets only some of its paths, always the same ones. So the
-order of nodes stays the same while doubt about a node changes many times per second.
 """
 
 import math
@@ -25,7 +22,7 @@ from typing import NamedTuple
 from zlib import crc32
 
 from edge.decide.degradation import RESTRICTED_LEVEL, RESTRICTED_LOAD_MAX
-from edge.decide.rendezvous import MASK, hash64, multiplier
+from edge.decide.rendezvous import MASK, multiplier
 from edge.decide.routing.policy import (
     BUSY_MARGIN,
     BUSY_PICKS,
@@ -38,7 +35,6 @@ from edge.decide.routing.query import RouteQuery
 from edge.decide.routing.tiers import Group, Layout, Tier
 from edge.state.view import NodeView
 
-TRUST_STEPS = 8  # trust is rounded, so that not every answer to a probe moves paths
 _REHASH = 0x9E3779B97F4A7C15  # odd multiplier, 2^64 over the golden ratio: gives a second value from the same hashes
 _HASH_RANGE = 2.0**64
 
@@ -84,7 +80,6 @@ class Candidates:
         self.loads = [math.inf] * len(nodes)  # viewers over capacity
         # Load from which on a degraded node rejects new viewers.
         self.new_viewer_limits = [math.inf] * len(nodes)
-        self.trust = [1.0] * len(nodes)
         self._load_per_viewer = [0.0] * len(nodes)
         # By index of the zone:
         self._viewers = [0.0] * len(layout.zones)
@@ -94,13 +89,10 @@ class Candidates:
             if node is not None:
                 self._add_node(index, node)
         self.set_pending(pending)
-        self._all_trusted = min(self.trust, default=1.0) == 1.0
 
     def _add_node(self, index: int, node: NodeView) -> None:
         zone = self.layout.zone_of[index]
         load = node.load.value if node.load else None
-        if node.link is not None:
-            self.trust[index] = _rounded_trust(node)
         if load is None:  # it has not reported its load yet
             self.loads[index] = 0.0
             self._capacity[zone] += 1
@@ -186,8 +178,6 @@ class Candidates:
 
     def offload_reason(self, node: int, query: RouteQuery, limit: float) -> str:
         """Why a node leaves this viewer to others, if any other can take them; empty if it does not."""
-        if self.is_distrusted(node, query.path):
-            return f"unreliable link or node: gets only {self.trust[node]:.0%} of its paths"
         mean_load = self._mean_load(limit)
         if self.loads[node] > mean_load and query.viewer:
             factor = multiplier(self.layout.names[node])
@@ -195,13 +185,6 @@ class Candidates:
             if viewer_hash < (self.loads[node] - mean_load) / (limit - mean_load) * _HASH_RANGE:
                 return "near the load limit: gets only some of the viewers"
         return ""
-
-    def is_distrusted(self, node: int, path: str) -> bool:
-        """Whether a node is unreliable, and this is not one of the paths that it still gets."""
-        trust = self.trust[node]
-        if trust == 1.0:
-            return False
-        return (hash64(path) ^ multiplier(self.layout.names[node])) * _REHASH & MASK >= trust * _HASH_RANGE
 
     def _mean_load(self, limit: float) -> float:
         """The mean load that a load limit was calculated from. Above it, a node gets only some of the viewers."""
@@ -219,14 +202,14 @@ class Candidates:
         part = group.slices[viewer_hash * len(group.slices) >> 32] if group.slices else group
         order = part.orders.get(path) or self.layout.order(part, path)
         for rank, node in enumerate(order[:BUSY_RANKS], 1):
-            if loads[node] < busy_limit and self._accepts(node, path, new):
+            if loads[node] < busy_limit and self._accepts(node, new):
                 return Choice(self, tier, part, node, rank, limit, busy_limit=busy_limit)
         node = -1
         lowest = limit
         for pick in range(BUSY_PICKS):
             viewer_hash = (viewer_hash + 1) * _REHASH & MASK
             other = group.node_at(viewer_hash / _HASH_RANGE)
-            if loads[other] < lowest and self._accepts(other, path, new):
+            if loads[other] < lowest and self._accepts(other, new):
                 node = other
                 lowest = loads[other]
             if pick and lowest < mean_load:
@@ -237,9 +220,8 @@ class Candidates:
         note = "; the zone is busy, so viewers are spread"
         return Choice(self, tier, group, node, rank, limit, note, busy_limit=busy_limit, is_spread=True)
 
-    def _accepts(self, node: int, path: str, new: bool) -> bool:
-        is_restricted = new and self.loads[node] >= self.new_viewer_limits[node]
-        return not is_restricted and not self.is_distrusted(node, path)
+    def _accepts(self, node: int, new: bool) -> bool:
+        return not new or self.loads[node] < self.new_viewer_limits[node]
 
     def _choose(
         self, tier: Tier, group: Group, request: tuple[RouteQuery, bool], limit: float
@@ -250,7 +232,7 @@ class Candidates:
             if choice := self._first_or_second(tier, part, request, limit):
                 return choice
         choice = self._first_or_second(tier, group, request, limit)
-        if choice or (self._all_trusted and not request[0].viewer):
+        if choice or not request[0].viewer:
             return choice
         return self._first_or_second(tier, group, request, limit, allow_offloading=False)
 
@@ -266,9 +248,7 @@ class Candidates:
         query, new = request
         loads = self.loads
         new_limits = self.new_viewer_limits
-        trust = self.trust
         mean_load = self._mean_load(limit) if allow_offloading and query.viewer else math.inf
-        ignore_trust = self._all_trusted or not allow_offloading
         first = -1
         first_rank = 0
         path = query.path
@@ -276,8 +256,7 @@ class Candidates:
             load = loads[node]
             if load >= limit or (new and load >= new_limits[node]):
                 continue
-            may_offload = load > mean_load or not (ignore_trust or trust[node] == 1.0)
-            if may_offload and self.offload_reason(node, query, limit):
+            if load > mean_load and self.offload_reason(node, query, limit):
                 continue
             if first < 0:
                 first = node
@@ -287,8 +266,3 @@ class Candidates:
             else:
                 break
         return Choice(self, tier, group, first, first_rank, limit) if first >= 0 else None
-
-
-def _rounded_trust(node: NodeView) -> float:
-    trust = node.trust
-    return 1.0 if trust == 1.0 else max(1, round(trust * TRUST_STEPS)) / TRUST_STEPS

@@ -74,7 +74,7 @@ def _why_not_in_group(
 ) -> str:
     """Why another node of the same group was chosen; `node` is index and rank."""
     index, rank = node
-    if choice.busy_limit < math.inf and not candidates.is_distrusted(index, query.path):
+    if choice.busy_limit < math.inf:
         if candidates.loads[index] >= choice.busy_limit:
             return "above the mean load of a busy zone"
         return "for other viewers: they are spread over a busy zone" if choice.is_spread else "later by hash"

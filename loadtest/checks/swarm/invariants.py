@@ -246,7 +246,7 @@ class RoutingIsConsistent(Invariant):
         answer = routing.route(shared, query, {})
         if (answer.node if answer else "no node") != node:
             return f"chose {node} by something that only this node knows"
-        loads = tuple((one.load.value if one.load else None, one.trust) for one in shared.nodes)
+        loads = tuple(one.load.value if one.load else None for one in shared.nodes)
         members = tuple((one.name, *_rank(one.member)) for one in shared.nodes)
         key = (query, members, loads, str(tiers.zone_distances(view)))
         if len(self._decisions) >= _DECISIONS_MAX:
@@ -265,5 +265,5 @@ def _describe(member: Member) -> str:
 
 
 def _without_local_knowledge(one: NodeView) -> NodeView:
-    link = Link(one.link.rtt_s, one.link.loss, 0.0, one.link.doubt) if one.link else None
+    link = Link(one.link.rtt_s, 0.0) if one.link else None
     return replace(one, link=link, load=structs.replace(one.load, at=0.0) if one.load else None, top=None)
