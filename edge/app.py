@@ -243,7 +243,6 @@ class Node:
         return Prewarmer(
             self.config,
             view=self.gossip.view,
-            popularity=self.serving.popularity,
             cache=self.cache,
             backend=self.backend,
             traffic=self.traffic,

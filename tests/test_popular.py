@@ -1,26 +1,16 @@
-"""Popular segments have more owners in a zone."""
+"""A segment that all nodes of a zone need at once comes from the origin once."""
 
 import asyncio
-import time
 
 import pytest
 
-from edge.decide import popularity
 from edge.decide.placement import ORIGIN, fill_sources
 from edge.decide.source_health import SourceHealth
-from edge.node import prewarm
 from http_client import fetch
 from running_node import joined
-from wait import until
 
 SEGMENTS = [f"/live/v240/{number}.m4s" for number in range(12)]
 CROWD = 5
-
-
-@pytest.fixture(autouse=True)
-def short_intervals(monkeypatch):
-    monkeypatch.setattr(prewarm, "UPDATE_EVERY_S", 0.1)
-    monkeypatch.setattr(popularity, "EVERY_S", 0.1)
 
 
 @pytest.fixture
@@ -40,34 +30,23 @@ def peer_requests(nodes):
     return [node.cache.counters.peer_requests for node in nodes]
 
 
-def heat_of(node):
-    return node.prewarm._popularity.stream_rate(SEGMENTS[-1], time.monotonic())
-
-
 @pytest.mark.sim
-@pytest.mark.parametrize(("hot_rate", "most"), [("1000000", 7), ("1", 4)])
-async def test_popular_segment_has_several_owners_and_costs_one_origin_request(
-    running, origin, http, hot_rate, most
-):
-    settings = {"node__zone": "west", "cache__hot_rate": hot_rate, "prewarm__enabled": "false"}
+async def test_popular_segment_costs_one_origin_request(running, origin, http):
+    settings = {"node__zone": "west", "prewarm__enabled": "false"}
     nodes = await running.start_nodes(*(f"west-{number}" for number in range(8)), **settings)
-    for path in SEGMENTS[:4]:
-        await crowd(http, nodes, path)
-    await until(lambda: all(heat_of(node) > 10 for node in nodes))
-    for path in SEGMENTS[4:]:
+    for path in SEGMENTS:
         before = peer_requests(nodes)
         await crowd(http, nodes, path)
         given = [after - one for after, one in zip(peer_requests(nodes), before, strict=True)]
         assert origin.counts[path] == 1
-        assert sum(given) == 7
-        assert max(given) == most
+        assert sum(given) == max(given) == 7
     assert not any(node.cache.counters.peer_errors for node in nodes)
 
 
 @pytest.mark.nightly
 async def test_failure_of_the_first_owner_costs_one_more_origin_request(running, origin, http, monkeypatch):
     monkeypatch.setattr(SourceHealth, "patience_s", 30)  # no hedging: the origin holds its response for long
-    settings = {"cache__hot_rate": "1", "prewarm__enabled": "false"}
+    settings = {"prewarm__enabled": "false"}
     nodes = [
         await running.start(f"{zone}-{number}", node__zone=zone, **settings)
         for zone, each in (("west", 8), ("north", 1))
@@ -77,7 +56,6 @@ async def test_failure_of_the_first_owner_costs_one_more_origin_request(running,
     west = nodes[:8]
     for path in SEGMENTS[:4]:
         await crowd(http, west, path)
-    await until(lambda: all(heat_of(node) > 10 for node in west))
     path = SEGMENTS[4]
     release = origin.hold(path, b"video" * 2000, {"Cache-Control": "max-age=300"})
     waiting = [asyncio.create_task(fetch(http, node.member.public + path)) for node in west]

@@ -125,15 +125,6 @@ class CacheConfig:
             examples=["mumbai"],
         ),
     ] = ""
-    hot_rate: Annotated[
-        float,
-        setting(
-            "A stream gets one more owner in the zone for each multiple of this rate, requests per second, "
-            "up to 4. Lower spreads load over more nodes.",
-            ge=1,
-            le=1e9,
-        ),
-    ] = 200
     disk_path: Annotated[
         str,
         setting(

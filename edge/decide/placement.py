@@ -5,16 +5,13 @@ owner, and only the owner asks the origin, so that the origin gets one request p
 members agree on the owner, whatever their loads. In a network partition, nodes ask only nodes on the same side:
 others are not alive.
 
-A popular path has further owners, the next nodes by rendezvous hashing. The other nodes are spread evenly over all
-owners; the further owners ask the first one, so the origin gets no more requests than before.
-
 With a shield zone, the owners of all other zones ask the owner there before the origin, so that the origin gets one
 request for the whole cluster.
 
 If the origin gives a node nothing, the next nodes of its zone request the object for it.
 
 Loops are impossible. Within a zone a node first asks nodes that rank before it for the path, and the order is the same
-on all nodes, whatever members and request rates each of them knows. The names of the nodes that a request has passed,
+on all nodes, whatever members each of them knows. The names of the nodes that a request has passed,
 or that could not help, are in CDN-Loop (RFC 8586); after one of another zone, only the origin is asked, and after
 two of this zone only the shield and the origin.
 """
@@ -27,7 +24,6 @@ from edge.decide.degradation import is_last_resort
 from edge.decide.rendezvous import rank_nodes
 from edge.state.view import ClusterView, NodeView
 
-REPLICAS_MAX = 4  # owners of a popular path in a zone
 HOPS_MAX = 2
 _CACHED_SOURCES_MAX = 2  # nodes to ask for an object only if they have it cached
 _DETOURS_MAX = 2  # other zones to ask before the origin
@@ -64,7 +60,6 @@ def fill_sources(
     hops: Sequence[str],
     *,
     order: Order = Order.USUAL,
-    replicas: int = 1,
     shield_zone: str = "",
 ) -> Iterator[FillSource]:
     """Yield the sources to try for an object, in order. The origin is always one of them.
@@ -76,7 +71,6 @@ def fill_sources(
         path: path of the object.
         hops: names of the nodes that the request has passed; they are not asked.
         order: whom to ask before the origin.
-        replicas: number of owners in the zone; at most half of its nodes and `REPLICAS_MAX`.
         shield_zone: the zone that fetches for all others; empty: none.
     """
     me = view.node(view.self_name)
@@ -92,18 +86,18 @@ def fill_sources(
         return
     near = _shield_nodes(view, hops, zone) if is_in_shield else _candidates(view, hops, zone, near=True)
     in_zone = rank_nodes(path, near)
-    owners = _owners_to_ask(me, in_zone, replicas if not hops else 1)
-    yield from map(_source, owners)
-    others = [node for node in in_zone if node is not me and node not in owners]
+    owner = [node for node in in_zone[:1] if node is not me]
+    yield from map(_source, owner)
+    others = [node for node in in_zone if node is not me and node not in owner]
     if order is Order.COPIES_FIRST:
         yield from (_source(node, cached_only=True) for node in others[:_CACHED_SOURCES_MAX])
     shield = _shield_owner(view, path, shield_zone) if is_shielded else []
     yield from shield
-    successor = [_source(others.pop(0))] if owners and others and others[0] is in_zone[1] else []
+    successor = [_source(others.pop(0))] if owner and others and others[0] is in_zone[1] else []
     # The owner asks the origin, then the owner in another zone. Other nodes ask that one and the next owner before the
     # origin, except if there is a shield: other zones have nothing that did not come through it.
     # A node that `without_failing` has left out is no owner, even if it is the last of its zone.
-    is_owner = not owners and not me.quarantined
+    is_owner = not owner and not me.quarantined
     is_origin_first = (is_owner or is_in_shield or bool(shield)) and order is not Order.DETOUR
     if is_origin_first:
         yield from (*successor, ORIGIN)
@@ -127,18 +121,6 @@ def without_failing(view: ClusterView, failing: Collection[str]) -> ClusterView:
     names = {name or view.self_name for name in failing}
     nodes = (replace(node, quarantined=True) if node.name in names else node for node in view.nodes)
     return replace(view, nodes=tuple(nodes))
-
-
-def _owners_to_ask(me: NodeView, in_zone: Sequence[NodeView], replicas: int) -> list[NodeView]:
-    """The owner that this node is assigned to, then the first owner; empty if this node is the first owner."""
-    if not in_zone or in_zone[0] is me:
-        return []
-    first = in_zone[0]
-    owners = in_zone[: max(1, min(replicas, REPLICAS_MAX, len(in_zone) // 2))]
-    if me in owners:
-        return [first]
-    assigned = owners[in_zone.index(me) % len(owners)] if me in in_zone else first
-    return [first] if assigned is first else [assigned, first]
 
 
 def _shield_owner(view: ClusterView, path: str, zone: str) -> list[FillSource]:

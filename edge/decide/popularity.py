@@ -8,8 +8,8 @@ nodes and those that left do not count; an old report of any other node loses we
 import heapq
 import math
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import lru_cache
 
@@ -17,7 +17,6 @@ from edge.model import Member, Status, TopSegments
 from edge.state.reports import Report
 from edge.state.view import ClusterView
 
-EVERY_S = 1.0  # minimum interval between two snapshots
 TRENDS_MAX = 64
 STALE_AFTER_S = 5.0  # rates always change, so a report that is unchanged for this long is outdated
 FADE_S = 15.0  # time constant of the exponential decay from then on
@@ -31,7 +30,7 @@ _SHARE_MIN = 0.01  # a report that has decayed below this share is left out
 _DIGITS = re.compile(r"[0-9]+")
 
 # Node name, zone, decayed share of the report, that share times the node's weight, the report. A tuple, for there are
-# hundreds of them in each snapshot.
+# hundreds of them.
 _Row = tuple[str, str, float, float, TopSegments]
 
 
@@ -46,46 +45,15 @@ class Trend:
     nodes: tuple[str, ...]  # names of the nodes that report it, and so have it cached, sorted
 
 
-@dataclass(frozen=True, slots=True)
-class PopularitySnapshot:
-    """Popular paths at one moment."""
-
-    trends: tuple[Trend, ...] = ()  # highest score first, at most `TRENDS_MAX`
-    # Requests per second in this zone, by stream.
-    stream_rates: Mapping[str, float] = field(default_factory=dict)
-
-
-class Popularity:
-    """Keeps the current snapshot, and renews it when it is older than `EVERY_S`.
+def popular_segments(view: ClusterView, now: float, prefer: Sequence[str] = ()) -> tuple[Trend, ...]:
+    """The most requested segments, highest score first; at most `TRENDS_MAX`.
 
     Args:
-        view: returns the current view of the cluster.
+        view: the cluster.
+        now: monotonic seconds, as the times in the view.
         prefer: glob patterns of paths that count twice, e.g. of an audio language.
     """
-
-    def __init__(self, view: Callable[[], ClusterView], prefer: Sequence[str] = ()) -> None:
-        self._view = view
-        self._prefer = prefer
-        self._built_at = -math.inf
-        self._snapshot = PopularitySnapshot()
-
-    def snapshot(self, now: float) -> PopularitySnapshot:
-        """The current snapshot; `now` is in monotonic seconds, as the times in the view."""
-        if now - self._built_at >= EVERY_S:
-            self._built_at = now
-            self._snapshot = build_snapshot(self._view(), now, self._prefer)
-        return self._snapshot
-
-    def stream_rate(self, path: str, now: float) -> float:
-        """Requests per second in this zone for segments of the stream that `path` belongs to."""
-        return self.snapshot(now).stream_rates.get(stream_of(path), 0.0)
-
-
-def build_snapshot(view: ClusterView, now: float, prefer: Sequence[str] = ()) -> PopularitySnapshot:
-    """Combine the reports of all nodes; the arguments are as for `Popularity`."""
-    me = view.node(view.self_name)
-    rows = list(_rows(view, now, lambda top: top.value))
-    return PopularitySnapshot(_trends(rows, prefer), _stream_rates(rows, me.member.zone if me else ""))
+    return _trends(list(_rows(view, now, lambda top: top.value)), prefer)
 
 
 def popular_streams(view: ClusterView, now: float, prefer: Sequence[str] = ()) -> tuple[Trend, ...]:
@@ -115,10 +83,7 @@ def _best_scores(rows: list[_Row], prefer: Sequence[str]) -> list[tuple[str, flo
 
 @lru_cache(maxsize=1024)
 def stream_of(path: str) -> str:
-    """The stream that a segment belongs to: its path and query, with # for each number after the last folder.
-
-    A new live segment has no request rate yet. That of its stream predicts it.
-    """
+    """The stream that a segment belongs to: its path and query, with # for each number after the last folder."""
     name_at = path.partition("?")[0].rfind("/") + 1
     return path[:name_at] + _DIGITS.sub("#", path[name_at:])
 
@@ -166,13 +131,3 @@ def _trends(rows: list[_Row], prefer: Sequence[str]) -> tuple[Trend, ...]:
         Trend(path, sum(zones[path].values()), score, tuple(sorted(zones[path].items())), tuple(names[path]))
         for path, score in best
     )
-
-
-def _stream_rates(rows: list[_Row], zone: str) -> dict[str, float]:
-    rates: dict[str, float] = {}
-    for _, its_zone, share, _, top in rows:
-        if its_zone == zone:
-            for hot in top:
-                stream = stream_of(hot.path)
-                rates[stream] = rates.get(stream, 0.0) + share * hot.rate
-    return rates

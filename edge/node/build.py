@@ -18,7 +18,6 @@ from edge.config import Config
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.decide import cdn_changes, origin_changes
-from edge.decide.popularity import Popularity
 from edge.decide.quality import Place
 from edge.decide.reroutes import Reroute
 from edge.gossip import GossipNode
@@ -125,10 +124,7 @@ class Serving:
             config.node.name, config.node.cluster, gossip.keys, view, lambda: gossip.wall_s(time.monotonic())
         )
         self.queries = MemberQueries(view, self.peer_auth, node.peer_tls)
-        self.popularity = Popularity(view, config.prewarm.prefer)
-        self.fill_sources = FillSources(
-            view, self.popularity.stream_rate, settings.hot_rate, settings.shield_zone
-        )
+        self.fill_sources = FillSources(view, settings.shield_zone)
         entry = config.dns.apex and with_host(gossip.member.viewer_url, config.dns.apex)
         self._node_urls = node_urls = NodeUrls(view, config.steering.server, config.signing.authority, entry)
         self.cache = self._create_cache(settings, rng)
@@ -387,7 +383,6 @@ class Serving:
             self.cache,
             audience=self.audience,
             ladders=self.caps.ladders,
-            popularity=self.popularity,
             peer_tls=self._node.peer_tls,
             authorizer=self.authorizer,
             node_urls=self._node_urls,

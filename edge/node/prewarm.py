@@ -28,7 +28,7 @@ from edge.cache.segment_names import folder_of
 from edge.config import Config
 from edge.decide.announced import DELAY_MAX_S
 from edge.decide.degradation import DegradationPolicy
-from edge.decide.popularity import Popularity, Trend, popular_rewinds, popular_streams, stream_of
+from edge.decide.popularity import Trend, popular_rewinds, popular_segments, popular_streams, stream_of
 from edge.decide.prewarm import ReadyStreams, may_prefetch, select_rewinds
 from edge.model import Durable, EventKind, Status
 from edge.node.announcements import ANNOUNCED_MAX, Announcements
@@ -77,7 +77,6 @@ class Prewarmer:
         config: Config,
         *,
         view: Callable[[], ClusterView],
-        popularity: Popularity,
         cache: NodeCache,
         backend: Backend,
         traffic: Traffic,
@@ -89,7 +88,6 @@ class Prewarmer:
         wall: Callable[[], float] = time.time,  # this node's clock, seconds since 1970
     ) -> None:
         self._view = view
-        self._popularity = popularity
         self._cache = cache
         self._backend = backend
         self._traffic = traffic
@@ -159,7 +157,7 @@ class Prewarmer:
         """Popular streams and segments, announcements and counters, for `/v1/prewarm`."""
         now = time.monotonic()
         streams = popular_streams(self._view(), now, self._config.prefer)[:_TRENDS_SHOWN]
-        segments = self._popularity.snapshot(now).trends[:_TRENDS_SHOWN]
+        segments = popular_segments(self._view(), now, self._config.prefer)[:_TRENDS_SHOWN]
         return {
             "self": self._view().self_name,
             "streams": [_to_json(trend, 2) | {"ready": trend.path in self._ready} for trend in streams],

@@ -1,7 +1,6 @@
 """Requests between nodes: how they authenticate each other, and which nodes a missing object is requested from."""
 
 import hmac
-import math
 import secrets
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -97,8 +96,6 @@ class FillSources:
 
     Args:
         view: the current state of the cluster.
-        stream_rate: see `Popularity.stream_rate`.
-        hot_rate: an object gets one more owner in the zone for each `hot_rate` requests per second.
         shield_zone: the zone that fetches for all others; empty: none.
         clock: seconds, monotonic.
     """
@@ -106,8 +103,6 @@ class FillSources:
     def __init__(
         self,
         view: Callable[[], ClusterView],
-        stream_rate: Callable[[str, float], float] = lambda *_: 0.0,
-        hot_rate: float = math.inf,
         shield_zone: str = "",
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
@@ -115,8 +110,6 @@ class FillSources:
         self._current_view = view
         self._cached_view: tuple[float, ClusterView] | None = None  # with the time at which it expires
         self._clock = clock
-        self._stream_rate = stream_rate
-        self._hot_rate = hot_rate
 
     def __call__(
         self,
@@ -133,16 +126,9 @@ class FillSources:
             failing: names of nodes that are passed over; "" for the origin.
             order: whom to ask before the origin.
         """
-        copies = 1 + int(self._stream_rate(path, self._clock()) / self._hot_rate)
         asked = set()
-        for source in fill_sources(
-            without_failing(self._view(), failing),
-            path,
-            hops,
-            order=order,
-            replicas=copies,
-            shield_zone=self._shield_zone,
-        ):
+        view = without_failing(self._view(), failing)
+        for source in fill_sources(view, path, hops, order=order, shield_zone=self._shield_zone):
             asked.add(source.node)
             yield source
         if failing:  # they may still be better than nothing

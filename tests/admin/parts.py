@@ -26,7 +26,6 @@ from edge.config import (
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.decide.degradation import DegradationPolicy
-from edge.decide.popularity import Popularity
 from edge.decide.zone_choice import ZoneChoice
 from edge.dns.explain import explain
 from edge.http.copied_urls import target_inside
@@ -118,7 +117,6 @@ def prewarmer(bench, events):
     return Prewarmer(
         Config(node=NodeConfig(name="pune")),
         view=bench.node.view,
-        popularity=Popularity(bench.node.view),
         cache=cache,
         backend=cache,
         traffic=Traffic(),

@@ -5,14 +5,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from decide.views import node, view
-from edge.decide.placement import ORIGIN, REPLICAS_MAX, Order, fill_sources, without_failing
+from edge.decide.placement import ORIGIN, Order, fill_sources, without_failing
 from edge.decide.rendezvous import score
 from edge.model import Status
 
 PATHS = [f"/live/v240/{number}.m4s" for number in range(200)]
 ZONES = ("mumbai", "pune", "delhi")
 CLUSTER = {f"{zone}-{number}": zone for zone in ZONES for number in range(4)}
-ZONE_OF_12 = {f"mumbai-{number}": "mumbai" for number in range(12)}
 
 
 def cluster(me, zones=CLUSTER, *replaced):
@@ -193,41 +192,11 @@ def test_request_leaves_its_zone_once_whatever_shield_each_node_has(shields, ord
     follow(ranked("pune")[-1], ())
 
 
-def first_source(me, path, replicas=1, zones=ZONE_OF_12):
-    return next(fill_sources(cluster(me, zones), path, (), replicas=replicas)).node or "origin"
-
-
-def test_nodes_are_spread_over_the_owners_of_a_popular_path():
-    for path in PATHS[:50]:
-        asked = Counter(first_source(name, path, replicas=3) for name in ZONE_OF_12)
-        assert asked.pop("origin") == 1
-        assert sorted(asked.values()) == [3, 3, 5]  # the first owner is also asked by the two others
-        [first] = [name for name in ZONE_OF_12 if first_source(name, path) == "origin"]
-        assert {first_source(name, path, replicas=3) for name in asked if name != first} == {first}
-
-
-def test_number_of_owners_is_limited():
-    for replicas in (4, 100):
-        sources = {first_source(name, PATHS[0], replicas) for name in ZONE_OF_12}
-        assert len(sources) == 1 + REPLICAS_MAX
-    small = dict.fromkeys("abc", "pune")
-    assert len({first_source(name, PATHS[0], 4, small) for name in small}) == 2
-
-
-def test_if_another_owner_has_nothing_the_first_owner_is_next():
-    zones = {**ZONE_OF_12, "pune-0": "pune"}
-    [first] = [name for name in ZONE_OF_12 if first_source(name, PATHS[0]) == "origin"]
-    asker = next(name for name in ZONE_OF_12 if first_source(name, PATHS[0], 4) not in (first, "origin"))
-    sources = fill_sources(cluster(asker, zones), PATHS[0], (), replicas=4)
-    assert [source.node or "origin" for source in sources][1:3] == [first, "pune-0"]
-
-
 @dataclass
 class Zone:
     """Nodes of one zone with different views of it. Each caches what it fetched."""
 
     views: dict
-    replicas: dict
     cached: set = field(default_factory=set)  # names of nodes
     origin_requests: Counter = field(default_factory=Counter)  # by name of the node
 
@@ -238,7 +207,7 @@ class Zone:
         assert all(score(path, me) > score(path, hop) for hop in hops)
         if me in self.cached:
             return
-        source = next(fill_sources(self.views[me], path, hops, replicas=self.replicas[me]))
+        source = next(fill_sources(self.views[me], path, hops))
         if source.node:
             self.fetch(source.node, path, (*hops, me))
         else:
@@ -255,7 +224,7 @@ class Zone:
 
 @st.composite
 def zones_that_disagree(draw, *, unknown_nodes=False):
-    """Some nodes suspect others or do not know them, and they differ in which paths are popular."""
+    """Some nodes suspect others or do not know them."""
     names = [f"n{number}" for number in range(draw(st.integers(2, 8)))]
     states = [Status.ALIVE, Status.ALIVE, Status.ALIVE, Status.SUSPECT, *([None] if unknown_nodes else [])]
     views = {}
@@ -264,7 +233,7 @@ def zones_that_disagree(draw, *, unknown_nodes=False):
         views[me] = view(
             *(node(name, zone="x", status=its) for name, its in statuses.items() if its is not None), me=me
         )
-    return Zone(views, {me: draw(st.integers(1, 5)) for me in names})
+    return Zone(views)
 
 
 ORDERS = st.randoms(use_true_random=False)
@@ -290,12 +259,12 @@ def test_each_node_that_does_not_know_all_others_may_add_one_request_to_the_orig
     assert 1 <= sum(zone.origin_requests.values()) <= len(zone.first_owners(path)) + unaware
 
 
-@given(st.lists(st.integers(1, 5), min_size=2, max_size=8), ORDERS)
-def test_one_request_to_the_origin_even_if_nodes_disagree_about_popularity(replicas, order):
-    names = [f"n{number}" for number in range(len(replicas))]
+@given(st.integers(2, 8), ORDERS)
+def test_one_request_to_the_origin_in_whatever_order_nodes_miss(size, order):
+    names = [f"n{number}" for number in range(size)]
     views = {me: cluster(me, dict.fromkeys(names, "mumbai")) for me in names}
     for path in PATHS[:10]:
-        zone = Zone(views, dict(zip(names, replicas, strict=True)))
+        zone = Zone(views)
         order.shuffle(names)
         for me in names:
             zone.fetch(me, path)

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from decide import views
 from decide.views import view
-from edge.decide.popularity import FADE_S, STALE_AFTER_S, TRENDS_MAX, Popularity, build_snapshot, stream_of
+from edge.decide.popularity import FADE_S, STALE_AFTER_S, TRENDS_MAX, popular_segments, stream_of
 from edge.model import HotSegment, Status
 from edge.state.reports import Report
 
@@ -21,7 +21,7 @@ def node(name, rates, *, reported_at=NOW, lang="", **fields):
 
 
 def trends(*nodes, prefer=()):
-    return build_snapshot(view(*nodes), NOW, prefer).trends
+    return popular_segments(view(*nodes), NOW, prefer)
 
 
 def scores(*nodes, **options):
@@ -80,18 +80,6 @@ def test_number_of_trends_is_limited_and_equal_ones_are_sorted_by_path():
     assert [trend.path for trend in found] == [f"/{number:03}" for number in range(TRENDS_MAX)]
 
 
-def test_rate_of_a_stream_in_the_own_zone():
-    cluster = view(
-        node("a", {"/live/v240/8.m4s": 30.0, "/live/v240/7.m4s": 10.0}, zone="west"),
-        node("b", {"/live/v240/8.m4s": 5.0, "/live/v720/8.m4s": 2.0}, zone="west"),
-        node("c", {"/live/v240/8.m4s": 500.0}, zone="north"),
-    )
-    popularity = Popularity(lambda: cluster)
-    assert popularity.stream_rate("/live/v240/9.m4s", NOW) == 45.0
-    assert popularity.stream_rate("/live/v720/9.m4s", NOW) == 2.0
-    assert popularity.stream_rate("/vod/9.m4s", NOW) == 0.0
-
-
 @pytest.mark.parametrize(
     ("path", "stream"),
     [
@@ -103,14 +91,6 @@ def test_rate_of_a_stream_in_the_own_zone():
 )
 def test_stream_of_a_segment(path, stream):
     assert stream_of(path) == stream
-
-
-def test_snapshot_is_renewed_once_a_second():
-    calls = []
-    popularity = Popularity(lambda: calls.append(1) or view(node("a", {"/1": 1.0})))
-    for step in range(31):
-        popularity.snapshot(NOW + step / 10)
-    assert len(calls) == 4
 
 
 RATES = st.dictionaries(st.sampled_from(["/1", "/2", "/3"]), st.floats(0.1, 1e6), min_size=1, max_size=3)

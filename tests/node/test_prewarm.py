@@ -10,7 +10,6 @@ import pytest
 
 from edge.cli import main
 from edge.cli.prewarm import parse_time
-from edge.decide import popularity
 from edge.node import prewarm
 from edge.node.prefetch import RETRY_S, UNUSED_S
 from http_client import fetch, metric_lines
@@ -29,7 +28,6 @@ LONG = {"Cache-Control": "max-age=300"}
 @pytest.fixture(autouse=True)
 def short_intervals(monkeypatch):
     monkeypatch.setattr(prewarm, "UPDATE_EVERY_S", 0.1)
-    monkeypatch.setattr(popularity, "EVERY_S", 0.1)
 
 
 @pytest.fixture

@@ -16,7 +16,6 @@ from edge.cache.reports import follow, take_report
 from edge.cache.upstream.client import UpstreamClient
 from edge.cache.upstream.origin import Origins
 from edge.cache.upstream.streams import Moved
-from edge.decide.popularity import stream_of
 from edge.decide.sightings import Stuck
 from edge.http.observer import Observer
 from edge.http.services import ServiceIndex
@@ -77,7 +76,7 @@ class WorkerCache:
             self._wall_s,
             own_field=setup.own_peer_field,
         )
-        sources = FillSources(self.view, self._stream_rate, config.cache.hot_rate, config.cache.shield_zone)
+        sources = FillSources(self.view, config.cache.shield_zone)
         cluster = sources.as_cluster(config.node.zone, self.peer_auth, self._tls)
         client = UpstreamClient(config.node.name, self._settings, time.monotonic, observer.client_traces())
         self.cache = EdgeCache(
@@ -217,7 +216,3 @@ class WorkerCache:
 
     def _wall_s(self) -> float:
         return time.monotonic() + self.snapshot.wall_offset_s
-
-    def _stream_rate(self, path: str, _now: float) -> float:
-        rates = self.snapshot.hot_rates
-        return rates.get(stream_of(path), 0.0) if rates else 0.0

@@ -99,7 +99,6 @@ class Snapshot:
     rings: Mapping[str, KeyRing]  # for requests to each node, while there are several keys
     wall_offset_s: float  # the cluster's time minus the monotonic one
     peer_tls: int  # changes when the main process has read `public.tls_ca_file` again
-    hot_rates: Mapping[str, float]  # of the streams that need several owners in the zone
     origins: OriginSnapshot
     durations: Mapping[str, float]  # see `edge.cache.durations`
     stuck_streams: frozenset[str]

@@ -2,11 +2,9 @@
 
 import logging
 import math
-import time
 
 from edge.cache.reports import origin_snapshot
 from edge.decide.degradation import is_last_resort
-from edge.decide.popularity import Popularity
 from edge.gossip.node import GossipNode
 from edge.http_client import ClientTls
 from edge.nginx.services import ServicesFile
@@ -31,7 +29,6 @@ class Snapshots:
         caches: of the workers.
         audience: has the policy and the caps.
         ladders: as new sessions have got them.
-        popularity: of streams in the zone.
         peer_tls: how this process verifies other nodes.
         authorizer: has the keys of tokens.
         node_urls: by which tokens may name nodes.
@@ -45,7 +42,6 @@ class Snapshots:
         *,
         audience: Audience,
         ladders: VariantIndex,
-        popularity: Popularity,
         peer_tls: ClientTls,
         authorizer: Authorizer,
         node_urls: NodeUrls,
@@ -58,7 +54,6 @@ class Snapshots:
         self._caches = caches
         self._audience = audience
         self._ladders = ladders
-        self._popularity = popularity
         self._peer_tls = peer_tls
         self._view = self._seen = gossip.view()
         self._roles = _roles(self._view)
@@ -93,7 +88,6 @@ class Snapshots:
         caches = self._caches
         keys = self._gossip.keys
         view = self._view_for_fills()
-        rates = self._popularity.snapshot(time.monotonic()).stream_rates
         loggers = [
             logger
             for logger in logging.root.manager.loggerDict.values()
@@ -105,9 +99,6 @@ class Snapshots:
             rings={node.name: keys.ring_for(node.name) for node in view.nodes} if keys.ring.keys[1:] else {},
             wall_offset_s=round(self._gossip.wall_s(0.0), 1),
             peer_tls=id(self._peer_tls.context),
-            hot_rates={
-                stream: rate for stream, rate in rates.items() if rate >= caches.origins.settings.hot_rate
-            },
             origins=origin_snapshot(caches),
             durations=dict(caches.live.durations),
             stuck_streams=frozenset(caches.stuck_streams()),

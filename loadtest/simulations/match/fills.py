@@ -12,7 +12,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from edge.decide.placement import ORIGIN, fill_sources
-from edge.decide.popularity import build_snapshot, stream_of
+from edge.decide.popularity import popular_segments
 from edge.model import TOP_SEGMENTS, HotSegment, TopSegments
 from edge.state.view import ClusterView
 from loadtest.load.scenario.schema import Audience
@@ -23,7 +23,6 @@ from loadtest.simulations.match.views import RouterView
 
 _PLAYLIST_MISSES = 2  # in the time of a segment
 _LIVE_SEGMENTS = 3  # at a time: a purge removes them, and an empty cache lacks them
-_HOT_RATE = 200.0  # default of `cache.hot_rate`
 _SAMPLED_NODES = 3
 _SAMPLE_EVERY = 4  # segments, while no fault lasts; in larger fleets less often, as a sample costs more there
 _LARGE_FLEET = 1000
@@ -49,7 +48,6 @@ class FillCounter:
         self._rng = rng
         self._rung_shares = np.array([one.share for one in audience.rung])
         self._number = {one.name: number for number, one in enumerate(fleet.members)}
-        self._streams: dict[int, dict[str, float]] = {}  # request rate of each stream in a zone
         self._origin_shares: dict[int, float] = {}  # origin requests for one object of each zone
         self._was_normal = False
         self._sample_every = _SAMPLE_EVERY * max(1, fleet.size // _LARGE_FLEET)
@@ -84,11 +82,9 @@ class FillCounter:
                 origin += self._origin_shares[zone] * float(objects[zone].sum())
         return Fills(requests, min(requests, misses), origin, float(objects.sum()))
 
-    def update_popularity(self, view: ClusterView, zone: int, at_s: float) -> None:
-        """Calculate the request rates of streams as the nodes of a zone do."""
-        popularity = build_snapshot(view, at_s)
-        self._streams[zone] = dict(popularity.stream_rates)
-        trends = popularity.trends[:TOP_SEGMENTS]
+    def update_popularity(self, view: ClusterView, at_s: float) -> None:
+        """Find the most requested segments, as a node with this view does."""
+        trends = popular_segments(view, at_s)[:TOP_SEGMENTS]
         self.hottest = tuple((one.path, round(one.rate, 1), len(one.nodes)) for one in trends)
 
     def top_segments(self, watching: Floats, at_s: float) -> tuple[TopSegments, ...]:
@@ -126,9 +122,8 @@ class FillCounter:
             return 0.0  # its viewers are at other nodes, and count there
         language, rung = self._rng.integers(len(self._languages)), self._rng.integers(len(self._rung_shares))
         path = self._path(int(language), int(rung), number)
-        replicas = 1 + int(self._streams.get(zone, {}).get(stream_of(path), 0.0) / _HOT_RATE)
         sampled = sorted(self._rng.permutation(up)[:_SAMPLED_NODES].tolist())
-        fillers = [self._origin_filler(node, (path, replicas), state, view_of) for node in sampled]
+        fillers = [self._origin_filler(node, path, state, view_of) for node in sampled]
         # A node that fetches only for itself represents all nodes that were not sampled.
         alone = [
             filler
@@ -139,16 +134,15 @@ class FillCounter:
         return shared + len(alone) * (len(up) / len(sampled) if len(alone) > 1 or not shared else 1)
 
     def _origin_filler(
-        self, node: int, wanted: tuple[str, int], state: FaultState, view_of: Callable[[int], RouterView]
+        self, node: int, path: str, state: FaultState, view_of: Callable[[int], RouterView]
     ) -> int:
         """The node that requests a path from the origin when `node` misses it: each node uses its first live source."""
-        path, replicas = wanted
         hops: list[str] = []
         while True:
             zone = self._fleet.zone[node]
             # Without a fault the first source answers, and that is never in another zone.
             view = view_of(node).in_zone(self._fleet.zones[zone]) if self._was_normal else view_of(node).whole
-            for source in fill_sources(view, path, hops, replicas=replicas):
+            for source in fill_sources(view, path, hops):
                 if source == ORIGIN:
                     if state.origin_up[zone]:
                         return node

@@ -208,7 +208,7 @@ class Run:
             side = int(state.known_sides[zone])
             loads = views.loads._replace(tops=tops, tops_at_s=float(at_s))
             known = self.loads.nodes(state, side, loads)
-            self.fills.update_popularity(self.loads.view(state, known, int(nodes[0])), zone, at_s)
+            self.fills.update_popularity(self.loads.view(state, known, int(nodes[0])), at_s)
         emptied = self._empty_caches, self._purges
         watching = self.viewers.watching
         self.recorder.add_fills(
