@@ -1,7 +1,7 @@
 """What differs from the last release on purpose.
 
 Each key begins the names of some facts in last-release.json. Its value is a text that the changelog's "Upgrade" section
-must have, in the step that says what to do. Empty this table after a release.
+must have, in the step that says what to do. Empty these tables after a release.
 """
 
 CHANGES = {
@@ -12,4 +12,24 @@ CHANGES = {
     "described GET /v1/report.missing[].reason": "`earlier_version`",
     "python edge.model.NO_HEALTH": "`repr`",
     "python edge.model.Member.knows_starts": "`Member.knows_starts`",
+    "python edge.gossip.GossipNode().view().nodes[].trust": "`NodeView.trust`",
+    "setting.cache.fill_timeout_s": "`cache.fill_timeout_s`",
+    "value.config.cache.fill_timeout_s": "`cache.fill_timeout_s`",
+    "metric edge_cache_prefetched_total": "`edge_cache_prefetched_total`",
+    "metric edge_gossip_false_alarms_total": "`edge_gossip_false_alarms_total`",
+    "answer GET /v1/cdns.cdns[].slow": "`slow`",
+    "printed edge cdns --output json.cdns[].slow": "`slow`",
+    "answer GET /v1/prewarm.retained": "`retained`",
+    "printed edge popular --output json.retained": "`retained`",
 }
+
+for _field in ("wide_prefetch", "ttl_factor", "popular_factor", "retain_popular"):
+    for _source in ("answer GET /v1/monsoon", "printed edge monsoon status --output json"):
+        CHANGES[f"{_source}.measures.{_field}"] = f"`{_field}`"
+
+REMOVED_SETTINGS = ("cache.hot_rate", "steering.ttl_max_s")
+
+for _setting in REMOVED_SETTINGS:
+    CHANGES[f"setting.{_setting}"] = CHANGES[f"value.config.{_setting}"] = f"`{_setting}`"
+    for _command in ("run", "nginx", "nginx-config", "config show"):
+        CHANGES[f"option edge {_command} --{_setting.replace('.', '-').replace('_', '-')}"] = f"`{_setting}`"

@@ -8,6 +8,7 @@ import shutil
 
 import pytest
 
+from surface.changes import REMOVED_SETTINGS
 from surface.orders import order
 from surface.processes import NOWHERE, alive, ask, node, until, until_joined
 from surface.releases import RECORD, STORED
@@ -26,8 +27,10 @@ def today(files):
     """Today's node with the stored files, and each default of the last release in a TOML file and in a variable."""
     lines, variables = [], {}
     for name, fact in json.loads(RECORD.read_text("utf-8")).items():
+        path = name.removeprefix("setting.")
+        if path in REMOVED_SETTINGS:  # as the changelog says
+            continue
         if name.startswith("setting.") and name.count(".") == 2 and "default" in fact:
-            path = name.removeprefix("setting.")
             lines.append(f"{path} = {fact['default']}")
             variables[f"EDGE_{path.replace('.', '_')}".upper()] = re.sub(r'[][{}" ]', "", fact["default"])
     (files / "edge.toml").write_text("\n".join(lines), "utf-8")

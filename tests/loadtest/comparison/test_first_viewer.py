@@ -22,7 +22,6 @@ from loadtest.checks.comparison.first_viewer.plan import (
     LIVE,
     REWIND,
     RUNS,
-    UNWATCHED,
     Trial,
     plan_trials,
 )
@@ -46,12 +45,12 @@ def outcome(*fetches):
 
 def test_systems_take_turns_with_a_new_stream_for_each_run():
     trials = list(plan_trials(CASES, (TUNED, EDGE), RUNS, 0))
-    assert [trial.system for trial in sorted(trials, key=lambda trial: trial.begin_s)] == [TUNED, EDGE] * 28
-    assert len({trial.folder for trial in trials}) == 28
+    assert [trial.system for trial in sorted(trials, key=lambda trial: trial.begin_s)] == [TUNED, EDGE] * 21
+    assert len({trial.folder for trial in trials}) == 21
     assert trials[-1].end_s < 360
     for trial in trials[1::2]:
         viewers = [len(trial.sessions(zone)) for zone in (COLD_ZONE, CROWD_ZONE, EMPTY_ZONE)]
-        assert viewers == [15, 0 if trial.case == UNWATCHED else 16, 0]
+        assert viewers == [15, 16, 0]
 
 
 def test_wait_is_the_first_start_less_the_fastest_of_the_same_run():

@@ -14,7 +14,7 @@ from aiohttp import web
 from edge.demo.origin import media
 from edge.demo.origin.server import Handler, Origin
 from loadtest.checks.comparison.first_viewer.logs import Fetch
-from loadtest.checks.comparison.first_viewer.plan import CLIP, LIVE, REWIND, REWIND_SEGMENTS, UNWATCHED
+from loadtest.checks.comparison.first_viewer.plan import CLIP, LIVE, REWIND, REWIND_SEGMENTS
 from loadtest.checks.comparison.topology import ORIGIN, PUBLIC_PORT
 
 _CLIP_SEGMENTS = 30
@@ -35,7 +35,6 @@ def create_app(log: BinaryIO) -> web.Application:
     recorded_s = time.time() - _CLIP_AGE_S
     origins = {
         LIVE: Origin(library),
-        UNWATCHED: Origin(library),
         CLIP: Origin(library, _CLIP_SEGMENTS, lambda: recorded_s),
         REWIND: Origin(library, 2 * REWIND_SEGMENTS),
     }

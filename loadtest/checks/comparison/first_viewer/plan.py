@@ -25,14 +25,12 @@ class Case(NamedTuple):
     scenario: str
     name: str
     aim: float
-    has_crowd: bool = True
 
 
 LIVE = Case("cold-zone", "live", 0.4)
-UNWATCHED = Case("cold-zone", "unwatched", 0.8, has_crowd=False)
 CLIP = Case("highlight", "clip", 0.4)
 REWIND = Case("highlight", "rewind", 0.4)
-CASES = (LIVE, CLIP, UNWATCHED, REWIND)  # in this order, no other crowd competes for the rewind's prefetches
+CASES = (LIVE, CLIP, REWIND)  # in this order, no other crowd competes for the rewind's prefetches
 NAMES = tuple(dict.fromkeys(case.scenario for case in CASES))
 
 
@@ -74,7 +72,7 @@ class Trial(NamedTuple):
         arrivals_s: Sequence[float] = ()
         if zone == COLD_ZONE:
             arrivals_s = [_LEAD_S + _ARRIVALS_S * index / VIEWERS for index in range(VIEWERS)]
-        elif zone == CROWD_ZONE and self.case.has_crowd and self.system.edge_settings is not None:
+        elif zone == CROWD_ZONE and self.system.edge_settings is not None:
             arrivals_s = range(_LEAD_S + _ARRIVALS_S)
         path = self.folder + STREAM_PATH.lstrip("/")
         position = int(self.begin_s // SEGMENT_S) - REWIND_SEGMENTS if self.case == REWIND else None

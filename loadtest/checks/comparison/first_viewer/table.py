@@ -68,7 +68,7 @@ def _in_words(case: Case, runs: Runs, baseline: Runs) -> str:
     is_missed = {
         "wait": not has_gain,
         "failed starts": any(run.failed_starts for run in runs),
-        "requested": case.has_crowd and (_used_share(runs) or 0) < _USED_MIN,
+        "requested": (_used_share(runs) or 0) < _USED_MIN,
         "empty zone": _empty_zone_share(runs) > 1,
     }
     missed = [name for name, applies in is_missed.items() if applies]
