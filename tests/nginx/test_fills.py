@@ -189,21 +189,27 @@ async def test_the_worker_of_a_segment_knows_the_playlist_of_another_worker(site
     publish(origin, 8)
     await purged(node, Purge("url", INDEX))
     assert b"8.m4s" in (await site.get(INDEX)).body
-    await origin.arrivals(upcoming, 2)  # before a viewer asks
-    assert ((await site.get(upcoming)).body, origin.counts[upcoming]) == (b"whole", 2)
+    listed = await site.get(upcoming)
+    assert (listed.body, origin.counts[upcoming]) == (b"whole", 2)
+    assert listed.headers["Cache-Control"] == MEDIA["Cache-Control"]
     assert total(await reported(node), "worker_playlist_errors") == 0
 
 
 @pytest.mark.nightly
-async def test_a_node_with_a_late_worker_refuses_recordings_and_serves_live(site, running, origin):
+async def test_a_node_with_a_late_worker_refuses_recordings_only_on_an_order(site, running, origin):
     site.settings |= {"monsoon__dwell_s": "1", "monsoon__smoothing_s": "0.5"}
     node, recording = await site.start_node(running), f"{BELOW}/7.m4s"
+    origin.serve(recording, b"film", MEDIA)
     publish(origin, 7, "#EXT-X-ENDLIST\n")
     await site.get(INDEX)
     workers_of(node)[0]._lag = type("Late", (), {"lag_s": 0.75})
-    await until(lambda: node.serving.audience.policy.shed_recorded)
+    await until(lambda: node.serving.audience.policy.level == 3)
+    assert (await site.get(recording)).status == 200
+    await purged(node, Purge("url", recording))
+    node.monsoon.order_override({"level": 3})
+    await until(lambda: all(one._local.snapshot.gate.refuses_media for one in workers_of(node)))
     assert [(await site.get(path)).status for path in (recording, SEGMENT)] == [503, 200]
-    assert (origin.counts[recording], node.serving.audience.shed["recorded"]) == (0, 1)
+    assert (origin.counts[recording], node.serving.audience.shed["recorded"]) == (1, 1)
 
 
 async def test_a_node_that_refuses_new_viewers_asks_its_main_process_only_about_them(site, running, origin):

@@ -14,7 +14,7 @@ from edge.decide.sizing import Machine
 from edge.nginx.config import render
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, nodes_for_viewers, reported, total
+from nginx.site import Site, backend, nodes_for_viewers, reported, total, workers_of
 from public.test_sessions import HLS, MAIN, MULTIVARIANT
 from wait import until
 
@@ -58,8 +58,10 @@ async def test_nginx_has_the_hinted_part_before_a_viewer_asks(site, running, ori
     for path in (SEGMENT, *parts):
         origin.serve(path, b"part", MEDIA)
     node = await site.start_node(running)
-    await site.get(SEGMENT)
-    await until(lambda: node.cache.live.is_watched(SEGMENT))
+    for _ in range(100):  # what several viewers of parts send in a few seconds
+        await site.get(SEGMENT)
+    demands = [worker._responder._demand for worker in workers_of(node)]
+    await until(lambda: any(one.is_high(SEGMENT, time.monotonic(), every_s=0.5) for one in demands))
     await site.get(f"{PLAYLIST}?_HLS_msn=8&_HLS_part=0")
     await until(lambda: total(node, "nginx_warmed") == 2)
     await running.crash("pune")

@@ -11,6 +11,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from edge.decide.playlist_watch import GIVE_UP_TARGETS
 from needs import needs
 from players.encoder import SEGMENT_S
 from players.encoders.new_viewer import StartError
@@ -33,7 +34,7 @@ SETUPS = [
     *(pytest.param("nginx", apart, marks=needs("nginx")) for apart in (3, 10)),
 ]
 EVERY_S = 0.4  # between two new viewers at a node, so a measured time is up to that much too long
-START_MAX_S = 3 * SEGMENT_S + EVERY_S
+START_MAX_S = (GIVE_UP_TARGETS + 1.5) * SEGMENT_S + EVERY_S
 GIVE_UP_S = 25
 
 
@@ -62,7 +63,7 @@ async def slowest_starts(cluster, origin, streams):
 
 @pytest.mark.parametrize(("backend", "apart"), SETUPS)
 @pytest.mark.parametrize(("kind", "streams"), ORIGINS)
-async def test_new_viewers_start_from_the_backup_within_three_target_durations(
+async def test_new_viewers_start_from_the_backup_soon_after_the_others_have_stalled(
     tmp_path, http, speed_limit, *, kind, streams, backend, apart
 ):
     with ExitStack() as stack:
