@@ -62,7 +62,8 @@ def add_hls_steering(body: bytes, path: str, steering: SteeringInfo) -> bytes | 
         steering: the steering server and the pathways.
 
     Returns:
-        None if this is not a multivariant playlist, is malformed, or names hosts or pathways itself.
+        None if this is not a multivariant playlist, is malformed, names hosts or pathways itself, or has redundant
+        variants. hls.js makes pathways of these, and would keep only the first in a pathway of ours.
     """
     if len(body) > STEERED_MAX_BYTES or not body.startswith(b"#EXTM3U") or not has_variants(body):
         return None
@@ -80,6 +81,9 @@ def add_hls_steering(body: bytes, path: str, steering: SteeringInfo) -> bytes | 
             _check_stream(stream, lines[stream.lines[0]])
         head, tail = _other_lines(lines, streams)
     except (_CannotSteerError, UnicodeDecodeError):
+        return None
+    variants = {(_likeness(stream), stream.uri) for stream in streams if stream.tag == VARIANT}
+    if len(dict(variants)) < len(variants):  # some are alike, but have different URIs
         return None
     _add_stable_ids(streams, lines)
     first_pathway = steering.pathways[0].ident if steering.pathways else DEFAULT_PATHWAY

@@ -40,6 +40,7 @@ class _Layout:
     attributes: dict[str, str] = field(default_factory=dict)  # of the root element
     root_tag: tuple[int, int] = (0, 0)  # start and end
     has_inner_base_url: bool = False  # a relative one, in a period or below
+    has_backup: bool = False  # some element has several BaseURLs
     base_url_at: int = 0  # where BaseURL belongs: after all ProgramInformation
     steering_at: int = 0  # where ContentSteering belongs: after all other elements of its namespace
     live: bool = False
@@ -47,6 +48,7 @@ class _Layout:
     base_urls: list[tuple[int, int, str]] = field(default_factory=list)  # start, end, URL
     path: list[str] = field(default_factory=list)  # names of the open elements
     text: str = ""
+    _closed: str = ""  # name of the last element that has ended, unless another has begun since
     _child: re.Match[bytes] | None = None  # start tag of the last child of the root element
 
     def on_start(self, parser: expat.XMLParserType, name: str, attributes: dict[str, str]) -> None:
@@ -69,6 +71,8 @@ class _Layout:
             if len(self.path) == 2 and "serviceLocation" in attributes:
                 raise _CannotSteerError(name)
             self.text = ""
+            self.has_backup |= self._closed == "BaseURL"
+        self._closed = ""
         if len(self.path) == 2:
             self._child = _TAG.match(self.body, offset)
         self.has_location = self.has_location or self.path[1:] == ["Location"]
@@ -87,7 +91,7 @@ class _Layout:
                 self.steering_at = end
         elif self.path[-1] == "BaseURL" and "://" not in self.text:
             self.has_inner_base_url = True
-        self.path.pop()
+        self._closed = self.path.pop()
 
     def on_text(self, text: str) -> None:
         """Handle text between tags."""
@@ -107,14 +111,17 @@ def add_mpd_steering(
         reload_uris: where players request updates of a live MPD, unless it has a Location itself.
 
     Returns:
-        None if this is not an MPD, is malformed, or names hosts or service locations itself.
+        None if this is not an MPD, is malformed, names hosts or service locations itself, or has alternative BaseURLs.
+        Steering lets players choose among nodes, and no longer among those.
     """
     if len(body) > STEERED_MAX_BYTES or b"MPD" not in body:
         return None
     try:
         layout = _parse(body)
-        base_urls = [_check_relative(url) for _, _, url in layout.base_urls] or [""]
+        base_url = _check_relative(layout.base_urls[0][2]) if layout.base_urls else ""
     except (_CannotSteerError, expat.ExpatError):
+        return None
+    if layout.has_backup or len(layout.base_urls) > 1:
         return None
 
     def element(name: str, text: str, **attributes: str) -> str:
@@ -122,15 +129,14 @@ def add_mpd_steering(
         return f"<{layout.prefix}{name}{written}>{escape(text)}</{layout.prefix}{name}>"
 
     located = [
-        (pathway.ident, pathway.locate(path, url or "."))
+        (pathway.ident, pathway.locate(path, base_url or "."))
         for pathway in (*steering.pathways, *steering.clone_bases)
-        for url in base_urls
     ]
     # With the DVB profile, Media3 gives a relative BaseURL the priority of its parent. Inner ones need that, but one of
     # the MPD itself would then come before all nodes.
     has_profile = DVB_PROFILES in layout.attributes.get("profiles", "")
     if not (located and (has_profile or layout.has_inner_base_url)):
-        located += [(DEFAULT_PATHWAY, url or "./") for url in base_urls]
+        located.append((DEFAULT_PATHWAY, base_url or "./"))
     added = [
         element("BaseURL", url, **_priority(rank, ident), serviceLocation=ident)
         for rank, (ident, url) in enumerate(located, 1)

@@ -53,6 +53,16 @@ def test_the_lowest_variant_stays_in_all_pathways():
     assert [one.uri for one in left] == ["v240/playlist.m3u8", "https://pune/v240/playlist.m3u8"]
 
 
+@pytest.mark.parametrize(("cap_kbps", "count"), [(100, 1), (1500, 2)])
+def test_each_variant_that_stays_keeps_its_backup(cap_kbps, count):
+    twice = TEXT + TEXT.replace("\nv", "\nbackup/v").removeprefix("#EXTM3U\n")
+    left = [
+        one.uri
+        for one in parse_variants(remove_variants(twice, allowed_uris(parse_variants(twice), cap_kbps)))
+    ]
+    assert (len(left), left[count:]) == (2 * count, [f"backup/{uri}" for uri in left[:count]])
+
+
 @given(st.lists(st.integers(201, 20_000), min_size=1, max_size=8), st.integers(0, 20_000))
 def test_only_the_lowest_variant_may_exceed_the_cap(peaks, cap):
     text = "#EXTM3U\n" + "".join(

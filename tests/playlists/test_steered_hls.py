@@ -117,6 +117,7 @@ def test_there_is_a_pathway_to_clone_for_each_scheme_and_port():
         b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n",
         b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n\xff.m3u8\n",
         PLAYLIST + b"#" * 300_000,
+        PLAYLIST + b'#EXT-X-STREAM-INF:BANDWIDTH=1600000,AUDIO="audio"\nbackup/v360.m3u8\n',
     ],
     ids=[
         "nothing",
@@ -130,6 +131,7 @@ def test_there_is_a_pathway_to_clone_for_each_scheme_and_port():
         "no URI",
         "no text",
         "large",
+        "redundant variants",
     ],
 )
 def test_playlists_that_cannot_be_steered_stay_unchanged(body):
@@ -146,7 +148,7 @@ def test_quote_in_a_path_does_not_end_an_attribute():
     assert '"http://pune.example:8080/li%22ve/a-hi/playlist.m3u8"' in steered(path='/li"ve/main.m3u8')
 
 
-def test_streams_that_differ_only_in_group_or_uri_get_one_id_in_all_pathways():
+def test_streams_that_differ_only_in_their_group_get_one_id_in_all_pathways():
     playlist = m3u8.loads(
         steered(b"""#EXTM3U
 #EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="low",NAME="Hindi",URI="64.m3u8"
@@ -155,8 +157,8 @@ def test_streams_that_differ_only_in_group_or_uri_get_one_id_in_all_pathways():
 #EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="high",NAME="Tamil",URI="tamil.m3u8"
 #EXT-X-STREAM-INF:BANDWIDTH=1,AUDIO="low"
 main.m3u8
-#EXT-X-STREAM-INF:BANDWIDTH=1,AUDIO="low"
-backup.m3u8
+#EXT-X-STREAM-INF:BANDWIDTH=1,AUDIO="best"
+main.m3u8
 #EXT-X-STREAM-INF:BANDWIDTH=2,AUDIO="high"
 high.m3u8
 """)

@@ -73,6 +73,14 @@ def test_all_other_bytes_stay():
     assert made.endswith(b"</ContentSteering>\n</MPD>\n")
 
 
+@pytest.mark.parametrize(
+    "first", [b"media/</BaseURL>", b"https://ads.example/</BaseURL>"], ids=["MPD", "period"]
+)
+def test_an_mpd_with_a_backup_is_not_steered(first):
+    mpd = MPD.replace(first, first + b"\n<BaseURL>backup/</BaseURL>")
+    assert add_mpd_steering(mpd, "/live/main.mpd", TO, AGAIN) is None
+
+
 def priorities(steering):
     made = add_mpd_steering(MPD, "/live/main.mpd", steering, AGAIN)
     assert made.count(b" dvb:priority=") == len(steering.pathways) + 1
@@ -122,7 +130,7 @@ SCHEMA = (
     [
         ("ProgramInformation", "BaseURL", "PatchLocation", "Period", "UTCTiming"),
         ("ProgramInformation", "ProgramInformation", "ServiceDescription", "Period", "other"),
-        ("BaseURL", "BaseURL", "Location", "Period", "LeapSecondInformation", "other"),
+        ("BaseURL", "Location", "Period", "LeapSecondInformation", "other"),
         ("Period",),
     ],
 )
