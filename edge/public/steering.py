@@ -38,7 +38,10 @@ from edge.state.view import ClusterView, NodeView
 
 STEERING_HEADER = "Edge-Steering"  # explains the order of the nodes
 CACHED_MAX = 1024  # manifests
-FORMATS = ("hls", "dash")
+FORMATS = {
+    "hls": "application/vnd.apple.steering-list",
+    "dash": "application/json",
+}  # with their content types
 _NO_ZONE = "-"
 _START = "/start"
 _HEADERS = CORS | NO_STORE | {EXPOSE_HEADERS: f"{STEERING_HEADER}, Retry-After"}
@@ -125,7 +128,7 @@ class SteeringApi:
             body, reason = self._rerouted_manifest(manifest_id, steering, reroute)
         else:
             body, reason = self._manifest(manifest_id, steering)
-        headers = _HEADERS | {"Content-Type": "application/json", STEERING_HEADER: reason}
+        headers = _HEADERS | {"Content-Type": FORMATS[manifest_id.format], STEERING_HEADER: reason}
         lease = Lease(vary=Vary.PLACE if by_place else Vary.NOTHING, for_s=STORED_S)
         # Only the normal path is stored by caches in front, so that all players share one copy.
         return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path, lease=lease)

@@ -55,8 +55,10 @@ def priority(answer):
     return orjson.loads(answer.body)["PATHWAY-PRIORITY"]
 
 
-@pytest.mark.parametrize("form", ["hls", "dash"])
-async def test_manifest_lists_nodes_of_the_zone_first(nodes, http, form):
+@pytest.mark.parametrize(
+    ("form", "content_type"), [("hls", "application/vnd.apple.steering-list"), ("dash", "application/json")]
+)
+async def test_manifest_lists_nodes_of_the_zone_first(nodes, http, form, content_type):
     answer = await viewer_of(nodes["delhi"], http).get(
         f"/v1/steering/{form}/west/3?_HLS_pathway=%22x%22&_HLS_throughput=1"
     )
@@ -71,7 +73,7 @@ async def test_manifest_lists_nodes_of_the_zone_first(nodes, http, form):
     ports = {name: nodes[name].member.public.rpartition(":")[2] for name in ZONES}
     hosts = {name: f"127.0.0.1:{ports[name]}" if form == "dash" else "127.0.0.1" for name in ZONES}
     assert clones == {name: (f"http-{ports[name]}", {"HOST": hosts[name]}) for name in ZONES}
-    assert answer.headers["Content-Type"] == "application/json"
+    assert answer.headers["Content-Type"] == content_type
     assert answer.headers["Access-Control-Allow-Origin"] == "*"
     assert answer.headers["Edge-Steering"].startswith("west/3; zone west: ")
 
