@@ -430,8 +430,8 @@ class Node:
             "services": self.services.run,
             "cdns": self.cdns.run,
             "cdn-purges": self.cdn_purges.run,
-            "quality": self.serving.audience.quality.run,
             "health": partial(self.serving.health.run, lambda: self._server.draining),
+            "quality": self.serving.audience.quality.run,  # after "health", whose figures it uses
             "census": self.serving.census.run,
             "unknown-tracks": self.serving.unknown_tracks.run,
             "load-visits": LoadVisitor(self.gossip, self.serving.routes.last_paths, self._peer_tls).run,

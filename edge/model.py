@@ -338,6 +338,7 @@ class PlaceHealth(Struct, frozen=True, array_like=True, gc=False):
     stuck: Count = 0  # their stream does not advance
     failed: Count = 0  # their requests fail
     vanished: Count = 0  # see `edge.decide.vanished`
+    recovered: Count = 0  # they play, but were late a moment ago
 
     @property
     def troubled(self) -> dict[str, int]:

@@ -142,13 +142,11 @@ async def test_a_cdn_for_failover_gets_nobody_while_the_nodes_run(scene):
     assert not scene.moves
 
 
-async def test_a_bad_last_mile_gets_a_cap_after_the_trial(scene):
+async def test_viewers_with_a_bad_last_mile_return_after_the_trial(scene):
     await scene.start("mumbai", "pune")
     await scene.watch()
     scene.is_thin = lambda address, _: address.startswith("10.1.")
-    caps = scene.nodes["mumbai"].serving.audience.quality.caps
-    await until(lambda: caps.cap(*JIO), within_s=160)
-    assert (scene.phases(), caps.cap("mumbai", "airtel")) == ([Phase.STAYING], None)
+    await until(lambda: scene.phases() == [Phase.STAYING], within_s=160)
     await until(lambda: scene.at("pune") == 0, within_s=20)
     assert len(scene.moves) == 8
 

@@ -158,5 +158,8 @@ def _troubled(states: Mapping[State, float]) -> float:
 
 
 def _health(place: Place, states: Mapping[State, float], vanished: int) -> PlaceHealth:
-    late, stuck, failed = (round(states.get(state, 0)) for state in (State.LATE, State.STUCK, State.FAILED))
-    return PlaceHealth(*place, round(sum(states.values())) + vanished, late, stuck, failed, vanished)
+    counted = (State.LATE, State.STUCK, State.FAILED, State.RECOVERED)
+    late, stuck, failed, recovered = (round(states.get(state, 0)) for state in counted)
+    return PlaceHealth(
+        *place, round(sum(states.values())) + vanished, late, stuck, failed, vanished, recovered
+    )

@@ -5,23 +5,25 @@ proposal. Proposals fall fast and rise slowly. They are sent with the statistics
 that more than half of the nodes propose. So equal views give equal caps, and a faulty or new node cannot change one.
 """
 
-from collections.abc import Iterable, Mapping
+from collections import Counter
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from edge.model import PlaceQuality, Quality
+from edge.state.reports import Report
 from edge.state.view import ClusterView
 
 FRESH_S = 30.0  # older reports do not count; nodes send one at least every 10 s
 SETTLE_S = 15.0  # minimum time between two cuts: players follow after some seconds, and old stalls must fade
 HEADROOM = 0.8  # the peak bitrate of a rendition may be at most this share of the throughput
 AMPLE = 3.0  # throughput over the bitrate, from which on stalls must have another cause, such as a lost node
+STALLED_SHARE_MIN = 0.25  # of all viewers of a place; fewer may have bad links of their own
 HOLD_FACTOR_MAX = 8
 _RELAPSE_S = 60.0  # stalls this soon after a cap was raised mean that it was raised too early
 NO_CAP = 0
-_REROUTED = "viewers are rerouted instead"
 
 Place = tuple[str, str]  # zone and provider; an empty provider stands for the whole zone
 
@@ -43,6 +45,7 @@ class PlaceStats(NamedTuple):
     kbps: float  # mean bitrate of what players watch; 0: unknown
     reach_kbps: float  # throughput that three quarters of the requests reach, median of the nodes; 0: unknown
     stalls: float  # share of stalled requests, 0 to 1
+    stalled_viewers: float  # share of all viewers, also without CMCD, who have just stalled
 
 
 class CapProposal(NamedTuple):
@@ -67,15 +70,24 @@ class Cap(NamedTuple):
 def place_stats(view: ClusterView, now: float) -> dict[Place, PlaceStats]:
     """Statistics of all live nodes by place, sorted by place."""
     reports: dict[Place, list[PlaceQuality]] = {}
-    for report in _fresh_reports(view, now):
-        reports.setdefault((report.zone, report.isp), []).append(report)
-    return {place: _combine(reports[place]) for place in sorted(reports)}
+    viewers = Counter[Place]()
+    stalled = Counter[Place]()
+    for of_node in _fresh_reports(view, now):
+        for report in of_node.value:
+            reports.setdefault((report.zone, report.isp), []).append(report)
+        for health in of_node.health.places:
+            for isp in dict.fromkeys(("", health.isp)):
+                viewers[health.zone, isp] += health.viewers
+                stalled[health.zone, isp] += health.late + health.recovered
+    return {
+        place: _combine(reports[place], stalled[place] / (viewers[place] or 1)) for place in sorted(reports)
+    }
 
 
 def propose(previous: CapProposal, stats: PlaceStats | None, policy: CapPolicy, now: float) -> CapProposal:
     """Return this node's next proposal for a place; `stats` is None if no node reports the place any more."""
-    if stats is None or stats.stalls <= policy.stalls_low:
-        return _raise_cap(previous, stats, policy, now)
+    if stats is None or stats.stalls <= policy.stalls_low or stats.stalled_viewers < STALLED_SHARE_MIN:
+        return _raise_cap(previous, policy, now)
     unchanged = previous._replace(good_since=None)
     if stats.stalls < policy.stalls_high or 0 < AMPLE * stats.kbps <= stats.reach_kbps:
         return unchanged
@@ -95,8 +107,9 @@ def propose(previous: CapProposal, stats: PlaceStats | None, policy: CapPolicy, 
 def agreed_caps(view: ClusterView, now: float) -> dict[Place, Cap]:
     """The caps in effect: for each place, the highest one such that more than half of the nodes propose it or less."""
     proposals: dict[Place, list[float]] = {}
-    for report in _fresh_reports(view, now):
-        proposals.setdefault((report.zone, report.isp), []).append(report.cap_kbps or float("inf"))
+    for of_node in _fresh_reports(view, now):
+        for report in of_node.value:
+            proposals.setdefault((report.zone, report.isp), []).append(report.cap_kbps or float("inf"))
     agreed = {}
     for place in sorted(proposals):
         caps = sorted(proposals[place])
@@ -124,16 +137,20 @@ class BitrateCaps:
         self.stats: dict[Place, PlaceStats] = {}
         self.proposals: dict[Place, CapProposal] = {}
         self.agreed: dict[Place, Cap] = {}
-        self.uncapped = frozenset[Place]()  # their viewers are rerouted instead
 
-    def propose(self, own: Quality, view: ClusterView, now: float) -> Quality:
-        """Update the proposals, and return this node's statistics `own` with them, to be sent to the cluster."""
+    def propose(self, own: Quality, view: ClusterView, now: float, moved: Container[Place] = ()) -> Quality:
+        """Update the proposals, and return this node's statistics `own` with them, to be sent to the cluster.
+
+        The places in `moved` get no cap, which would hide whether their reroute helps.
+        """
         self.stats = place_stats(view, now)
         previous, self.proposals = self.proposals, {}
         for report in own:
             place = (report.zone, report.isp)
             proposal = propose(previous.get(place, CapProposal()), self.stats.get(place), self._policy, now)
-            self.proposals[place] = CapProposal(reason=_REROUTED) if place in self.uncapped else proposal
+            self.proposals[place] = (
+                CapProposal(reason="viewers are rerouted instead") if place in moved else proposal
+            )
         return tuple(
             replace(report, cap_kbps=self.proposals[report.zone, report.isp].cap_kbps) for report in own
         )
@@ -141,8 +158,6 @@ class BitrateCaps:
     def apply_agreed(self, view: ClusterView, now: float) -> list[tuple[Place, int | None, str]]:
         """Apply the caps that nodes agree on; return each changed cap with its place and reason."""
         before, self.agreed = self.agreed, agreed_caps(view, now)
-        for place in sorted(self.uncapped & self.agreed.keys()):
-            self.agreed[place] = self.agreed[place]._replace(kbps=None)
         changed = []
         for place in sorted({**before, **self.agreed}):
             old = before.get(place)
@@ -160,20 +175,16 @@ class BitrateCaps:
         """Why a cap has changed. The reason of this node's proposal counts only if the others have followed it."""
         if cap is None:
             return "too few players report from there"
-        if place in self.uncapped:
-            return _REROUTED
         proposal = self.proposals.get(place)
         is_own = proposal is not None and proposal.cap_kbps == (cap.kbps or NO_CAP)
         return proposal.reason if proposal and is_own else "agreed by other nodes"
 
 
-def _fresh_reports(view: ClusterView, now: float) -> Iterable[PlaceQuality]:
-    for node in view.alive:
-        if node.quality and now - node.quality.at < FRESH_S:
-            yield from node.quality.value
+def _fresh_reports(view: ClusterView, now: float) -> Iterable[Report[Quality]]:
+    return (node.quality for node in view.alive if node.quality and now - node.quality.at < FRESH_S)
 
 
-def _combine(reports: list[PlaceQuality]) -> PlaceStats:
+def _combine(reports: list[PlaceQuality], stalled_viewers: float) -> PlaceStats:
     """Combine the reports of several nodes, weighted by their sessions."""
     sessions = sum(report.sessions for report in reports)
     with_bitrate = [report for report in reports if report.kbps]
@@ -186,6 +197,7 @@ def _combine(reports: list[PlaceQuality]) -> PlaceStats:
             [(report.reach_kbps, report.sessions) for report in reports if report.reach_kbps]
         ),
         stalls=sum(report.stalls * report.sessions for report in reports) / (sessions or 1) / 1000,
+        stalled_viewers=stalled_viewers,
     )
 
 
@@ -211,16 +223,13 @@ def _lower_cap(cap_kbps: int, stats: PlaceStats, ladder_kbps: tuple[int, ...]) -
     return lower[-1] if lower else ladder_kbps[0]
 
 
-def _raise_cap(previous: CapProposal, stats: PlaceStats | None, policy: CapPolicy, now: float) -> CapProposal:
-    """Raise the cap by one bitrate if quality has been good for long enough and the throughput reaches the cap."""
+def _raise_cap(previous: CapProposal, policy: CapPolicy, now: float) -> CapProposal:
+    """Raise the cap by one bitrate if quality has been good for long enough."""
     good_since = now if previous.good_since is None else previous.good_since
     unchanged = previous._replace(good_since=good_since)
     hold_s = policy.hold_s * previous.hold_factor
     if not previous.cap_kbps or now - good_since < hold_s:
         return unchanged
     higher = [kbps for kbps in policy.ladder_kbps if kbps > previous.cap_kbps]
-    # Nodes pace segments to a little above the cap, so players cannot report whether a higher bitrate would fit.
-    if higher and stats and 0 < stats.reach_kbps < previous.cap_kbps:
-        return unchanged
     cap_kbps = higher[0] if len(higher) > 1 else NO_CAP
     return CapProposal(cap_kbps, now, now, now, previous.hold_factor, f"good quality for {hold_s:.0f} s")

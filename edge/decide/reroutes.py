@@ -15,7 +15,6 @@ from edge.decide.path_quality import CDN_PREFIX
 from edge.decide.quality import Place
 from edge.decide.rendezvous import hash64
 from edge.decide.shards import Shard
-from edge.model import PLACES_TOLD, PlaceQuality, Quality, ViewerHealth
 
 KEY_PREFIX = "reroute/"
 REROUTE_TTL_S = 120  # the nodes of the bad zone renew it while it is needed
@@ -27,7 +26,7 @@ class Phase(StrEnum):
 
     TRYING = "trying"
     MOVED = "moved"
-    STAYING = "staying"  # no better path has room for the rest, so their bitrate may be capped
+    STAYING = "staying"  # no better path has room for the rest
     RETURNING = "returning"
     ENDED = "ended"
 
@@ -168,35 +167,6 @@ def parse_reroute(body: str) -> Reroute | None:
         return None
 
 
-def uncapped_places(reroutes: Reroutes, own_zone: str) -> frozenset[Place]:
-    """The places that get no cap for stalls at a zone. A cap would hide whether a move helps."""
-    return frozenset(
-        uncapped
-        for place, reroute in reroutes.items()
-        if reroute.used and not (reroute.phase is Phase.STAYING and reroute.bad_zone == own_zone)
-        for uncapped in (place, (place[0], ""))  # the figures of a zone include those of its providers
-    )
-
-
-def quality_for_caps(reported: Quality, health: ViewerHealth, reroutes: Reroutes, own_zone: str) -> Quality:
-    """The figures with which a node takes part in the vote on caps.
-
-    These are what its players have `reported`. Where viewers have to stay on a bad path and report nothing, the node's
-    own measurements stand in. A node to which viewers were moved does not vote on their place.
-    """
-    rows = {(row.zone, row.isp): row for row in reported}
-    late = {(row.zone, row.isp): row.late / max(1, row.viewers, row.late) for row in health.places}
-    for path in health.paths:
-        place = (path.zone, path.isp)
-        if (reroute := reroutes.get(place)) is None or path.source:
-            continue
-        if reroute.bad_zone != own_zone:
-            rows.pop(place, None)
-        elif reroute.phase is Phase.STAYING and place not in rows and len(rows) < PLACES_TOLD:
-            # The cap of a whole zone would also hit its providers.
-            hits_others = not path.isp and any(
-                other.zone == path.zone and other.isp for other in health.paths
-            )
-            stalls = round(1000 * late.get(place, 0.0)) if path.poor and not hits_others else 0
-            rows[place] = PlaceQuality(*place, path.viewers, path.kbps, 0, stalls)
-    return tuple(rows[place] for place in sorted(rows))
+def moved_places(reroutes: Reroutes) -> set[Place]:
+    """The places of which some viewers are rerouted. The figures of a zone include those of its providers."""
+    return {(zone, name) for (zone, isp), reroute in reroutes.items() if reroute.used for name in (isp, "")}

@@ -114,7 +114,6 @@ class HealthMonitor:
             self._paths(survey, now),
             self._capped(survey),
         )
-        self._audience.quality.health = self.own
         has_content = survey.viewers or survey.refused or vanished or told or self.own.paths
         self._gossip.set_health(self.own if has_content else NO_HEALTH, now)
 

@@ -137,11 +137,11 @@ class HealthMeter:
             for name, goodput in self._goodputs.items()
             if now < goodput.requested_at + _SILENCE_MAX_S and not hash(name) & self._mask
         }
-        playing = []
+        playing = dict[str, State]()
         for name, session in self._sessions.items():
             state = self._state(session, now, is_stream_stuck=is_stuck(session.playlist))
-            if state in (State.WELL, State.LATE) and name in self._goodputs:
-                playing.append(name)
+            if state in (State.WELL, State.RECOVERED, State.LATE) and name in self._goodputs:
+                playing[name] = state
             key = (*session.place, state)
             weights[key] = weights.get(key, 0.0) + viewers.weight(name, now)
         if len(self._sessions) < SESSIONS_MAX // 4:
@@ -156,19 +156,18 @@ class HealthMeter:
         paths = sum_paths((*crowds, *self._samples(playing, now)))
         return Survey(counts, self._refused.by_reason(now), self._refused.overflowed, paths)
 
-    def _samples(self, viewers: list[str], now: float) -> Iterator[tuple[NetworkPath, PathStats]]:
+    def _samples(self, viewers: Mapping[str, State], now: float) -> Iterator[tuple[NetworkPath, PathStats]]:
         """For each address, the first of these viewers that can be measured."""
         share = self._viewers.share
         networks = set[str]()
-        for viewer in viewers:
+        for viewer, state in viewers.items():
             goodput = self._goodputs[viewer]
             if (kbps := goodput.measure(now)) is None or goodput.network in networks:
                 continue
             networks.add(goodput.network)
-            session = self._sessions[viewer]
             is_slow = share >= _STICKY_SHARE and goodput.is_slow(kbps)
-            sample = PathStats.of_address(kbps / share, has_stalled=session.has_stalled(now), is_slow=is_slow)
-            yield NetworkPath(session.place, ""), sample
+            sample = PathStats.of_address(kbps / share, has_stalled=state is not State.WELL, is_slow=is_slow)
+            yield NetworkPath(self._sessions[viewer].place, ""), sample
 
     def _begin(self, viewer: str, request: Finished, now: float) -> SessionHealth | None:
         if not self._viewers.is_active(viewer, now):

@@ -12,12 +12,12 @@ from msgspec.structs import replace
 
 from edge.config import QualityConfig
 from edge.decide.quality import BitrateCaps, CapPolicy, Place, PlaceStats
-from edge.decide.reroutes import Reroutes, quality_for_caps, uncapped_places
+from edge.decide.reroutes import Reroutes, moved_places
 from edge.decide.routing import Place as RoutingPlace
 from edge.gossip import GossipNode
 from edge.http.cmcd import FIELDS, Cmcd, parse
 from edge.http.request import Request
-from edge.model import NO_HEALTH, GossipEvent
+from edge.model import GossipEvent
 from edge.public.geo import Locator
 from edge.state.networks import client_network
 from edge.state.player_reports import ReportLimiter
@@ -81,7 +81,6 @@ class QualityMonitor:
     ) -> None:
         self._share = share
         self._reroutes = reroutes
-        self.health = NO_HEALTH  # of this node's viewers; set by the health monitor
         self._node = node
         self._locator = locator
         self._own_place = own_place
@@ -132,19 +131,16 @@ class QualityMonitor:
         if not self._config.enabled:
             return
         caps = self.caps
-        zone = self._own_place.zone
-        caps.uncapped = uncapped_places(self._reroutes, zone)
         elsewhere = round(1000 * (1 - self._share()))
-        reported = tuple(replace(place, elsewhere=elsewhere) for place in self.meter.summary(now))
-        own = quality_for_caps(reported, self.health, self._reroutes, zone)
-        self._node.set_quality(caps.propose(own, self._node.view(), now), now)
+        own = tuple(replace(place, elsewhere=elsewhere) for place in self.meter.summary(now))
+        self._node.set_quality(caps.propose(own, self._node.view(), now, moved_places(self._reroutes)), now)
         for place, kbps, reason in caps.apply_agreed(self._node.view(), now):
             self.changes += 1
             where = f"zone {place[0] or '-'}" + (f", isp {place[1]}" if place[1] else "")
             change = "bitrate cap removed" if kbps is None else f"bitrate capped at {kbps} kbit/s"
             text = f"{where}: {change}: {reason}"
             self._on_event(GossipEvent("quality", self._node.member.name, text, now))
-        self.zone_kbps = caps.cap(zone, "")
+        self.zone_kbps = caps.cap(self._own_place.zone, "")
         self.has_caps = any(cap.kbps for cap in caps.agreed.values())
 
     def status(self) -> dict[str, Any]:

@@ -25,6 +25,7 @@ class State(Enum):
     """How a session is."""
 
     WELL = "well"
+    RECOVERED = "recovered"  # it plays, but was late a moment ago
     ENDED = "ended"  # its stream has ended, so it will leave
     LATE = "late"
     STUCK = "stuck"
@@ -33,7 +34,7 @@ class State(Enum):
     @property
     def is_trouble(self) -> bool:
         """Whether the viewer is likely to see no picture."""
-        return self not in (State.WELL, State.ENDED)
+        return self in (State.LATE, State.STUCK, State.FAILED)
 
 
 class Segment(NamedTuple):
@@ -109,11 +110,9 @@ class SessionHealth:
             return State.STUCK
         if now < self._failed_at + _REMEMBERED_S and _is_empty(self._failed_track, now):
             return State.FAILED
-        return State.LATE if now < self._late_until else State.WELL
-
-    def has_stalled(self, now: float) -> bool:
-        """Whether it is late, or was so a moment ago."""
-        return now < self._late_until + _REMEMBERED_S
+        if now < self._late_until:
+            return State.LATE
+        return State.RECOVERED if now < self._late_until + _REMEMBERED_S else State.WELL
 
     def _add(self, segment: Segment, now: float, buffer_s: float) -> float:
         """Add a segment to its track. Return by how many seconds it was late; at most 0 if it was not."""

@@ -19,30 +19,42 @@ from edge.decide.quality import (
     place_stats,
     propose,
 )
-from edge.model import PlaceQuality, Status
+from edge.model import PlaceHealth, PlaceQuality, Status, ViewerHealth
 from edge.state.reports import Report
 
 LADDER = (300, 700, 1500, 3000, 6000, 16000)
 POLICY = CapPolicy(ladder_kbps=LADDER, stalls_high=0.03, stalls_low=0.01, hold_s=30)
-BAD = PlaceStats(sessions=100, kbps=2400, reach_kbps=2000, stalls=0.1)
+BAD = PlaceStats(sessions=100, kbps=2400, reach_kbps=2000, stalls=0.1, stalled_viewers=0.5)
 GOOD = BAD._replace(stalls=0.0, reach_kbps=20_000)
+HALF_STALLED = (PlaceHealth("mumbai", "", 100, late=10, recovered=40),)
 
 
 def place(isp="", *, sessions=100, reach_kbps=2000, stalls=0, cap_kbps=0):
     return PlaceQuality("mumbai", isp, sessions, 2400, reach_kbps, stalls, cap_kbps)
 
 
-def cluster(*reports, **options):
+def cluster(*reports, places=HALF_STALLED, **options):
     """One node for each report."""
     nodes = [node(f"n{number}", **options) for number in range(len(reports))]
     return view(
-        *(replace(one, quality=Report(1, report, 0.0)) for one, report in zip(nodes, reports, strict=True))
+        *(
+            replace(one, quality=Report(1, report, 0.0, health=ViewerHealth(places)))
+            for one, report in zip(nodes, reports, strict=True)
+        )
     )
 
 
 def test_statistics_are_weighted_by_sessions():
     reports = (place(stalls=100, sessions=30),), (place(sessions=90, reach_kbps=4000),)
-    assert place_stats(cluster(*reports), 1.0) == {("mumbai", ""): PlaceStats(120, 2400, 4000, 0.025)}
+    assert place_stats(cluster(*reports), 1.0) == {("mumbai", ""): PlaceStats(120, 2400, 4000, 0.025, 0.5)}
+
+
+def test_viewers_of_nodes_without_reports_and_of_all_providers_count():
+    places = (PlaceHealth("mumbai", "", 30), PlaceHealth("mumbai", "jio", 10, late=2, recovered=3))
+    stalled = cluster((place(), place("jio")), places=places).nodes[0]
+    healthy = cluster((), (), places=(PlaceHealth("mumbai", "jio", 10),)).nodes[1]
+    stats = place_stats(view(stalled, healthy), 1.0)
+    assert [stats["mumbai", isp].stalled_viewers for isp in ("", "jio")] == [0.1, 0.25]
 
 
 def test_old_reports_and_those_of_suspects_are_ignored():
@@ -58,6 +70,7 @@ def test_old_reports_and_those_of_suspects_are_ignored():
         (BAD._replace(reach_kbps=0, kbps=0), 6000),  # only the highest bitrate is excluded
         (BAD._replace(reach_kbps=100), 300),
         (BAD._replace(stalls=0.02), NO_CAP),
+        (BAD._replace(stalled_viewers=0.24), NO_CAP),
         (BAD._replace(reach_kbps=7200), NO_CAP),  # a lower bitrate would not help
     ],
 )
@@ -86,10 +99,11 @@ def test_cap_is_raised_step_by_step():
     assert changes == [(31, 3000), (61, 6000), (91, NO_CAP)]
 
 
-def test_cap_is_raised_only_if_the_throughput_reaches_it():
+def test_few_viewers_who_still_stall_do_not_keep_a_cap():
     proposal = CapProposal(1500, changed_at=0.0, good_since=0.0)
-    assert propose(proposal, GOOD._replace(reach_kbps=1400), POLICY, 500.0).cap_kbps == 1500
-    assert propose(proposal, GOOD._replace(reach_kbps=1700), POLICY, 500.0).cap_kbps == 3000  # paced
+    assert (
+        propose(proposal, BAD._replace(reach_kbps=500, stalled_viewers=0.05), POLICY, 500.0).cap_kbps == 3000
+    )
     assert propose(proposal, None, POLICY, 500.0).cap_kbps == 3000  # unknown
 
 
@@ -133,6 +147,12 @@ def test_cap_of_the_provider_overrides_that_of_the_zone():
     assert find_cap(caps, "pune", "bsnl") is None
 
 
+def test_a_place_whose_viewers_are_rerouted_gets_no_cap():
+    caps, own = BitrateCaps(POLICY), (place(stalls=100),)
+    assert caps.propose(own, cluster(own), 1.0)[0].cap_kbps == 1500
+    assert caps.propose(own, cluster(own), 2.0, {("mumbai", "")})[0].cap_kbps == NO_CAP
+
+
 def test_removed_cap_is_not_explained_with_the_reason_for_the_cap():
     caps, own = BitrateCaps(POLICY), (place(stalls=100),)
     proposed = caps.propose(own, cluster(own), 1.0)
@@ -151,6 +171,7 @@ STATS = st.builds(
     st.floats(0, 20_000),
     st.floats(0, 50_000),
     st.sampled_from([0.0, 0.02, 0.2]),
+    st.sampled_from([0.05, 0.5]),
 )
 
 

@@ -9,9 +9,9 @@ from decide.path_model import AIRTEL, JIO, PUNE, World
 from decide.views import node, view
 from edge.decide.path_quality import NetworkPath, PathStats, path_reports
 from edge.decide.reroute_planner import Situation, ZoneLoad, next_step, other_zones, zone_loads
-from edge.decide.reroutes import Phase, Reroute, Target, parse_reroute, quality_for_caps, uncapped_places
+from edge.decide.reroutes import Phase, Reroute, Target, moved_places, parse_reroute
 from edge.decide.shards import Shard
-from edge.model import PATHS_TOLD, ZONE_URL_TAG, PathQuality, PlaceHealth, PlaceQuality, Status, ViewerHealth
+from edge.model import PATHS_TOLD, ZONE_URL_TAG, Status
 
 HALF_MOVED = Reroute(
     JIO, "mumbai", 16, 0, 0, 80, Phase.MOVED, (Target("pune", (*range(8, 16),), True, 2400, 300),)
@@ -253,17 +253,9 @@ def test_steering_keeps_a_new_viewer_where_routing_has_sent_them(shards):
         assert HALF_MOVED.shard_for(Shard("delhi", 3), address) == Shard("delhi", 3)
 
 
-def test_only_those_who_have_to_stay_are_capped():
-    path = PathQuality(*JIO, "", 100, 100, 80, 900, True)
-    health = ViewerHealth((PlaceHealth(*JIO, 100, 20),), paths=(path,))
-    moved, staying = {JIO: HALF_MOVED}, {JIO: replace(HALF_MOVED, phase=Phase.STAYING)}
-    assert uncapped_places(moved, "mumbai") == uncapped_places(staying, "pune") == {JIO, ("mumbai", "")}
-    assert not uncapped_places(staying, "mumbai")
-    assert quality_for_caps((), health, moved, "mumbai") == ()
-    assert quality_for_caps((), health, staying, "mumbai") == (PlaceQuality(*JIO, 100, 900, 0, 200),)
-    reported = (PlaceQuality(*JIO, 50, 700, 800, 90),)
-    assert quality_for_caps(reported, health, staying, "mumbai") == reported
-    assert quality_for_caps(reported, health, staying, "pune") == ()
+def test_a_place_and_its_zone_count_as_moved_while_a_group_is_elsewhere():
+    assert moved_places({JIO: HALF_MOVED}) == {JIO, ("mumbai", "")}
+    assert not moved_places({JIO: replace(HALF_MOVED, phase=Phase.STAYING, targets=())})
 
 
 def test_the_stored_form_opens_and_others_are_ignored():

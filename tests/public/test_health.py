@@ -97,7 +97,7 @@ class Process:
         for at, path in requests:
             while (now := now + 0.25) < at:
                 self.request(PLAYLIST, now)
-                troubled.append(self.states(now) != {State.WELL: 1})
+                troubled.append(self.states(now) not in ({State.WELL: 1}, {State.RECOVERED: 1}))
             self.request(path, at)
             now -= 0.25
         return mean(troubled)
@@ -164,7 +164,7 @@ def test_cmcd_refines_the_model():
     process.request("/live/v/1.ts", 0, cmcd="bs")
     assert process.states(0.5) == {State.LATE: 1}
     process.request("/live/v/2.ts", 9, cmcd="bl%3D20000")
-    assert process.states(9.5) == {State.WELL: 1}
+    assert [process.states(now) for now in (9.5, 11.5)] == [{State.RECOVERED: 1}, {State.WELL: 1}]
 
 
 def test_failures_and_stuck_streams_count_once_the_buffer_is_empty():
@@ -174,7 +174,7 @@ def test_failures_and_stuck_streams_count_once_the_buffer_is_empty():
     assert [process.states(now) for now in (3, 7)] == [{State.WELL: 1}, {State.FAILED: 1}]
     process.request("/live/v/2.ts", 7)
     process.is_stuck = True
-    assert [process.states(now) for now in (8.5, 10)] == [{State.WELL: 1}, {State.STUCK: 1}]
+    assert [process.states(now) for now in (8.5, 10)] == [{State.RECOVERED: 1}, {State.STUCK: 1}]
 
 
 def test_a_player_that_repeats_the_end_of_a_stuck_stream_is_stuck():

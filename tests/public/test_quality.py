@@ -86,6 +86,24 @@ async def test_one_client_caps_nobody_even_if_no_other_player_reports(running, h
     assert (answer.body, answer.headers.get("CMSD-Dynamic")) == (MULTIVARIANT, None)
 
 
+@pytest.mark.parametrize(("stalling", "reporting"), [(3, 6), (3, 60), (12, 12)])
+async def test_few_stalling_players_cap_nobody(running, http, stalling, reporting):
+    mumbai = await running.start("mumbai", **PLACE)
+    for _ in range(10):
+        for number in range(60):
+            said = f'br=2400,{"bs," * (number < stalling)}mtp=2100,ot=v,sid="{number}"'
+            query = {"CMCD": said} if number < reporting else {}
+            await fetch(
+                http,
+                URL(mumbai.member.public + SEGMENT) % query,
+                headers={"X-Forwarded-For": f"192.0.2.{number}"},
+            )
+        await asyncio.sleep(2)
+    assert mumbai.serving.audience.quality.caps.stats["mumbai", ""].stalls >= 0.04
+    answer = await fetch(http, mumbai.member.public + MAIN)
+    assert (answer.body, answer.headers.get("CMSD-Dynamic")) == (MULTIVARIANT, None)
+
+
 async def test_quality_command_and_metrics(running, http):
     mumbai = await running.start("mumbai", **PLACE)
     await watch(http, mumbai, said="%2Cbs")

@@ -1,11 +1,16 @@
-"""Bitrate caps in a simulated cluster: how soon nodes know a new one, and how soon players follow it."""
+"""Bitrate caps in a simulated cluster: how soon they are known and followed, and what viewers gain."""
 
 import random
+from collections import Counter
+from statistics import mean
 
 import pytest
 
+from edge.decide.health import by_place
 from edge.decide.quality import BitrateCaps, CapPolicy
+from edge.model import ViewerHealth
 from edge.state.quality import QualityMeter, Sample
+from edge.state.session_health import SessionHealth
 from loadtest.simulations.gossip.measure import ChangingLoads, joined_cluster, percentile
 
 BITRATES = (300, 700, 1500, 3000, 6000, 16000)
@@ -48,11 +53,15 @@ class Node:
         self.caps = BitrateCaps(POLICY)
         self.meter = QualityMeter(5)
         self.players = [Player(f"{host.name}-{number}", kbps, rng) for number in range(30)]
+        self.sessions = {player.session_id: SessionHealth((host.place.city, "")) for player in self.players}
         self.proposed_s = self.knows_s = None
 
     def update(self):
         """Exchange statistics and caps, as a node does once a second."""
         node, now = self.host.node, self.host.local_time(self.world.now)
+        place = (self.host.place.city, "")
+        states = Counter((*place, one.state(now, is_stream_stuck=False)) for one in self.sessions.values())
+        node.set_health(ViewerHealth(by_place(states, place, 0, 5)), now)
         node.set_quality(self.caps.propose(self.meter.summary(now), node.view(), now), now)
         self.world.flush(self.host)
         self.caps.apply_agreed(node.view(), now)
@@ -67,7 +76,9 @@ class Node:
         self.world.clock.call_at(self.world.now + 1.0, self.update_each_second)
 
     def add(self, sample):
-        self.meter.add(self.host.place.city, "", sample, self.host.local_time(self.world.now))
+        now = self.host.local_time(self.world.now)
+        self.meter.add(self.host.place.city, "", sample, now)
+        self.sessions[sample.session].on_segment(None, now, has_stalled=sample.stalled)
 
     @property
     def cap(self):
@@ -123,3 +134,38 @@ def test_players_in_a_bad_zone_follow_the_cap_within_45_seconds():
     assert after < before / 2
     elsewhere = [player.kbps for node in nodes if not node.in_zone for player in node.players]
     assert elsewhere.count(6000) > 0.9 * len(elsewhere)
+
+
+def play_on_bad_links(players_hit, *, has_caps):
+    """For five minutes, some of each node's players in one zone have little and varying throughput.
+
+    Returns the share of the zone's requests that follow a stall, and its players' bitrates at each request.
+    """
+    world, rng = joined_cluster(12), random.Random(1)
+    nodes = [Node(host, world, 9000, rng) for host in world.hosts.values()]
+    stalls, bitrates = [], []
+    while world.now < 320:
+        world.run(0.5)
+        for node in (node for node in nodes if node.in_zone):
+            for number, player in enumerate(node.players):
+                if player.due <= world.now:
+                    is_hit = world.now >= 20 and number < players_hit
+                    kbps = player.network_kbps * (0.3 * rng.choice((0.3, 1.0, 1.7)) if is_hit else 1.0)
+                    node.add(player.fetch(world.now, node.cap if has_caps else None, kbps))
+                    stalls.append(player.stalled)
+                    bitrates.append(player.kbps)
+            if world.now % 1 == 0:
+                node.update()
+    return mean(stalls), bitrates
+
+
+def test_caps_halve_the_stalls_of_a_bad_zone():
+    (stalls, bitrates), (plain_stalls, plain_bitrates) = (
+        play_on_bad_links(30, has_caps=one) for one in (True, False)
+    )
+    assert stalls < plain_stalls / 2
+    assert mean(bitrates) > 0.75 * mean(plain_bitrates)
+
+
+def test_bad_links_of_a_fifth_of_the_players_change_nothing_for_the_others():
+    assert play_on_bad_links(6, has_caps=True) == play_on_bad_links(6, has_caps=False)
