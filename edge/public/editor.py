@@ -1,7 +1,10 @@
 """The phase `edit`: adapts a whole playlist, or the Location of a redirect, to its viewer."""
 
+import asyncio
 import re
 from collections import Counter
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from edge.http.keys import Kind, without_directives
@@ -25,7 +28,9 @@ from edge.public.steering import STEERING_HEADER
 from edge.public.uri_tokens import UriTokens
 from edge.state.bounded import BoundedDict
 
-EDITED_MAX_BYTES = 4 * 1024 * 1024  # a longer playlist stays as it is: it would block the event loop
+EDITED_MAX_BYTES = 4 * 1024 * 1024  # a longer playlist stays as it is
+_IN_LOOP_BYTES = 64 * 1024  # rewriting the URIs of a longer one would delay other requests by over 5 ms
+_REWRITER = ThreadPoolExecutor(1, "edge-edit")  # more threads would only take turns with the event loop
 _OF_ORIGINAL = ("ETag", "Last-Modified", "Accept-Ranges")  # fields that do not fit a changed playlist
 _LEAVES_FOLDER = re.compile(r"^/|^https?:|\.\.")
 _VERSIONS_MAX = 1024
@@ -80,7 +85,7 @@ class Editor:
             is_reloaded=isinstance(stored.playlist, Mpd) and stored.playlist.live,
         )
 
-    def edit(
+    async def edit(
         self, request: Request, response: Response, token: UriTokens | None, admission: Admission
     ) -> None:
         """Change a response of the cache in place.
@@ -121,13 +126,13 @@ class Editor:
             steered = _with_session_location(request, steered)
         if folder or (request.is_routed and _has_normal_path(request)):
             links = self._links(request, token, route, folder, moves_all=bool(node))
-            steered = self._marked(request, steered, form, links, is_steered=is_steered)
+            steered = await self._marked(request, steered, form, links, is_steered=is_steered)
         body = self._rooted(steered, form)
         if token:
             is_for_segments = form is Format.MEDIA and not folder
             jwt = token.for_segments if is_for_segments else token.for_queries
             if jwt and not folder:
-                body = add_token(body, form, jwt, self._own_hosts(request))
+                body = await _rewritten(add_token, body, form, jwt, self._own_hosts(request))
             # The cache in front looks for tokens only if the name is that of a playlist.
             response.is_personal |= request.key.kind is not Kind.PLAYLIST
             response.has_token = jwt.encode() in body if jwt else False
@@ -247,13 +252,13 @@ class Editor:
             moved=("/",) if moves_all or folder else own_paths,
         )
 
-    def _marked(
+    async def _marked(
         self, request: Request, body: bytes, form: Format, links: MarkedLinks, *, is_steered: bool
     ) -> bytes:
         hosts = self._own_hosts(request)
         if form not in (Format.MPD, Format.PATCH):
             is_right = not (links.base or self._may_leave_folder(body, form))
-            return body if is_right else map_uris(body, form, hosts, links.link)
+            return body if is_right else await _rewritten(map_uris, body, form, hosts, links.link)
         if form is Format.PATCH or not (is_steered or follows_its_base(body, hosts)):
             return map_uris(body, form, hosts, links.keep_routed) if links.route else body
         if links.base and not is_steered:
@@ -294,6 +299,13 @@ class Editor:
 
     def _own_hosts(self, request: Request) -> Hosts:
         return Hosts(self._node_urls(), (request.host.lower(), *request.key.service.hosts))
+
+
+async def _rewritten(rewrite: Callable[..., bytes], body: bytes, *arguments: object) -> bytes:
+    """The result of a function that changes no shared state. For a long playlist, it runs in a thread."""
+    if len(body) <= _IN_LOOP_BYTES:
+        return rewrite(body, *arguments)
+    return await asyncio.get_running_loop().run_in_executor(_REWRITER, rewrite, body, *arguments)
 
 
 def _steered(body: bytes, form: Format, plan: SteeringPlan) -> bytes | None:

@@ -60,7 +60,7 @@ class ObjectPhases:
                 return admission
             response.lease = admission.lease
             tokens = tokens_of(request) if tokens_of else None
-            self.editor.edit(request, response, tokens, admission)
+            await self.editor.edit(request, response, tokens, admission)
         # Phase `deliver`
         is_final = not (response.has_token and tokens and tokens.are_placeholders)
         if is_final:

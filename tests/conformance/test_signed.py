@@ -1,6 +1,8 @@
 """What viewers with tokens get: renewed tokens, and playlists with their token."""
 
+import asyncio
 import re
+import threading
 import time
 
 import jwt
@@ -9,6 +11,7 @@ import pytest
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from conformance.conftest import BACKENDS, started
 from edge.config import TOKEN_FIELD
+from edge.public.links import add_token
 from edge.public.signing.container import claim_for_prefix
 from nginx.site import Site
 from public.signing.signer import HOST, Signer
@@ -171,3 +174,27 @@ class TestServicesOfOneOrigin:
                 answer = await subject.get(path, Host="tv.example.com")
                 assert answer.status == 200
             assert answer.cache.startswith("hit")
+
+
+@pytest.mark.integration  # in real time, because a thread waits
+async def test_other_viewers_are_served_while_a_playlist_of_a_day_gets_its_tokens(
+    subject, origin, signer, monkeypatch
+):
+    """The rewriting cannot end until another viewer has got a response."""
+    has_begun, is_other_served = threading.Event(), threading.Event()
+
+    def add_token_slowly(body, *arguments):
+        has_begun.set()
+        assert is_other_served.wait(10)
+        return add_token(body, *arguments)
+
+    monkeypatch.setattr("edge.public.editor.add_token", add_token_slowly)
+    segments = "".join(f"#EXTINF:2,\n{number}.m4s\n" for number in range(43_200))
+    origin.serve(PLAYLIST, f"#EXTM3U\n#EXT-X-TARGETDURATION:2\n{segments}".encode())
+    origin.serve(SEGMENT, b"media")
+    query = f"?{TOKEN_FIELD}={signer.token()}"
+    playlist = asyncio.create_task(subject.get(PLAYLIST + query))
+    await until(has_begun.is_set)
+    assert (await subject.get(SEGMENT + query)).body == b"media"
+    is_other_served.set()
+    assert (await playlist).body.count(f".m4s{query}\n".encode()) == 43_200
