@@ -1,13 +1,16 @@
 """How long a live segment is to take while a bitrate cap applies, so that players choose a lower rendition themselves.
 
 A segment always takes less time than it plays. So a player that stays at a high rendition keeps up with the stream,
-but has up to one segment less in its buffer.
+but has up to one segment less in its buffer. A rendition that the origin lists a segment late has taken that reserve
+already, and is not paced.
 """
 
+import math
 from typing import NamedTuple
 
-from edge.cache.segment_names import templates_of
+from edge.cache.segment_names import split_number, templates_of
 from edge.http.body import Body
+from edge.http.fields import parse_http_date
 from edge.http.keys import linked_target
 from edge.http.response import Pace, StoredResponse
 from edge.playlists.dash import Mpd
@@ -30,6 +33,9 @@ _PAUSE_S = 0.1  # so that browsers report the head of a segment by itself
 # come after half of its duration. Only some segments have such a pause, so that a slow link can make up for it.
 _LONG_PAUSE_SHARE = 0.65
 _LONG_PAUSE_EVERY = 3
+_LATE_SHARE = (
+    0.75  # of its duration, from the making of a segment to its listing; dates have only whole seconds
+)
 _SMALL_BYTES = 32 * 1024  # a segment up to this size is not worth a timer
 _LATEST = 8  # segments of an HLS playlist
 _PLAYLISTS_MAX = 4096
@@ -51,6 +57,11 @@ def paced_kbps(cap_kbps: int, choices_kbps: tuple[int, ...], next_share: float =
     return max(ABOVE_CAP * allowed_kbps, next_share * min(above)) if above else None
 
 
+def _modified_at(stored: StoredResponse) -> float:
+    """Its Last-Modified in Unix seconds. Without one NaN, with which no segment counts as late."""
+    return date.timestamp() if (date := parse_http_date(stored.last_modified)) else math.nan
+
+
 class Pacer:
     """Knows the latest segments of live streams with several bitrates. It reads playlists only during a cap.
 
@@ -63,6 +74,8 @@ class Pacer:
         # By playlist: when the version was stored that has been read, and whether players reload it.
         self._read = BoundedDict[str, tuple[float, bool]](_PLAYLISTS_MAX)
         self._segments = BoundedDict[str, _Segment](_LATEST * _PLAYLISTS_MAX)  # by target or template
+        # By the origin's clock. By pattern for the next segment, which players of DASH may request before it is listed.
+        self._listed_at = BoundedDict[str, float](_LATEST * _PLAYLISTS_MAX)
 
     def learn(self, target: str, stored: StoredResponse) -> bool:
         """Note the segments of a playlist, once for each version; return whether players fetch it again soon."""
@@ -73,7 +86,7 @@ class Pacer:
             return read[1]
         is_reloaded = False
         if isinstance(playlist, MediaPlaylist) and not playlist.ended:
-            self._learn_hls(target, playlist)
+            self._learn_hls(target, playlist, _modified_at(stored))
             is_reloaded = True
         elif isinstance(playlist, Mpd) and playlist.live and isinstance(stored.body, bytes):
             self._learn_dash(target, mpd := read_live_mpd(stored.body))
@@ -85,6 +98,9 @@ class Pacer:
         """How slowly an object is to be sent; None: as fast as possible."""
         segment = self._segments.get(target) or self._by_template(target)
         if segment is None:
+            return None
+        listed_at = self._listed_at.get(target) or self._listed_at.get(split_number(target)[0], math.nan)
+        if listed_at - _modified_at(stored) >= _LATE_SHARE * segment.duration_s:
             return None
         is_above = segment.choices_kbps[0] > max(cap_kbps, min(segment.choices_kbps))
         kbps = paced_kbps(cap_kbps, segment.choices_kbps, BELOW_NEXT if is_above else segment.next_share)
@@ -99,7 +115,7 @@ class Pacer:
         pause_s = _LONG_PAUSE_SHARE * segment.duration_s if is_above and segment.may_pause else _PAUSE_S
         return Pace(size_bytes, duration_s, min(pause_s, duration_s))
 
-    def _learn_hls(self, target: str, playlist: MediaPlaylist) -> None:
+    def _learn_hls(self, target: str, playlist: MediaPlaylist, modified_at: float) -> None:
         if not (choices_kbps := self._ladders.choices_kbps(target)):
             return
         latest = playlist.segments[-_LATEST:]
@@ -108,7 +124,9 @@ class Pacer:
                 segment = _Segment(
                     listed.duration_s, HLS_SHARE, choices_kbps, number % _LONG_PAUSE_EVERY == 0, _UP_TO_NEXT
                 )
-                self._segments.put(linked_target(target, listed.uri), segment)
+                self._segments.put(linked := linked_target(target, listed.uri), segment)
+                self._listed_at.put(linked, self._listed_at.get(linked, modified_at))
+                self._listed_at.put(split_number(linked)[0], modified_at + listed.duration_s)
 
     def _learn_dash(self, target: str, mpd: LiveMpd) -> None:
         # If two periods have the same template, the shorter duration is noted last.

@@ -112,6 +112,19 @@ async def test_running_sessions_are_paced_and_told_until_the_cap_ends(subject, s
     assert subject.node.serving.caps.refused == 0
 
 
+async def test_a_rendition_that_the_origin_lists_late_is_not_paced(subject, origin):
+    made, listed_late = (f"Sun, 03 Jan 2027 14:00:0{second} GMT" for second in (0, 1))
+    for name, listed_at in (("middle", made), ("high", listed_late)):
+        media = f"#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXTINF:{SEGMENT_S},\n{name}/7.m4s\n"
+        origin.serve(f"/live/{name}.m3u8", media.encode(), {"Last-Modified": listed_at})
+        origin.serve(f"/live/{name}/7.m4s", BODY, {"Last-Modified": made, "Cache-Control": "max-age=600"})
+    await subject.get("/live/main.m3u8")
+    await force_level([subject], 1)
+    for name, is_slow in (("middle", True), ("high", False)):
+        await until_hint(subject, f"/live/{name}.m3u8", '"pune";mb=800')
+        await until_segment(subject, f"/live/{name}/7.m4s", is_slow=is_slow)
+
+
 async def test_withdrawn_renditions_and_higher_ones_are_refused_in_their_stream_only(subject, monkeypatch):
     withdrawn = {"/live/low.m3u8"}
     monkeypatch.setattr(

@@ -14,8 +14,12 @@ HLS, DASH = "/live/master.m3u8", "/live/main.mpd"
 
 
 @asynccontextmanager
-async def live_ladder(origin, folder):
-    """Let ffmpeg write the stream to a folder of an origin, and wait until players can start."""
+async def live_ladder(origin, folder, *, has_late_rendition):
+    """Let ffmpeg write the stream to a folder of an origin, and wait until players can start.
+
+    ffmpeg writes the playlists after as many cuts as it has video renditions. With its defaults it soon cuts audio by
+    itself, and from then on lists the highest rendition a segment late. A longer duration for audio prevents that.
+    """
 
     async def mpd(_request):
         """ffmpeg suggests a delay of one segment, at which players have no buffer and stay at a low bitrate."""
@@ -29,13 +33,14 @@ async def live_ladder(origin, folder):
             text=re.sub(r"(?<=:BANDWIDTH=)\d+", lambda bps: str(int(bps[0]) * 11 // 10), text)
         )
 
-    def playlists_end_together():
+    def is_listed_as_wanted():
         last_numbers = {one.read_text().rpartition("-")[2] for one in folder.glob("media_*.m3u8")}
-        return len(last_numbers) == 1
+        return len(last_numbers) == 1 + has_late_rendition
 
     origin.on(DASH, mpd)
     origin.on(HLS, multivariant)
     folder.mkdir(parents=True)
+    audio = "streams=a" if has_late_rendition else f"seg_duration={SEGMENT_S + 0.1},streams=a"
     command = [
         *("ffmpeg", "-v", "error", "-nostdin"),
         *("-re", "-f", "lavfi", "-i", "testsrc2=size=160x90:rate=10", "-re", "-f", "lavfi", "-i", "sine"),
@@ -49,14 +54,12 @@ async def live_ladder(origin, folder):
     command += [
         *("-map", "1:a", "-c:a", "aac", "-b:a", "64k"),
         *("-f", "dash", "-seg_duration", str(SEGMENT_S), "-window_size", "15", "-hls_playlist", "1"),
-        # Audio is cut only together with video. ffmpeg writes the playlists after as many cuts as it has video
-        # renditions, so after an extra cut it would always list the highest one a segment late.
-        *("-adaptation_sets", f"id=0,streams=v id=1,seg_duration={SEGMENT_S + 0.1},streams=a", "main.mpd"),
+        *("-adaptation_sets", f"id=0,streams=v id=1,{audio}", "main.mpd"),
     ]
     process = Process("encoder", folder, *command, cwd=folder)
     try:
         await until((folder / "chunk-stream0-00005.m4s").exists)
-        await until(playlists_end_together)
+        await until(is_listed_as_wanted)
         yield
     finally:
         process.kill()

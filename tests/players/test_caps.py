@@ -16,6 +16,7 @@ from needs import CHROMIUM, needs
 from nginx.site import Site
 from players.browser import start_player
 from players.control import control_beside, stalls_at_most
+from players.encoder import SEGMENT_S
 from players.ladder import DASH, HLS, KBPS_BY_HEIGHT, live_ladder
 
 pytestmark = [pytest.mark.nightly, needs("ffmpeg", "nginx", "npm", CHROMIUM)]
@@ -29,6 +30,8 @@ QUICKER = (
     ("hls.js", HLS, {"abrEwmaFastLive": 1, "abrEwmaSlowLive": 3}),
     ("dash.js", DASH, {"streaming": {"cmsd": {"enabled": True, "abr": {"applyMb": True}}}}),
 )
+_TOP_DOWNLOADS_S = """performance.getEntriesByType("resource")
+  .filter(({ name }) => name.includes("chunk-stream3")).map(({ duration }) => duration / 1000)"""
 RATES = list(KBPS_BY_HEIGHT.values())
 CAP_KBPS, SHORT_S, LONG_S = 800, 18, 50
 RETURN_MAX_S = 60
@@ -65,12 +68,17 @@ def settings():
     return {"monsoon__enabled": "false", "admission__enabled": "false"}
 
 
+@pytest.fixture
+def has_late_rendition():
+    return False
+
+
 @pytest.fixture(params=["embedded", "nginx"])
-async def subject(request, origin, files, running, http, tmp_path, settings):
+async def subject(request, origin, files, running, http, tmp_path, settings, has_late_rendition):
     """A node with each backend, in front of the stream."""
     site = Site(tmp_path / "shared", origin.url, http, **settings)
     async with (
-        live_ladder(origin, files / "live"),
+        live_ladder(origin, files / "live", has_late_rendition=has_late_rendition),
         started(request.param, site, running, http, **settings) as subject,
     ):
         yield subject
@@ -148,6 +156,22 @@ async def test_players_step_down_and_return(subject, watchers, cap_s):
         assert cap_s == SHORT_S or one.seconds_until(CAP_KBPS, since) < cap_s, one.name
         assert one.back_s <= RETURN_MAX_S, one.name
         assert set(await one.page.evaluate("errors")) <= {"aborted"}  # by hls.js itself, to step down
+
+
+@pytest.mark.parametrize("has_late_rendition", [True], ids=["late"])
+async def test_a_rendition_that_is_listed_late_stalls_nobody(subject, watchers):
+    """How little hls.js buffers of it depends on when it has started, so no segment may be slow."""
+    hls_js = watchers[0].page
+    async with stalls_at_most(0.5, *(one.page for one in watchers)):
+        since = time.monotonic()
+        subject.node.monsoon.order_override({"level": 1})
+        await hls_js.evaluate("performance.clearResourceTimings()")
+        await asyncio.sleep(LONG_S)
+        await report(watchers, since)
+    assert max(await hls_js.evaluate(_TOP_DOWNLOADS_S)) < 0.85 * SEGMENT_S
+    for one in watchers:
+        assert not one.name.startswith("Shaka") or one.seconds_until(CAP_KBPS, since) < LONG_S  # by CMSD
+        assert await one.page.evaluate("errors") == []
 
 
 @pytest.mark.parametrize("subject", ["nginx"], indirect=True)

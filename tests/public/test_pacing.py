@@ -19,6 +19,10 @@ SEGMENTS = "#EXTINF:2,\n7.m4s\n#EXTINF:1,\n8.m4s\n#EXTINF:2,\n9.m4s\n"
 SIZE_BYTES = 750_000  # two seconds of the high rendition
 
 
+def modified(second):
+    return {"Last-Modified": f"Sun, 03 Jan 2027 14:00:{second} GMT"}
+
+
 @pytest.fixture
 async def pune(origin, running):
     """A node with a cap of 800 kbit/s."""
@@ -106,6 +110,31 @@ async def test_chunked_segment_is_paced_by_its_bitrate_and_its_fill_counts(pune,
 async def test_other_kinds_of_stream_are_not_paced(pune, origin, seconds, rest):
     origin.serve(HIGH, (HEAD + rest).encode())
     assert await seconds(pune, MAIN, HIGH, "/live/v720/7.m4s") == 0
+
+
+@pytest.mark.parametrize(("made_at", "expected_s"), [("10", 1.8), ("09", 1.8), ("08", 0)])
+async def test_segment_that_is_listed_late_is_not_paced(pune, origin, seconds, made_at, expected_s):
+    origin.serve(HIGH, (HEAD + SEGMENTS).encode(), modified("10"))
+    origin.serve("/live/v720/9.m4s", bytes(SIZE_BYTES), modified(made_at))
+    assert await seconds(pune, MAIN, HIGH, "/live/v720/9.m4s") == expected_s
+    origin.serve(HIGH, (HEAD + SEGMENTS + "#EXTINF:2,\n10.m4s\n").encode(), modified("12"))
+    await asyncio.sleep(6)
+    assert await seconds(pune, HIGH, "/live/v720/9.m4s") == expected_s
+
+
+@pytest.mark.parametrize(("made_at", "expected_s"), [("12", 1.9), ("10", 0)])
+async def test_late_segment_is_not_paced_if_a_player_of_dash_requests_it_first(
+    pune, origin, seconds, made_at, expected_s
+):
+    """nginx stores the pace with the segment, also for players of HLS."""
+    mpd = """<MPD type="dynamic"><Period><AdaptationSet contentType="video">
+<SegmentTemplate media="$RepresentationID$/$Number$.m4s" duration="2"/>
+<Representation id="v240" bandwidth="300000"/><Representation id="v720" bandwidth="3000000"/>
+</AdaptationSet></Period></MPD>"""
+    origin.serve("/live/main.mpd", mpd.encode())
+    origin.serve(HIGH, (HEAD + SEGMENTS).encode(), modified("10"))
+    origin.serve("/live/v720/10.m4s", bytes(SIZE_BYTES), modified(made_at))
+    assert await seconds(pune, MAIN, HIGH, "/live/main.mpd", "/live/v720/10.m4s") == expected_s
 
 
 async def test_stream_without_known_ladder_is_not_paced(pune, seconds):

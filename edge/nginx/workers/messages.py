@@ -226,6 +226,7 @@ class NewPlaylist(Call[bool]):
     body: bytes
     origin: str
     stream: str
+    last_modified: str
 
 
 @dataclass(frozen=True, slots=True)

@@ -57,7 +57,7 @@ class PlaylistExchange:
         cache = self._cache
         key = cache.services.key_of(version.target)
         stored = StoredResponse(
-            key.text, 200, {}, version.body, "", "", time.monotonic(), 0.0, Lifetime(0.0),
+            key.text, 200, {}, version.body, "", version.last_modified, time.monotonic(), 0.0, Lifetime(0.0),
             playlist=parse_playlist(version.body), origin=version.origin,
         )  # fmt: skip
         cache.streams.on_name(key.path, version.stream)
@@ -86,7 +86,9 @@ class PlaylistExchange:
         if not (others and isinstance(stored.body, bytes)):
             return
         stream = self._cache.streams.name_of(key.path)
-        version = NewPlaylist(key.target, needed_part(stored.body), stored.origin, stream)
+        version = NewPlaylist(
+            key.target, needed_part(stored.body), stored.origin, stream, stored.last_modified
+        )
         for worker in others:
             if len(self._sending) >= _SENDING_MAX:
                 self._counts.playlist_errors += 1
