@@ -51,6 +51,7 @@ class Representation(NamedTuple):
     template: str  # URI of its segments, relative to the MPD, with `NUMBER`
     segment_s: float  # of the shortest of its latest segments
     choices_kbps: tuple[int, ...]  # its own bitrate, then all of its adaptation set
+    is_late: bool = False  # the timeline of another in that set has a segment more
 
 
 class LiveMpd(NamedTuple):
@@ -80,21 +81,26 @@ def _representations(root: ET.Element, timelines: SegmentTimelines) -> Iterator[
         for group in period.findall("{*}AdaptationSet"):
             members = group.findall("{*}Representation")[:REPRESENTATIONS_MAX]
             choices_kbps = [_kbps(representation) for representation in members]
-            for representation, kbps in zip(members, choices_kbps, strict=True):
-                template = template_of((root, period, group, representation))
+            templates = [template_of((root, period, group, representation)) for representation in members]
+            timings = [_timing_s(template, timelines) for template in templates]
+            for template, (end_s, segment_s) in zip(templates, timings, strict=True):
                 media = template.numbered
-                segment_s = _segment_s(template, timelines)
                 is_whole_video = (
                     template.kind.startswith("video") and NUMBER in media and not template.is_chunked
                 )
                 if is_whole_video and 0 < _BUFFERED_MIN * segment_s <= delay_s:
-                    yield Representation(media, segment_s, (kbps, *choices_kbps))
+                    is_late = 0 < end_s < max(timings)[0] - segment_s / 2
+                    yield Representation(media, segment_s, (template.kbps, *choices_kbps), is_late)
 
 
-def _segment_s(template: Template, timelines: SegmentTimelines) -> float:
+def _timing_s(template: Template, timelines: SegmentTimelines) -> tuple[float, float]:
+    """The end of its timeline, or 0 without one, and the duration of the shortest of its latest segments."""
     tail = timelines.tail(template.timeline)
     units = min(duration for _, duration in tail.last) if tail else template.number("duration")
-    return units / (template.number("timescale") or 1)
+    timescale = template.number("timescale") or 1
+    return (
+        tail.end - template.number("presentationTimeOffset") if tail else 0
+    ) / timescale, units / timescale
 
 
 def template_of(levels: tuple[ET.Element, ...]) -> Template:

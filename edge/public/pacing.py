@@ -8,7 +8,7 @@ already, and is not paced.
 import math
 from typing import NamedTuple
 
-from edge.cache.segment_names import split_number, templates_of
+from edge.cache.segment_names import templates_of
 from edge.http.body import Body
 from edge.http.fields import parse_http_date
 from edge.http.keys import linked_target
@@ -48,6 +48,7 @@ class _Segment(NamedTuple):
     choices_kbps: tuple[int, ...]  # the bitrate of its rendition, then all that its players can change to
     may_pause: bool = False
     next_share: float = BELOW_NEXT  # while it is within the cap
+    listed_at: float = math.nan  # `_modified_at` of the first HLS playlist in which it was seen
 
 
 def paced_kbps(cap_kbps: int, choices_kbps: tuple[int, ...], next_share: float = BELOW_NEXT) -> float | None:
@@ -74,8 +75,6 @@ class Pacer:
         # By playlist: when the version was stored that has been read, and whether players reload it.
         self._read = BoundedDict[str, tuple[float, bool]](_PLAYLISTS_MAX)
         self._segments = BoundedDict[str, _Segment](_LATEST * _PLAYLISTS_MAX)  # by target or template
-        # By the origin's clock. By pattern for the next segment, which players of DASH may request before it is listed.
-        self._listed_at = BoundedDict[str, float](_LATEST * _PLAYLISTS_MAX)
 
     def learn(self, target: str, stored: StoredResponse) -> bool:
         """Note the segments of a playlist, once for each version; return whether players fetch it again soon."""
@@ -97,10 +96,7 @@ class Pacer:
     def pace(self, target: str, stored: StoredResponse, cap_kbps: int) -> Pace | None:
         """How slowly an object is to be sent; None: as fast as possible."""
         segment = self._segments.get(target) or self._by_template(target)
-        if segment is None:
-            return None
-        listed_at = self._listed_at.get(target) or self._listed_at.get(split_number(target)[0], math.nan)
-        if listed_at - _modified_at(stored) >= _LATE_SHARE * segment.duration_s:
+        if segment is None or segment.listed_at - _modified_at(stored) >= _LATE_SHARE * segment.duration_s:
             return None
         is_above = segment.choices_kbps[0] > max(cap_kbps, min(segment.choices_kbps))
         kbps = paced_kbps(cap_kbps, segment.choices_kbps, BELOW_NEXT if is_above else segment.next_share)
@@ -124,18 +120,20 @@ class Pacer:
                 segment = _Segment(
                     listed.duration_s, HLS_SHARE, choices_kbps, number % _LONG_PAUSE_EVERY == 0, _UP_TO_NEXT
                 )
-                self._segments.put(linked := linked_target(target, listed.uri), segment)
-                self._listed_at.put(linked, self._listed_at.get(linked, modified_at))
-                self._listed_at.put(split_number(linked)[0], modified_at + listed.duration_s)
+                known = self._segments.get(linked := linked_target(target, listed.uri))
+                self._segments.put(
+                    linked, segment._replace(listed_at=known.listed_at if known else modified_at)
+                )
 
     def _learn_dash(self, target: str, mpd: LiveMpd) -> None:
         # If two periods have the same template, the shorter duration is noted last.
         for representation in sorted(
             mpd.representations, key=lambda representation: -representation.segment_s
         ):
+            share = 0.0 if representation.is_late else DASH_SHARE
             self._segments.put(
                 linked_target(target, representation.template),
-                _Segment(representation.segment_s, DASH_SHARE, representation.choices_kbps),
+                _Segment(representation.segment_s, share, representation.choices_kbps),
             )
 
     def _by_template(self, target: str) -> _Segment | None:

@@ -122,19 +122,18 @@ async def test_segment_that_is_listed_late_is_not_paced(pune, origin, seconds, m
     assert await seconds(pune, HIGH, "/live/v720/9.m4s") == expected_s
 
 
-@pytest.mark.parametrize(("made_at", "expected_s"), [("12", 1.9), ("10", 0)])
-async def test_late_segment_is_not_paced_if_a_player_of_dash_requests_it_first(
-    pune, origin, seconds, made_at, expected_s
+@pytest.mark.parametrize(("repeats", "expected_s"), [(9, 1.9), (8, 0)])
+async def test_representation_whose_timeline_is_a_segment_behind_is_not_paced(
+    pune, origin, seconds, repeats, expected_s
 ):
-    """nginx stores the pace with the segment, also for players of HLS."""
-    mpd = """<MPD type="dynamic"><Period><AdaptationSet contentType="video">
-<SegmentTemplate media="$RepresentationID$/$Number$.m4s" duration="2"/>
-<Representation id="v240" bandwidth="300000"/><Representation id="v720" bandwidth="3000000"/>
-</AdaptationSet></Period></MPD>"""
-    origin.serve("/live/main.mpd", mpd.encode())
-    origin.serve(HIGH, (HEAD + SEGMENTS).encode(), modified("10"))
-    origin.serve("/live/v720/10.m4s", bytes(SIZE_BYTES), modified(made_at))
-    assert await seconds(pune, MAIN, HIGH, "/live/main.mpd", "/live/v720/10.m4s") == expected_s
+    representations = "".join(
+        f"""<Representation id="{name}" bandwidth="{kbps}000"><SegmentTemplate media="{name}/$Number$.m4s">
+<SegmentTimeline><S t="0" d="2" r="{count}"/></SegmentTimeline></SegmentTemplate></Representation>"""
+        for name, kbps, count in (("v240", 300, 9), ("v720", 3000, repeats))
+    )
+    period = f'<Period><AdaptationSet contentType="video">{representations}</AdaptationSet></Period>'
+    origin.serve("/live/main.mpd", f'<MPD type="dynamic">{period}</MPD>'.encode())
+    assert await seconds(pune, "/live/main.mpd", "/live/v720/9.m4s") == expected_s
 
 
 async def test_stream_without_known_ladder_is_not_paced(pune, seconds):
