@@ -56,8 +56,7 @@ class QualityConfig:
     hold_s: Annotated[
         float,
         setting(
-            "Seconds of good quality before a cap is raised. It doubles each time that was too early, up to "
-            "eight times this value.",
+            "Seconds of good quality before a cap is raised by one bitrate.",
             ge=1,
             le=3600,
         ),

@@ -21,8 +21,6 @@ SETTLE_S = 15.0  # minimum time between two cuts: players follow after some seco
 HEADROOM = 0.8  # the peak bitrate of a rendition may be at most this share of the throughput
 AMPLE = 3.0  # throughput over the bitrate, from which on stalls must have another cause, such as a lost node
 STALLED_SHARE_MIN = 0.25  # of all viewers of a place; fewer may have bad links of their own
-HOLD_FACTOR_MAX = 8
-_RELAPSE_S = 60.0  # stalls this soon after a cap was raised mean that it was raised too early
 NO_CAP = 0
 
 Place = tuple[str, str]  # zone and provider; an empty provider stands for the whole zone
@@ -54,8 +52,6 @@ class CapProposal(NamedTuple):
     cap_kbps: int = NO_CAP
     changed_at: float = float("-inf")
     good_since: float | None = None  # since when stalls have been below `stalls_low`; None: they are not
-    raised_at: float = float("-inf")
-    hold_factor: int = 1  # multiplies `hold_s`; doubles when the cap was raised too early
     reason: str = "no stalls so far"
 
 
@@ -96,12 +92,10 @@ def propose(previous: CapProposal, stats: PlaceStats | None, policy: CapPolicy, 
     cap_kbps = _lower_cap(previous.cap_kbps, stats, policy.ladder_kbps)
     if cap_kbps == previous.cap_kbps:
         return unchanged
-    raised_too_early = now - previous.raised_at < _RELAPSE_S
-    hold_factor = min(HOLD_FACTOR_MAX, 2 * previous.hold_factor) if raised_too_early else previous.hold_factor
     reason = (
         f"{stats.stalls:.1%} of requests come from players with an empty buffer ({stats.sessions} sessions)"
     )
-    return CapProposal(cap_kbps, now, None, previous.raised_at, hold_factor, reason)
+    return CapProposal(cap_kbps, now, None, reason)
 
 
 def agreed_caps(view: ClusterView, now: float) -> dict[Place, Cap]:
@@ -226,10 +220,8 @@ def _lower_cap(cap_kbps: int, stats: PlaceStats, ladder_kbps: tuple[int, ...]) -
 def _raise_cap(previous: CapProposal, policy: CapPolicy, now: float) -> CapProposal:
     """Raise the cap by one bitrate if quality has been good for long enough."""
     good_since = now if previous.good_since is None else previous.good_since
-    unchanged = previous._replace(good_since=good_since)
-    hold_s = policy.hold_s * previous.hold_factor
-    if not previous.cap_kbps or now - good_since < hold_s:
-        return unchanged
+    if not previous.cap_kbps or now - good_since < policy.hold_s:
+        return previous._replace(good_since=good_since)
     higher = [kbps for kbps in policy.ladder_kbps if kbps > previous.cap_kbps]
     cap_kbps = higher[0] if len(higher) > 1 else NO_CAP
-    return CapProposal(cap_kbps, now, now, now, previous.hold_factor, f"good quality for {hold_s:.0f} s")
+    return CapProposal(cap_kbps, now, now, f"good quality for {policy.hold_s:.0f} s")

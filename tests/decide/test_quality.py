@@ -6,7 +6,6 @@ from hypothesis import strategies as st
 
 from decide.views import node, view
 from edge.decide.quality import (
-    HOLD_FACTOR_MAX,
     NO_CAP,
     SETTLE_S,
     BitrateCaps,
@@ -105,20 +104,6 @@ def test_few_viewers_who_still_stall_do_not_keep_a_cap():
         propose(proposal, BAD._replace(reach_kbps=500, stalled_viewers=0.05), POLICY, 500.0).cap_kbps == 3000
     )
     assert propose(proposal, None, POLICY, 500.0).cap_kbps == 3000  # unknown
-
-
-def test_hold_doubles_each_time_that_raising_was_too_early():
-    proposal, now, holds = CapProposal(1500, changed_at=0.0), 0.0, []
-    for _ in range(5):
-        start = now
-        while proposal.cap_kbps == 1500:
-            now += 1
-            proposal = propose(proposal, GOOD, POLICY, now)
-        holds.append(round(now - start - 1))
-        now += 20
-        proposal = propose(proposal, BAD, POLICY, now)
-    assert holds == [30, 60, 120, 240, 240]
-    assert proposal.hold_factor == HOLD_FACTOR_MAX
 
 
 def test_moderate_stalls_restart_the_hold():
