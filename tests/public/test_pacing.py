@@ -19,6 +19,10 @@ SEGMENTS = "#EXTINF:2,\n7.m4s\n#EXTINF:1,\n8.m4s\n#EXTINF:2,\n9.m4s\n"
 SIZE_BYTES = 750_000  # two seconds of the high rendition
 
 
+def modified(second):
+    return {"Last-Modified": f"Sun, 03 Jan 2027 14:00:{second} GMT"}
+
+
 @pytest.fixture
 async def pune(origin, running):
     """A node with a cap of 800 kbit/s."""
@@ -69,7 +73,7 @@ async def test_segment_takes_less_time_than_it_plays(pune, seconds):
     assert await seconds(pune, LOW, "/live/v240/7.m4s") == 0.2  # at the bitrate of the next rendition
 
 
-async def test_every_third_segment_above_the_cap_pauses_after_its_head(pune, seconds, http):
+async def test_a_slow_link_loses_only_a_short_pause_after_the_head(pune, seconds, http):
     await seconds(pune, MAIN, HIGH, LOW)
     half_after_s = []
     for name in ("v720/7", "v720/9", "v240/9"):
@@ -78,7 +82,7 @@ async def test_every_third_segment_above_the_cap_pauses_after_its_head(pune, sec
             await answer.content.readexactly(answer.content_length // 2)
             half_after_s.append(time.monotonic() - began)
             await answer.read()
-    assert half_after_s == pytest.approx([0.1, 1.3, 0.1], abs=0.03)
+    assert half_after_s == pytest.approx([0.1, 0.1, 0.1], abs=0.03)
 
 
 async def test_chunked_segment_is_paced_by_its_bitrate_and_its_fill_counts(pune, origin, seconds):
@@ -106,6 +110,30 @@ async def test_chunked_segment_is_paced_by_its_bitrate_and_its_fill_counts(pune,
 async def test_other_kinds_of_stream_are_not_paced(pune, origin, seconds, rest):
     origin.serve(HIGH, (HEAD + rest).encode())
     assert await seconds(pune, MAIN, HIGH, "/live/v720/7.m4s") == 0
+
+
+@pytest.mark.parametrize(("made_at", "expected_s"), [("10", 1.8), ("09", 1.8), ("08", 0)])
+async def test_segment_that_is_listed_late_is_not_paced(pune, origin, seconds, made_at, expected_s):
+    origin.serve(HIGH, (HEAD + SEGMENTS).encode(), modified("10"))
+    origin.serve("/live/v720/9.m4s", bytes(SIZE_BYTES), modified(made_at))
+    assert await seconds(pune, MAIN, HIGH, "/live/v720/9.m4s") == expected_s
+    origin.serve(HIGH, (HEAD + SEGMENTS + "#EXTINF:2,\n10.m4s\n").encode(), modified("12"))
+    await asyncio.sleep(6)
+    assert await seconds(pune, HIGH, "/live/v720/9.m4s") == expected_s
+
+
+@pytest.mark.parametrize(("repeats", "expected_s"), [(9, 1.9), (8, 0)])
+async def test_representation_whose_timeline_is_a_segment_behind_is_not_paced(
+    pune, origin, seconds, repeats, expected_s
+):
+    representations = "".join(
+        f"""<Representation id="{name}" bandwidth="{kbps}000"><SegmentTemplate media="{name}/$Number$.m4s">
+<SegmentTimeline><S t="0" d="2" r="{count}"/></SegmentTimeline></SegmentTemplate></Representation>"""
+        for name, kbps, count in (("v240", 300, 9), ("v720", 3000, repeats))
+    )
+    period = f'<Period><AdaptationSet contentType="video">{representations}</AdaptationSet></Period>'
+    origin.serve("/live/main.mpd", f'<MPD type="dynamic">{period}</MPD>'.encode())
+    assert await seconds(pune, "/live/main.mpd", "/live/v720/9.m4s") == expected_s
 
 
 async def test_stream_without_known_ladder_is_not_paced(pune, seconds):
