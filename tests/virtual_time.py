@@ -11,6 +11,7 @@ import asyncio
 import fcntl
 import inspect
 import math
+import os
 import selectors
 import socket
 import subprocess
@@ -25,6 +26,7 @@ _STEP_S = 0.005  # of real waits
 _CHECK_EVERY_S = 0.1  # for unsent bytes, which takes a system call for each socket
 _SIOCOUTQNSD = 0x894B  # asks Linux for the number of unsent bytes of a TCP socket
 _ZERO = bytes(4)
+_SEND_WINDOW = slice(228, 232)  # in Linux's `tcp_info`
 
 _real_monotonic, _real_time = time.monotonic, time.time
 
@@ -110,10 +112,17 @@ class _Selector(selectors.DefaultSelector):
             return False
         for descriptor in self.get_map():
             with suppress(OSError):  # not TCP
-                if fcntl.ioctl(descriptor, _SIOCOUTQNSD, _ZERO) != _ZERO:
+                if fcntl.ioctl(descriptor, _SIOCOUTQNSD, _ZERO) != _ZERO and _has_window(descriptor):
                     return True
         self._checked_at = CLOCK.monotonic()
         return False
+
+
+def _has_window(descriptor):
+    """Whether the other end has room for more bytes. If not, it has stopped reading, and no timer will help."""
+    with socket.socket(fileno=os.dup(descriptor)) as connection:
+        info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _SEND_WINDOW.stop)
+    return info[_SEND_WINDOW] != _ZERO
 
 
 class _Loop(asyncio.SelectorEventLoop):
