@@ -28,7 +28,7 @@ class Scene:
         return tuple(dict.fromkeys(one.content for one in self.people))
 
     def __str__(self):
-        return f"{replace(self, people=len(self.people))} with {self.contents}"
+        return f"{replace(self, people=len(self.people))!r} with {self.contents}"
 
 
 def random_scene(seed):
