@@ -102,7 +102,9 @@ class Player(Visitor):
     def stalled_s(self):
         """For how long it had no picture, from when it came."""
         times = [*self.arrivals, self.left_at]
-        return max(at - self.person.joins_at - index * self.content.target_s for index, at in enumerate(times))
+        return max(
+            at - self.person.joins_at - index * self.content.target_s for index, at in enumerate(times)
+        )
 
     async def _watch(self, url):
         listed = {}
@@ -188,11 +190,15 @@ class Player(Visitor):
             inner = [one.text for one in level.iterfind("{*}BaseURL")] or [""]
             bases = [urljoin(base, one) for base in bases for one in inner]
         self.offered = {
-            int(kbps): [urljoin(base, template.get("media").replace("$RepresentationID$", kbps)) for base in bases]
+            int(kbps): [
+                urljoin(base, template.get("media").replace("$RepresentationID$", kbps)) for base in bases
+            ]
             for kbps in (one.get("id") for one in root.iterfind(".//{*}Representation"))
         }
         first, count = int(template.get("startNumber")), int(template.find(".//{*}S").get("r")) + 1
-        return {number: self._choice().replace("$Number$", str(number)) for number in range(first, first + count)}
+        return {
+            number: self._choice().replace("$Number$", str(number)) for number in range(first, first + count)
+        }
 
 
 def viewer_for(person, *arguments):

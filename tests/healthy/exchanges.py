@@ -18,8 +18,8 @@ class Exchange:
     span: range | None = None
     status: int = 0  # 0: no whole response
     size_bytes: int = 0
-    body: bytes = b""  # only viewers keep these two
-    headers: Mapping = field(default_factory=dict)
+    body: bytes = b""  # only viewers keep it
+    headers: Mapping = field(default_factory=dict)  # those that the party has received
 
     def __str__(self):
         return f"{self.party}: {self.target} at {self.began_at:.1f} s"
@@ -36,6 +36,11 @@ class Exchange:
     @property
     def is_playlist(self):
         return self.path.endswith((".m3u8", ".mpd"))
+
+    @property
+    def is_probe(self):
+        """Whether an origin has got it from a node that wants to know if it works (services.md)."""
+        return self.headers.get("Range") == "bytes=0-65535"
 
     @property
     def is_good(self):

@@ -2,8 +2,8 @@
 
 import asyncio
 import math
+import re
 import time
-import zlib
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -12,8 +12,10 @@ from aiohttp import web
 from cache.fake_origin import PretendOrigin
 from healthy.content import LADDER_KBPS, Channel, File, Radio
 from healthy.exchanges import Exchange
+from healthy.web_server import etag_of, select
 
 PAUSE_S = 5
+FIRST_COPY = r"/match/(viewer\d+/)?a/"
 _SLOW_SHARE = 1.2  # of its duration, which a segment of the highest bitrate takes on a slow link
 _PIECE_BYTES = 500_000
 
@@ -25,7 +27,7 @@ class Fault:
     kind: object
     at: float
     length_s: float = math.inf
-    where: str = "/"  # a part of the paths that have it
+    where: str = "/match/"  # a regular expression for the paths that have it
 
     @property
     def is_error(self):
@@ -38,7 +40,7 @@ class Fault:
     def meets(self, exchange, after_s=0.0):
         """Whether a request was under way during the fault, or up to `after_s` later."""
         is_during = exchange.ended_at >= self.at and exchange.began_at < self.at + self.length_s + after_s
-        return is_during and self.where in exchange.path
+        return is_during and bool(re.search(self.where, exchange.path))
 
 
 class FaultyOrigin(PretendOrigin):
@@ -56,6 +58,7 @@ class FaultyOrigin(PretendOrigin):
     async def _respond(self, request):
         await asyncio.sleep(self._round_trip_s)
         exchange = Exchange(self.encoder.name, request.raw_path, self.now, self.now)
+        exchange.headers = request.headers
         self.log.append(exchange)
         fault = self._fault if self._fault and self._fault.meets(exchange) else None
         if fault and fault.is_error:
@@ -89,9 +92,7 @@ class FaultyOrigin(PretendOrigin):
         body, headers = found
         is_segment = request.path.endswith(".m4s")
         is_whole = not (is_segment and channel.is_chunked)
-        headers |= {"ETag": f'"{zlib.crc32(body)}"'} if is_whole else {}
-        if request.headers.get("If-None-Match", "") == headers.get("ETag"):
-            return web.Response(status=304, headers=headers), ()
+        headers |= {"ETag": etag_of(body)} if is_whole else {}
         response, body = _select(request, body, headers, has_length=is_whole)
         if is_segment and kind == "slow":
             bytes_s = 125 * LADDER_KBPS[-1] / _SLOW_SHARE
@@ -116,14 +117,10 @@ def _of_file(request, file):
 
 
 def _select(request, body, headers, *, has_length, has_ranges=True):
-    """The response to a request that may name a range, and its body."""
-    response = web.StreamResponse(headers=headers)
-    if has_ranges and "Range" in request.headers:
-        span = range(len(body))[request.http_range]
-        response.set_status(206 if span else 416)
-        response.headers["Content-Range"] = f"bytes {f'{span[0]}-{span[-1]}' if span else '*'}/{len(body)}"
-        body, has_length = body[request.http_range], True
-    response.content_length = len(body) if has_length else None
+    """A response whose body is still to be written, and that body."""
+    status, headers, body = select(request, body, headers, has_ranges=has_ranges)
+    response = web.StreamResponse(status=status, headers=headers)
+    response.content_length = len(body) if has_length or status != 200 else None
     return response, body
 
 

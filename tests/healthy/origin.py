@@ -2,12 +2,12 @@
 
 import asyncio
 import time
-import zlib
 
 from aiohttp import web
 from yarl import URL
 
 from cache.fake_origin import PretendOrigin
+from healthy.web_server import etag_of, select
 
 ERRORS = (403, 404, 410, 429, 500, 502, 503, "hang", "reset")
 EXPIRY_S = 5  # of the session `old`, and of the stream `lost`
@@ -50,14 +50,9 @@ class ModelOrigin(PretendOrigin):
         if not (body := self.body(target, self.now)):
             return web.Response(status=404)
         lifetime_s = 1 if request.path.endswith((".m3u8", ".mpd")) else 600
-        headers = {"ETag": f'"{zlib.crc32(body)}"', "Cache-Control": f"max-age={lifetime_s}"}
-        if request.headers.get("If-None-Match") == headers["ETag"]:
-            return web.Response(status=304, headers=headers)
-        if "Range" not in request.headers:
-            return web.Response(body=body, headers=headers)
-        span = range(len(body))[request.http_range]
-        headers["Content-Range"] = f"bytes {f'{span[0]}-{span[-1]}' if span else '*'}/{len(body)}"
-        return web.Response(status=206 if span else 416, body=body[request.http_range], headers=headers)
+        headers = {"ETag": etag_of(body), "Cache-Control": f"max-age={lifetime_s}"}
+        status, headers, body = select(request, body, headers)
+        return web.Response(status=status, headers=headers, body=body)
 
     async def _fail(self, request):
         if isinstance(self._error, int):

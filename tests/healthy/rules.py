@@ -8,12 +8,13 @@ import re
 from collections import Counter, defaultdict
 
 from healthy.content import LADDER_KBPS, Channel, File, Radio, encoder_of
-from healthy.faulty_origin import PAUSE_S
+from healthy.faulty_origin import FIRST_COPY, PAUSE_S
 
 QUIET_AFTER_S = 15
 SOON_S = 1.0  # a cache may add this to the time that the origin takes
 SHARED_S = 5  # of a body without a length (caching.md)
 _SETTLED_S = 2.0  # after a fault, caches may still have its errors
+_PROBED_PATHS = 3  # at a time, by each node (services.md)
 _CHECKS_PER_S = 2  # of a failing stream, by each node at each origin
 _ATTEMPTS = 3  # for one request of a viewer, while the origin fails (services.md)
 
@@ -41,10 +42,27 @@ def origin_gets_only_what_is_asked_or_shared(run):
             yield f"nobody asked for {exchange}, and it is no check"
         checks.append(exchange)
     if checks:
-        allowed = _CHECKS_PER_S * len(run.scene.zones) * (max(one.began_at for one in checks) - run.scene.fault.at + 5)
+        allowed = (
+            _CHECKS_PER_S
+            * len(run.scene.zones)
+            * (max(one.began_at for one in checks) - run.scene.fault.at + 5)
+        )
         allowed += (_ATTEMPTS - 1) * sum(_is_troubled(run, one) for one in run.requested)
         if len(checks) > allowed:
             yield f"{len(checks)} checks and retries, instead of at most {allowed:.0f}"
+
+
+def probes_follow_failures(run):
+    """They ask for what viewers have asked for. They outlast the viewers only while they fail (services.md)."""
+    fault, nodes = run.scene.fault, len(run.scene.zones)
+    paths = {"/", *(one.path for one in (*run.requested, *run.fetched))}
+    for exchange in run.probes:
+        if not (fault and fault.is_error and exchange.began_at >= fault.at and exchange.target in paths):
+            yield f"{exchange} is a probe without a reason"
+    left_at = max(one.left_at for one in run.viewers)
+    late = [one for one in run.probes if one.began_at > left_at + QUIET_AFTER_S]
+    if len(late) > _PROBED_PATHS * nodes:
+        yield f"{len(late)} probes come long after the last viewer has left"
 
 
 def origin_rests_after_the_last_viewer(run):
@@ -63,7 +81,9 @@ def origin_sends_no_more_than_to_a_plain_cache(run):
 def edits_keep_each_fallback(run):
     for player in run.players:
         for kbps, urls in player.offered.items():
-            if lost := [copy for copy in player.content.copies if not any(f"/{copy}/" in url for url in urls)]:
+            if lost := [
+                copy for copy in player.content.copies if not any(f"/{copy}/" in url for url in urls)
+            ]:
                 yield f"{player.name} cannot reach copy {lost[0]} of {kbps} kbit/s"
 
 
@@ -73,7 +93,9 @@ def failures_reach_players_in_time(run):
     for player in run.players if fault and fault.is_error else ():
         for exchange in player.log:
             late_s = exchange.began_at - fault.at
-            is_live = player.content.is_live and exchange.is_playlist and encoder_of(exchange.body) == "primary"
+            is_live = (
+                player.content.is_live and exchange.is_playlist and encoder_of(exchange.body) == "primary"
+            )
             if is_live and fault.meets(exchange) and late_s > 2 * player.content.target_s:
                 yield f"{exchange} hides a failure that began {late_s:.1f} s before"
 
@@ -81,11 +103,15 @@ def failures_reach_players_in_time(run):
 def hiccups_leave_nothing_behind(run):
     """Players do not return to a playlist that has failed, nor from an encoder with other numbers."""
     fault = run.scene.fault
-    for exchange in run.requested if fault and fault.is_hiccup else ():
-        if run.scene.backup and encoder_of(exchange.body) == "backup":
-            yield f"{exchange} is from a backup with other numbers, after {fault}"
-        elif exchange.is_playlist and _has_failed_needlessly(run, exchange):
-            yield f"{exchange} has status {exchange.status}, after {fault}"
+    for player in run.players if fault and fault.is_hiccup else ():
+        for exchange in player.log:
+            is_excused = _has_strayed(run, player) and (
+                fault.meets(exchange, _SETTLED_S) or not exchange.is_playlist
+            )
+            if run.scene.backup and encoder_of(exchange.body) == "backup" and not is_excused:
+                yield f"{exchange} is from a backup with other numbers, after {fault}"
+            elif exchange.is_playlist and _has_failed_needlessly(run, exchange):
+                yield f"{exchange} has status {exchange.status}, after {fault}"
 
 
 def viewers_get_what_the_origin_gives(run):
@@ -99,7 +125,8 @@ def viewers_get_what_the_origin_gives(run):
 
 def players_stall_only_as_long_as_they_must(run):
     for player in run.players:
-        if player.stalled_s > (allowed_s := _stall_s(run.scene, player) + SOON_S):
+        allowed_s = _stall_s(run.scene, player) + SOON_S
+        if player.stalled_s > allowed_s and not _has_strayed(run, player):
             yield f"{player.name} has no picture for {player.stalled_s:.1f} s, instead of at most {allowed_s:.1f}"
 
 
@@ -124,6 +151,7 @@ def nobody_suffers_for_other_viewers(run):
 
 RULES = (
     origin_gets_only_what_is_asked_or_shared,
+    probes_follow_failures,
     origin_rests_after_the_last_viewer,
     origin_sends_no_more_than_to_a_plain_cache,
     edits_keep_each_fallback,
@@ -174,6 +202,24 @@ def _is_troubled(run, exchange):
     return bool(fault) and exchange.ended_at >= fault.at and exchange.name in ("match", "")
 
 
+def _has_strayed(run, player):
+    """Whether it has got other numbers from a playlist that was new to its node (backup-encoders.md)."""
+    first = next((one for one in player.log if encoder_of(one.body) == "backup"), None)
+    if not (
+        run.scene.backup
+        and first
+        and first.is_playlist
+        and _is_troubled(run, first)
+        and run.scene.fault.is_error
+    ):
+        return False
+    known = (one for viewer in run.players if viewer.person.node == player.person.node for one in viewer.log)
+    return not any(
+        one.target == first.target and one.ended_at < first.began_at and encoder_of(one.body) == "primary"
+        for one in known
+    )
+
+
 def _has_failed_needlessly(run, exchange):
     if exchange.is_good or exchange.ended_at == math.inf:
         return False
@@ -209,5 +255,5 @@ def _stall_s(scene, player):
         return 0
     if fault.is_hiccup:
         return fault.length_s + channel.target_s + PAUSE_S * (fault.kind == "pause")
-    has_copy = fault.where == "/a/" and len(channel.copies) > 1
+    has_copy = fault.where == FIRST_COPY and len(channel.copies) > 1
     return channel.target_s if has_copy or scene.backup == 0 else math.inf

@@ -3,7 +3,6 @@
 import asyncio
 import socket
 import time
-from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -15,6 +14,7 @@ from healthy.audience import Player, viewer_for
 from healthy.content import Encoder
 from healthy.faulty_origin import FaultyOrigin
 from healthy.scenes import Scene
+from healthy.web_server import serving
 
 AFTERWARDS_S = 20  # for which the origins go on recording
 _RECEIVE_BUFFER_BYTES = 256 * 1024  # so that a viewer who pauses soon holds up the sender
@@ -24,7 +24,8 @@ _RECEIVE_BUFFER_BYTES = 256 * 1024  # so that a viewer who pauses soon holds up 
 class Run:
     scene: Scene
     viewers: list
-    fetched: list  # the exchanges of all origins
+    fetched: list  # the exchanges of all origins, except for probes
+    probes: list
 
     @cached_property
     def requested(self):
@@ -39,16 +40,10 @@ class Run:
         return [one for one in self.viewers if one.content.name == name]
 
 
-@asynccontextmanager
-async def run_origins(scene):
-    """Yields the primary, and the backup if there is one."""
-    origins = [FaultyOrigin(scene.contents, scene.fault, scene.round_trip_s)]
-    origins += [FaultyOrigin(scene.contents)] if scene.backup is not None else []
-    async with AsyncExitStack() as stack:
-        for one in origins:
-            await one.start()
-            stack.push_async_callback(one.stop)
-        yield origins
+def run_origins(scene):
+    """A context with the primary, and the backup if there is one."""
+    backups = [FaultyOrigin(scene.contents)] if scene.backup is not None else []
+    return serving([FaultyOrigin(scene.contents, scene.fault, scene.round_trip_s), *backups])
 
 
 def settings_for(scene, signer):
@@ -81,7 +76,8 @@ async def play(scene, origins, sites, signer=None):
         ]
         await asyncio.gather(*(one.visit(token_for(sites[one.person.node])) for one in viewers))
     await asyncio.sleep(AFTERWARDS_S)
-    return Run(scene, viewers, [one for origin in origins for one in origin.log])
+    log = [one for origin in origins for one in origin.log]
+    return Run(scene, viewers, [one for one in log if not one.is_probe], [one for one in log if one.is_probe])
 
 
 def _create_socket(address):

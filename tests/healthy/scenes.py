@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from healthy.audience import Person
 from healthy.content import LADDER_KBPS, Channel, File, Radio
-from healthy.faulty_origin import Fault
+from healthy.faulty_origin import FIRST_COPY, Fault
 
 PLAYING, STALLING = "bl=6000,mtp=20000", "bl=0,bs,mtp=300"  # reports in CMCD
 _ERRORS = (404, 500, 502, 503, "reset")
@@ -41,7 +41,7 @@ def random_scene(seed):
     return Scene(
         people=tuple(replace(one, node=rng.randrange(len(zones))) for one in people),
         fault=_fault(rng, match) if rng.random() < 0.6 else None,
-        backup=rng.choice([None, None, None, 0, 0, -3, 3, -30, 30]) if match.is_live else rng.choice([None, 0]),
+        backup=rng.choice([None, None, None, 0, 0, *_offsets(match)]),
         zones=zones,
         workers=rng.choice([0, 0, 0, 0, 2]),
         is_steered=rng.random() < 0.4,
@@ -49,6 +49,12 @@ def random_scene(seed):
         prefetches=rng.random() < 0.85,
         round_trip_s=rng.choice([0, 0.05]),
     )
+
+
+def _offsets(channel):
+    """Of backups that are not aligned. Only dates tell a small offset from a lag (backup-encoders.md)."""
+    near = (-4, 4) if channel.has_dates or channel.is_dash else ()
+    return (-30, 30, *near) if channel.is_live else ()
 
 
 def _channel(rng, name, *, is_live):
@@ -84,7 +90,9 @@ def _players(rng, channel):
 def _crowd(rng, channel):
     """Few of its players report, and three of these stall on links of their own."""
     reports = [STALLING] * 3 + [PLAYING] * 3 + [""] * 34
-    people = [Person(channel, rng.uniform(0, 2), 18, kbps=LADDER_KBPS[bool(one)], cmcd=one) for one in reports]
+    people = [
+        Person(channel, rng.uniform(0, 2), 18, kbps=LADDER_KBPS[bool(one)], cmcd=one) for one in reports
+    ]
     return [*people, Person(channel, joins_at=16, stays_s=4)]
 
 
@@ -109,14 +117,14 @@ def _listeners(rng):
 
 def _fault(rng, channel):
     at, target_s = rng.uniform(8, 12), channel.target_s
-    where = rng.choice(["/match/", "/a/"])
+    where = rng.choice(["/match/", FIRST_COPY])
     return rng.choice(
         [
-            Fault("freeze", at, rng.uniform(1, 3) * target_s, "/match/"),
-            Fault("slow", at, 2 * target_s, "/match/"),
-            Fault("pause", at, target_s, "/match/"),
+            Fault("freeze", at, rng.uniform(1, 3) * target_s),
+            Fault("slow", at, 2 * target_s),
+            Fault("pause", at, target_s),
             Fault(rng.choice(_ERRORS), at, rng.uniform(0.5, 2) * target_s, where),
-            Fault("freeze", at, where="/match/"),
+            Fault("freeze", at),
             Fault(rng.choice(_ERRORS), at, where=where),
             Fault(rng.choice(_ERRORS), at, where=where),
         ]

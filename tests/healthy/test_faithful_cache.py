@@ -1,18 +1,16 @@
 """A node is a faithful cache: for the viewer, for the player's own failover, and for the origin."""
 
-import os
-
 import pytest
 
-from encoders.conftest import origins_of, processes, start_zones  # noqa: F401
+from encoders.conftest import origins_of
 from healthy.rules import violations
 from healthy.runs import play, run_origins, settings_for
 from healthy.scenes import random_scene
+from healthy.seeds import NEW_SEEDS
 from public.signing.signer import Signer
 
-RUNS = int(os.environ.get("HEALTHY_RUNS", "24"))  # `make swarm` makes more
-FIRST_SEED = RUNS * int(os.environ.get("TEST_SEED", "0"))
-SEEDS = range(FIRST_SEED, FIRST_SEED + RUNS)
+FOUND = ()  # seeds that have shown a fault; only these are in the gate
+SEEDS = [*FOUND, *(pytest.param(seed, marks=pytest.mark.nightly) for seed in NEW_SEEDS if seed not in FOUND)]
 
 
 @pytest.fixture
@@ -20,13 +18,8 @@ def scene(seed):
     return random_scene(seed)
 
 
-@pytest.fixture
-def workers(scene):
-    return scene.workers
-
-
 @pytest.mark.parametrize("seed", SEEDS)
-async def test_random_scenes_keep_the_rules(scene, start_zones, tmp_path):  # noqa: F811
+async def test_random_scenes_keep_the_rules(scene, start_zones, tmp_path):
     signer = Signer(tmp_path)
     async with run_origins(scene) as origins:
         nodes = await start_zones(scene.zones, origins_of(*origins), **settings_for(scene, signer))

@@ -1,26 +1,24 @@
 """While the origins are healthy, a good viewer gets what the origin gives, and no remedy fires."""
 
 import asyncio
-import os
 import random
 import time
-from contextlib import AsyncExitStack
 from dataclasses import dataclass, replace
 
 import aiohttp
 import pytest
 
-from encoders.conftest import origins_of, processes, start_zones  # noqa: F401
+from encoders.conftest import origins_of
 from healthy.origin import ERRORS, ModelOrigin
+from healthy.seeds import NEW_SEEDS
 from healthy.streams import MORE_FEATURES, Dash, Hls, random_stream
 from healthy.viewers import BadViewer, GoodViewer
+from healthy.web_server import serving
 from http_client import Viewer, fetch
 
-RUNS = int(os.environ.get("HEALTHY_RUNS", "40"))  # `make swarm` makes more
-FIRST_SEED = RUNS * int(os.environ.get("TEST_SEED", "0"))
 DURATION_S = 22
 FOUND = (333, 348, 444, 500, 569, 988, 2130, 5719, 5804, 7887, 7971, 8674)  # seeds that have shown a fault
-SEEDS = sorted({*FOUND, *range(FIRST_SEED, FIRST_SEED + RUNS)})
+SEEDS = sorted({*FOUND, *NEW_SEEDS})
 
 
 @dataclass(frozen=True)
@@ -83,25 +81,17 @@ EXAMPLES = {
 
 
 @pytest.fixture
-def workers(scene):
-    return scene.workers
-
-
-@pytest.fixture
 async def origins(scene):
     """The primary and the backups. Their streams begin later."""
     rng = random.Random(scene.seed)
     made = [ModelOrigin((), scene.error, round_trip_s=scene.round_trip_s)]
     made += [ModelOrigin((), ahead_s=rng.uniform(-0.3, 0.3)) for _ in scene.backups]
-    async with AsyncExitStack() as stack:
-        for one in made:
-            await one.start()
-            stack.push_async_callback(one.stop)
+    async with serving(made):
         yield made
 
 
 @pytest.fixture
-async def nodes(scene, origins, start_zones, http):  # noqa: F811
+async def nodes(scene, origins, start_zones, http):
     nodes = await start_zones(scene.zones, origins_of(*origins), cache__shield_zone=scene.shield)
     if scene.refuses_recordings:
         order = await fetch(http, f"{nodes[0].member.admin}/v1/monsoon", "POST", json={"level": 3})
