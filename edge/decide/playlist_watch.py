@@ -294,7 +294,7 @@ class PlaylistWatch:
         left = self.current
         aligned = self._is_aligned(other, seen)
         has_moved = move is not None and move.to == name
-        ends_playback = not (aligned or has_moved) and (self.served.timeline or _UNKNOWN).is_live
+        ends_playback = not (aligned or has_moved) and self._timeline.is_live
         if not self._is_dead(seen, GIVE_UP_TARGETS if ends_playback else DEAD_TARGETS):
             return None
         if reason is not Reason.FAILING and may_have_own_numbers(other.timeline or _UNKNOWN, self._timeline):
@@ -313,8 +313,8 @@ class PlaylistWatch:
 
     @property
     def _timeline(self) -> Timeline:
-        seen = self._sightings.get(self.current)
-        return self.served.timeline or (seen and seen.timeline) or _UNKNOWN
+        known = (self.served, self._sightings.get(self.current), *self._sightings.values())
+        return next((seen.timeline for seen in known if seen and seen.timeline), _UNKNOWN)
 
     @property
     def _is_lost_track(self) -> bool:

@@ -83,11 +83,22 @@ def test_a_stream_does_not_move_to_an_origin_that_lags_if_another_one_is_level(w
     assert decide(watch, 4.5) == ("c", True)
 
 
-@pytest.mark.parametrize(("end", "aligned"), [(101, True), (500, False)])
-def test_a_node_that_has_served_nothing_compares_the_origins(watch, end, aligned):
+@pytest.mark.parametrize(("end", "move"), [(101, ("b", True)), (500, None)])
+def test_a_node_that_has_served_nothing_compares_the_origins(watch, end, move):
     answer(watch, 2.5, a=100, b=end)
     answer(watch, 4.5, a=100, b=end + 1)
-    assert decide(watch, 4.5) == ("b", aligned)
+    assert decide(watch, 4.5) == move
+
+
+def test_a_playlist_that_only_the_backup_has_waits_five_of_its_target_durations():
+    watch = PlaylistWatch("/live/index.m3u8")
+    watch.choose(ORIGINS, None, 0.0)
+    moves = {}
+    for second in range(31):
+        watch.on_problem("a", Reason.FAILING, second)
+        watch.on_answer("b", Timeline(second // 6, target_s=6, segment_s=6, is_live=True), second)
+        moves[second] = decide(watch, second)
+    assert {second: move for second, move in moves.items() if move} == {30: ("b", False)}
 
 
 @pytest.mark.parametrize(

@@ -356,6 +356,21 @@ async def test_a_hiccup_moves_nobody_to_a_backup_with_other_numbers(
     assert time.time() - viewer.advanced_at < 2 * SEGMENT_S
 
 
+@pytest.mark.parametrize("fault", ["gone", "failing"])
+async def test_a_new_rendition_does_not_move_its_stream_during_a_hiccup(start_zones, packagers, watch, fault):
+    primary, backup, _ = packagers
+    backup.encoders["hls"].started_at += 100
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer = watch(node, "hls", "low")
+    await asyncio.sleep(7.3)
+    FAULTS[fault](primary.encoders["hls"])
+    watch(node, "hls", "high")
+    await asyncio.sleep(3.5 * SEGMENT_S)
+    primary.encoders["hls"].recover()
+    await asyncio.sleep(10)
+    assert (set(viewer.sources), viewer.went_back, node.streams.moves) == ({"a"}, 0, {})
+
+
 async def test_a_stream_stays_at_the_primary_when_the_drain_of_its_backup_ends(start_zones, packagers, watch):
     primary, backup, _ = packagers
     backup.encoders["hls"].prefix = "other-"
