@@ -226,7 +226,9 @@ def _has_failed_needlessly(run, exchange):
     fault = run.scene.fault
     if fault and run.scene.backup and not fault.is_hiccup and _is_troubled(run, exchange):
         return False  # the backup may lack the segments that a player knows
-    return not (fault and fault.is_error and fault.meets(exchange, _SETTLED_S))
+    # With another origin, a live segment may pause for only 4 s (caching.md).
+    is_cut = fault and fault.kind == "pause" and run.scene.backup is not None and not exchange.is_playlist
+    return not (fault and (fault.is_error or is_cut) and fault.meets(exchange, _SETTLED_S))
 
 
 def _difference(run, content, exchange):
@@ -255,5 +257,6 @@ def _stall_s(scene, player):
         return 0
     if fault.is_hiccup:
         return fault.length_s + channel.target_s + PAUSE_S * (fault.kind == "pause")
-    has_copy = fault.where == FIRST_COPY and len(channel.copies) > 1
+    # One failing variant moves its whole stream, also to other numbers (backup-encoders.md).
+    has_copy = fault.where == FIRST_COPY and len(channel.copies) > 1 and (channel.is_dash or not scene.backup)
     return channel.target_s if has_copy or scene.backup == 0 else math.inf
