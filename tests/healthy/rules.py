@@ -7,6 +7,8 @@ import math
 import re
 from collections import Counter, defaultdict
 
+import pytest
+
 from healthy.content import LADDER_KBPS, Channel, File, Radio, encoder_of
 from healthy.faulty_origin import FIRST_COPY, PAUSE_S
 
@@ -19,10 +21,11 @@ _CHECKS_PER_S = 2  # of a failing stream, by each node at each origin
 _ATTEMPTS = 3  # for one request of a viewer, while the origin fails (services.md)
 
 
-def violations(run, rules=None):
-    """The first of each rule, with the rule's name."""
-    found = ((rule.__name__.replace("_", " "), next(rule(run), None)) for rule in rules or RULES)
-    return [f"{name}: {problem}" for name, problem in found if problem]
+def assert_rules(run, heading="The nodes break a rule"):
+    """Fails with the first violation of each rule."""
+    found = ((rule.__name__.replace("_", " "), next(rule(run), None)) for rule in RULES)
+    if broken := [f"{name}: {problem}" for name, problem in found if problem]:
+        pytest.fail("\n".join([heading, *broken, f"in {run.scene}"]), pytrace=False)
 
 
 def origin_gets_only_what_is_asked_or_shared(run):
@@ -73,7 +76,7 @@ def origin_rests_after_the_last_viewer(run):
 
 
 def origin_sends_no_more_than_to_a_plain_cache(run):
-    for path, sent_bytes in media_bytes(run).items():
+    for path, sent_bytes in _media_bytes(run).items():
         if sent_bytes > (plain_bytes := _plain_bytes(run, path)):
             yield f"{sent_bytes} bytes of {path}, instead of at most {plain_bytes}"
 
@@ -163,7 +166,7 @@ RULES = (
 )
 
 
-def media_bytes(run):
+def _media_bytes(run):
     """What the origins have sent of each segment or file that viewers have asked for, by path, unless it met a fault."""
     sent, fault = defaultdict(int), run.scene.fault
     for exchange in run.fetched:

@@ -1,6 +1,6 @@
 """Scenes in real time: through nodes with the real nginx, and at the same time through a stock nginx.
 
-The stock nginx is the control. If it breaks a rule, then the rule is wrong or the machine was too slow.
+The stock nginx is the control: it shows that a plain cache keeps the rules.
 """
 
 import asyncio
@@ -10,20 +10,25 @@ from dataclasses import replace
 import pytest
 
 from encoders.conftest import origins_of
-from healthy import rules
 from healthy.plain_cache import run_plain_cache
-from healthy.rules import violations
+from healthy.rules import assert_rules
 from healthy.runs import play, run_origins, settings_for
 from healthy.scenes import random_scene
 from needs import needs
 from nginx.site import Site, nodes_for_viewers
 from public.signing.signer import Signer
+from speed import TOO_SLOW
 from wait import until
 
 pytestmark = [pytest.mark.integration, pytest.mark.speed, needs("nginx"), pytest.mark.timeout(180)]
 
-import os
-SEEDS = eval(os.environ["SEEDS"])
+SEEDS = {
+    "pause, radio and two nodes": 17,
+    "failing copy, ranges and tokens": 32,
+    "sessions and a download without a length": 5,
+    "dead origin and a backup with other numbers": 39,
+    "hiccup and an aligned backup": 57,
+}
 
 
 async def play_through_nodes(scene, folder, running, http):
@@ -53,12 +58,12 @@ async def play_through_plain_caches(scene, folder):
         return await play(scene, origins, urls)
 
 
-@pytest.mark.parametrize("seed", SEEDS)
-async def test_both_keep_the_rules(seed, tmp_path, running, http):
+@pytest.mark.nightly(but="failing copy")
+@pytest.mark.parametrize("seed", SEEDS.values(), ids=SEEDS)
+async def test_nodes_keep_the_rules_that_a_stock_nginx_keeps(seed, tmp_path, running, http):
     scene = random_scene(seed)
     run, control = await asyncio.gather(
         play_through_nodes(scene, tmp_path, running, http), play_through_plain_caches(scene, tmp_path)
     )
-    broken = [*(f"stock nginx: {one}" for one in violations(control)), *violations(run)]
-    if broken:
-        pytest.fail("\n".join([*broken, f"in {scene}"]), pytrace=False)
+    assert_rules(control, f"{TOO_SLOW}, or a rule is wrong: the stock nginx breaks it")
+    assert_rules(run)
