@@ -16,6 +16,7 @@ QUIET_AFTER_S = 15
 SOON_S = 1.0  # a cache may add this to the time that the origin takes
 SHARED_S = 5  # of a body without a length (caching.md)
 _SETTLED_S = 2.0  # after a fault, caches may still have its errors
+_NOTICED_S = _SETTLED_S + 5  # the same, if a check has to find that the origin is back (backup-encoders.md)
 _PROBED_PATHS = 3  # at a time, by each node (services.md)
 _CHECKS_PER_S = 2  # of a failing stream, by each node at each origin
 _ATTEMPTS = 3  # for one request of a viewer, while the origin fails (services.md)
@@ -108,9 +109,8 @@ def hiccups_leave_nothing_behind(run):
     fault = run.scene.fault
     for player in run.players if fault and fault.is_hiccup else ():
         for exchange in player.log:
-            is_excused = _has_strayed(run, player) and (
-                fault.meets(exchange, _SETTLED_S) or not exchange.is_playlist
-            )
+            may_stray = fault.meets(exchange, _NOTICED_S) or not exchange.is_playlist
+            is_excused = may_stray and _has_strayed(run, player)
             if run.scene.backup and encoder_of(exchange.body) == "backup" and not is_excused:
                 yield f"{exchange} is from a backup with other numbers, after {fault}"
             elif exchange.is_playlist and _has_failed_needlessly(run, exchange):
@@ -167,7 +167,7 @@ RULES = (
 
 
 def _media_bytes(run):
-    """What the origins have sent of each segment or file that viewers have asked for, by path, unless it met a fault."""
+    """By path, what the origins have sent of each requested segment or file that has met no fault."""
     sent, fault = defaultdict(int), run.scene.fault
     for exchange in run.fetched:
         sent[exchange.path] += exchange.size_bytes

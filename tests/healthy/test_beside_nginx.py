@@ -22,9 +22,11 @@ from wait import until
 
 pytestmark = [pytest.mark.integration, pytest.mark.speed, needs("nginx"), pytest.mark.timeout(180)]
 
+# None has a radio with a lifetime: a stock nginx would read that for ever.
 SEEDS = {
     "pause, radio and two nodes": 17,
-    "failing copy, ranges and tokens": 32,
+    "failing copy, steering and tokens": 50,
+    "ranges of a file with a weak ETag": 14,
     "sessions and a download without a length": 5,
     "dead origin and a backup with other numbers": 39,
     "hiccup and an aligned backup": 57,
