@@ -58,14 +58,13 @@ def origin_gets_only_what_is_asked_or_shared(run):
 
 def probes_follow_failures(run):
     """They ask for what viewers have asked for. They outlast the viewers only while they fail (services.md)."""
-    fault, nodes = run.scene.fault, len(run.scene.zones)
     paths = {"/", *(one.path for one in (*run.requested, *run.fetched))}
     for exchange in run.probes:
-        if not (fault and fault.is_error and exchange.began_at >= fault.at and exchange.target in paths):
+        if not (_may_pause_origin(run, exchange) and exchange.target in paths):
             yield f"{exchange} is a probe without a reason"
     left_at = max(one.left_at for one in run.viewers)
     late = [one for one in run.probes if one.began_at > left_at + QUIET_AFTER_S]
-    if len(late) > _PROBED_PATHS * nodes:
+    if len(late) > _PROBED_PATHS * len(run.scene.zones):
         yield f"{len(late)} probes come long after the last viewer has left"
 
 
@@ -109,9 +108,7 @@ def hiccups_leave_nothing_behind(run):
     fault = run.scene.fault
     for player in run.players if fault and fault.is_hiccup else ():
         for exchange in player.log:
-            may_stray = fault.meets(exchange, _NOTICED_S) or not exchange.is_playlist
-            is_excused = may_stray and _has_strayed(run, player)
-            if run.scene.backup and encoder_of(exchange.body) == "backup" and not is_excused:
+            if _has_other_numbers(run, player, exchange) and not _may_stray(run, player, exchange):
                 yield f"{exchange} is from a backup with other numbers, after {fault}"
             elif exchange.is_playlist and _has_failed_needlessly(run, exchange):
                 yield f"{exchange} has status {exchange.status}, after {fault}"
@@ -205,22 +202,39 @@ def _is_troubled(run, exchange):
     return bool(fault) and exchange.ended_at >= fault.at and exchange.name in ("match", "")
 
 
+def _has_other_numbers(run, player, exchange):
+    return bool(run.scene.backup) and player.content.is_live and encoder_of(exchange.body) == "backup"
+
+
+def _may_stray(run, player, exchange):
+    """Whether a node could not know that the backup has other numbers (backup-encoders.md)."""
+    fault = run.scene.fault
+    if exchange.is_playlist:
+        return fault.meets(exchange, _NOTICED_S) and _has_strayed(run, player)
+    return (fault.is_error and fault.meets(exchange, _SETTLED_S)) or _has_strayed(run, player)
+
+
 def _has_strayed(run, player):
-    """Whether it has got other numbers from a playlist that was new to its node (backup-encoders.md)."""
-    first = next((one for one in player.log if encoder_of(one.body) == "backup"), None)
-    if not (
-        run.scene.backup
-        and first
-        and first.is_playlist
-        and _is_troubled(run, first)
-        and run.scene.fault.is_error
-    ):
-        return False
-    known = (one for viewer in run.players if viewer.person.node == player.person.node for one in viewer.log)
-    return not any(
-        one.target == first.target and one.ended_at < first.began_at and encoder_of(one.body) == "primary"
-        for one in known
+    """Whether it has got other numbers from a playlist that was new to its node, or to a zone that this asks."""
+    scene = run.scene
+    first = next(
+        (one for one in player.log if one.is_playlist and _has_other_numbers(run, player, one)), None
     )
+    if not (first and _is_troubled(run, first) and scene.fault.is_error):
+        return False
+    nodes = {
+        viewer.person.node
+        for viewer in run.players
+        for one in viewer.log
+        if one.target == first.target and one.ended_at < first.began_at and encoder_of(one.body) == "primary"
+    }
+    return player.person.node not in nodes or {scene.zones[node] for node in nodes} != set(scene.zones)
+
+
+def _may_pause_origin(run, exchange):
+    """Whether requests may have failed by then. Nodes then probe the origin, and may pause it (services.md)."""
+    fault = run.scene.fault
+    return bool(fault) and (fault.is_error or fault.kind == "pause") and exchange.ended_at >= fault.at
 
 
 def _has_failed_needlessly(run, exchange):
@@ -241,7 +255,9 @@ def _difference(run, content, exchange):
             return f"has {heard_s:.0f} s of the programme, from second {exchange.body[:6]}"
     if not exchange.is_good:
         return ""
-    if encoder_of(exchange.body) == "backup" and not _is_troubled(run, exchange):
+    if encoder_of(exchange.body) == "backup" and not (
+        _is_troubled(run, exchange) or _may_pause_origin(run, exchange)
+    ):
         return "is from the backup"
     if isinstance(content, File):
         whole = content.body()
@@ -262,4 +278,5 @@ def _stall_s(scene, player):
         return fault.length_s + channel.target_s + PAUSE_S * (fault.kind == "pause")
     # One failing variant moves its whole stream, also to other numbers (backup-encoders.md).
     has_copy = fault.where == FIRST_COPY and len(channel.copies) > 1 and (channel.is_dash or not scene.backup)
-    return channel.target_s if has_copy or scene.backup == 0 else math.inf
+    has_backup = scene.backup == 0 and (channel.is_live or fault.kind != 404)  # else no failure (services.md)
+    return channel.target_s if has_copy or has_backup else math.inf
