@@ -27,6 +27,7 @@ from edge.decide.stream_moves import Move, Reason
 from edge.decide.timelines import (
     BREAK_MAX_S,
     DEAD_TARGETS,
+    GIVE_UP_TARGETS,
     Timeline,
     Version,
     continues,
@@ -34,7 +35,6 @@ from edge.decide.timelines import (
     may_have_own_numbers,
 )
 
-GIVE_UP_TARGETS = 5.0  # by then players have used up their buffer of three, and have stalled for two
 RETURN_S = 30.0
 CHECK_MAX_S = 5.0  # between two checks of an origin that is needed
 _OTHERS_MAX = 3  # origins in one check

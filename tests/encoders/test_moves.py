@@ -6,9 +6,10 @@ import time
 
 import pytest
 
-from edge.decide.playlist_watch import GIVE_UP_TARGETS, RETURN_S
+from edge.decide.playlist_watch import RETURN_S
 from edge.decide.rendezvous import rank_nodes
 from edge.decide.stream_moves import KEY_PREFIX, MOVE_TTL_S
+from edge.decide.timelines import GIVE_UP_TARGETS
 from encoders.conftest import origins_of
 from encoders.packager import RENDITIONS, SEGMENT_S, iso
 from http_client import fetch
@@ -369,6 +370,22 @@ async def test_a_new_rendition_does_not_move_its_stream_during_a_hiccup(start_zo
     primary.encoders["hls"].recover()
     await asyncio.sleep(10)
     assert (set(viewer.sources), viewer.went_back, node.streams.moves) == ({"a"}, 0, {})
+
+
+async def test_a_zone_without_viewers_passes_on_no_other_numbers_during_a_hiccup(
+    start_zones, packagers, watch
+):
+    """The node asks the other zone when its own requests fail. That zone cannot know which numbers viewers have."""
+    primary, backup, _ = packagers
+    backup.encoders["dash"].started_at += 100
+    nodes = await start_zones(["west", "south"], origins_of(primary, backup))
+    viewer = watch(nodes[0], "dash")
+    await asyncio.sleep(7.3)
+    FAULTS["failing"](primary.encoders["dash"])
+    await asyncio.sleep(2.5 * SEGMENT_S)
+    primary.encoders["dash"].recover()
+    await asyncio.sleep(10)
+    assert (set(viewer.sources), viewer.went_back) == ({"a"}, 0)
 
 
 async def test_a_stream_stays_at_the_primary_when_the_drain_of_its_backup_ends(start_zones, packagers, watch):

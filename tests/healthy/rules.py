@@ -215,20 +215,17 @@ def _may_stray(run, player, exchange):
 
 
 def _has_strayed(run, player):
-    """Whether it has got other numbers from a playlist that was new to its node, or to a zone that this asks."""
-    scene = run.scene
+    """Whether it has got other numbers from a playlist that was new to its node."""
     first = next(
         (one for one in player.log if one.is_playlist and _has_other_numbers(run, player, one)), None
     )
-    if not (first and _is_troubled(run, first) and scene.fault.is_error):
+    if not (first and _is_troubled(run, first) and run.scene.fault.is_error):
         return False
-    nodes = {
-        viewer.person.node
-        for viewer in run.players
-        for one in viewer.log
-        if one.target == first.target and one.ended_at < first.began_at and encoder_of(one.body) == "primary"
-    }
-    return player.person.node not in nodes or {scene.zones[node] for node in nodes} != set(scene.zones)
+    known = (one for viewer in run.players if viewer.person.node == player.person.node for one in viewer.log)
+    return not any(
+        one.target == first.target and one.ended_at < first.began_at and encoder_of(one.body) == "primary"
+        for one in known
+    )
 
 
 def _may_pause_origin(run, exchange):
