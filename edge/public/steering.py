@@ -33,11 +33,9 @@ from edge.public.redirects import place_in_query
 from edge.public.session_start import SteeringPlan
 from edge.public.shards import QUERY, STORED_S, Shards, is_reload, shard_number
 from edge.public.steering_reports import PATHWAY_PREFIX, RerouteReports
-from edge.state.bounded import BoundedDict
 from edge.state.view import ClusterView, NodeView
 
 STEERING_HEADER = "Edge-Steering"  # explains the order of the nodes
-CACHED_MAX = 1024  # manifests
 FORMATS = {
     "hls": "application/vnd.apple.steering-list",
     "dash": "application/json",
@@ -104,7 +102,6 @@ class SteeringApi:
         self._server = config.server
         self._locator = locator
         self._rng = rng
-        self._cache = BoundedDict[ManifestId, tuple[SteeringAnswer, tuple[str, ...], bytes, str]](CACHED_MAX)
 
     def answer(self, request: Request) -> Response:
         """The response to a request for a path below `STEERING_PREFIX`."""
@@ -123,11 +120,18 @@ class SteeringApi:
         if (steering := self._order(shard, reroute)) is None:
             return self._refuse("nobody")
         self.manifests[manifest_id.format] += 1
-        if reroute and reroute.bad_zone == shard.zone and not manifest_id.is_start:
+        is_rerouted = reroute and reroute.bad_zone == shard.zone and not manifest_id.is_start
+        # Rerouted players request the next manifest where they play, and so avoid the bad path.
+        reload_uri = self._reload_uri(manifest_id, steering, moves=bool(is_rerouted or manifest_id.is_start))
+        order = steering.starting_at(self._zone_url()) if manifest_id.is_start else steering
+        cdns = tuple(fallback.ident for fallback in self._fallbacks(shard))
+        content = manifest(order, reload_uri, cdns, with_ports=manifest_id.format == "dash")
+        if reroute and is_rerouted:
             self.reports.add(request, reroute, shard.number)
-            body, reason = self._rerouted_manifest(manifest_id, steering, reroute)
-        else:
-            body, reason = self._manifest(manifest_id, steering)
+            if (target := reroute.target_of(shard.number)) and target.cdn:
+                content["PATHWAY-PRIORITY"].sort(key=lambda ident: ident != PATHWAY_PREFIX + target.cdn)
+        body = orjson.dumps(content)
+        reason = _reason_header(manifest_id, order)
         headers = _HEADERS | {"Content-Type": FORMATS[manifest_id.format], STEERING_HEADER: reason}
         lease = Lease(vary=Vary.PLACE if by_place else Vary.NOTHING, for_s=STORED_S)
         # Only the normal path is stored by caches in front, so that all players share one copy.
@@ -199,17 +203,6 @@ class SteeringApi:
         reason = f"rerouted to {target.name}; {order.reason}" if target else order.reason
         return replace(order, ttl_s=reroute.ttl_s(order.ttl_s), reason=reason)
 
-    def _rerouted_manifest(
-        self, manifest_id: ManifestId, steering: SteeringAnswer, reroute: Reroute
-    ) -> tuple[bytes, str]:
-        """As `_manifest`. Players request the next one where they play, and so avoid the bad path."""
-        reload_uri = (self._server or steering.pathways[0].url) + manifest_id.path
-        cdns = tuple(fallback.ident for fallback in self._fallbacks(manifest_id.shard))
-        content = manifest(steering, reload_uri, cdns, with_ports=manifest_id.format == "dash")
-        if (target := reroute.target_of(manifest_id.shard.number)) and target.cdn:
-            content["PATHWAY-PRIORITY"].sort(key=lambda ident: ident != PATHWAY_PREFIX + target.cdn)
-        return orjson.dumps(content), _reason_header(manifest_id, steering)
-
     def _server_uri(self, manifest_id: ManifestId, steering: SteeringAnswer) -> str:
         """Where a player gets its first manifest. Not in a `data:` URI, which Media3 and strict pages cannot load."""
         preferred = steering.pathways[0].url
@@ -232,18 +225,6 @@ class SteeringApi:
         servers = list(dict.fromkeys((self._server or preferred, *urls)))
         return servers if servers[-1] == preferred else [*servers, preferred]
 
-    def _manifest(self, manifest_id: ManifestId, steering: SteeringAnswer) -> tuple[bytes, str]:
-        """The body and the value of `STEERING_HEADER`, cached while the order of nodes stays the same."""
-        reload_uri = self._reload_uri(manifest_id, steering)
-        cdns = tuple(fallback.ident for fallback in self._fallbacks(manifest_id.shard))
-        cached = self._cache.get(manifest_id)
-        if not (cached and cached[0] is steering and cached[1] == (reload_uri, *cdns)):
-            order = steering.starting_at(self._zone_url()) if manifest_id.is_start else steering
-            body = orjson.dumps(manifest(order, reload_uri, cdns, with_ports=manifest_id.format == "dash"))
-            cached = (steering, (reload_uri, *cdns), body, _reason_header(manifest_id, order))
-            self._cache.put(manifest_id, cached)
-        return cached[2:]
-
     def _fallbacks(self, shard: Shard, path: str = "") -> tuple[Pathway, ...]:
         """The other CDNs for players whose nodes fail."""
         return self._cdns.fallbacks(f"{shard.zone}/{shard.number}", path)
@@ -251,13 +232,13 @@ class SteeringApi:
     def _is_known(self, shard: Shard) -> bool:
         return shard.number < self.shards.policy.shards and self.shards.table.has_zone(shard.zone)
 
-    def _reload_uri(self, manifest_id: ManifestId, steering: SteeringAnswer) -> str:
-        """Where players request the next manifest: here, or at the preferred node after a start or a drain.
+    def _reload_uri(self, manifest_id: ManifestId, steering: SteeringAnswer, *, moves: bool) -> str:
+        """Where players request the next manifest: here, or at the preferred node after a move or a drain.
 
         Shaka Player cannot use a relative URL.
         """
         node = self._this_node()
-        stays = node and node.takes_viewers and not manifest_id.is_start
+        stays = node and node.takes_viewers and not moves
         url = node.member.viewer_url if node and stays else steering.pathways[0].url
         return (self._server or url) + manifest_id._replace(is_start=False).path
 
