@@ -28,9 +28,8 @@ _UP_TO_NEXT = 1.0
 # hls.js stalls at 0.96. dash.js stays at a rendition at 0.9, because an MPD often gives the mean bitrate.
 HLS_SHARE = 0.9
 DASH_SHARE = 0.95
-_LATE_SHARE = (
-    0.75  # of its duration, from the making of a segment to its listing; dates have only whole seconds
-)
+# Of its duration, from the making of a segment to its listing. Dates have whole seconds, so 1.99 s may look like 1 s.
+_LATE_SHARE = 0.5
 _SMALL_BYTES = 32 * 1024  # a segment up to this size is not worth a timer
 _LATEST = 8  # segments of an HLS playlist
 _PLAYLISTS_MAX = 4096

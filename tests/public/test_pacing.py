@@ -112,7 +112,7 @@ async def test_other_kinds_of_stream_are_not_paced(pune, origin, seconds, rest):
     assert await seconds(pune, MAIN, HIGH, "/live/v720/7.m4s") == 0
 
 
-@pytest.mark.parametrize(("made_at", "expected_s"), [("10", 1.8), ("09", 1.8), ("08", 0)])
+@pytest.mark.parametrize(("made_at", "expected_s"), [("10", 1.8), ("09", 0), ("08", 0)])
 async def test_segment_that_is_listed_late_is_not_paced(pune, origin, seconds, made_at, expected_s):
     origin.serve(HIGH, (HEAD + SEGMENTS).encode(), modified("10"))
     origin.serve("/live/v720/9.m4s", bytes(SIZE_BYTES), modified(made_at))
