@@ -217,6 +217,20 @@ async def test_one_failed_request_does_not_change_the_numbers(start_zones, packa
     assert (set(viewer.sources), viewer.went_back, node.streams.moves) == ({"a"}, 0, {})
 
 
+@pytest.mark.parametrize("status", [404, 503])
+@pytest.mark.parametrize("offset", [0, 40])
+async def test_only_an_aligned_backup_stands_in_for_a_segment(start_zones, packagers, http, offset, status):
+    primary, backup, _ = packagers
+    backup.encoders["hls"].started_at -= offset
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    folder = f"{node.member.public}/hls/low/"
+    playlist = await fetch(http, folder + "index.m3u8")
+    primary.encoders["hls"].status = status
+    segment = await fetch(http, folder + playlist.body.decode().split()[-1])
+    assert backup.requests()
+    assert (segment.status == 200) == (offset == 0)
+
+
 @pytest.mark.nightly
 @pytest.mark.parametrize(("stream", "offset"), [("hls", 0), ("hls", 40), ("dash", -40)])
 @pytest.mark.parametrize("reason", ["frozen", "gone", "failing", "ended"])

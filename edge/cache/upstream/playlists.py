@@ -56,11 +56,8 @@ class PlaylistFetcher:
         """As `Origin.fetch`, for any object."""
         if self._streams.is_playlist(fetch.key):
             return self._fetch_playlist(origin, fetch)
-        is_unlisted = (
-            fetch.key.kind in MEDIA and not fetch.is_listed and origin.pool.named(fetch.source.origin)
-        )
-        if is_unlisted:
-            return self._fetch_unlisted(origin, fetch)
+        if fetch.key.kind in MEDIA and origin.pool.named(fetch.source.origin):
+            return (self._fetch_listed if fetch.is_listed else self._fetch_unlisted)(origin, fetch)
         return origin.fetch(fetch, partial(self.own.reopen, origin))
 
     def on_fill(self, origin: Origin, fetch: Fetch) -> None:
@@ -90,6 +87,23 @@ class PlaylistFetcher:
             await asyncio.sleep(_CONFIRM_EVERY_S)
         finally:
             del self._confirming[watch]
+
+    async def _fetch_listed(self, origin: Origin, fetch: Fetch) -> UpstreamResponse:
+        """Media that a playlist lists. An origin with other numbers may have other media under the same name."""
+        response = await origin.fetch(fetch, partial(self.own.reopen, origin))
+        is_foreign = response.origin != fetch.source.origin and response.status in DELIVERED
+        if not (is_foreign and (target := self._streams.playlist_of(fetch.key))):
+            return response
+        run = _Run(self._streams, self.own, origin, Fetch(self._services.key_of(target)))
+        try:
+            if run.watch.served.timeline and not run.watch.is_sound(response.origin):
+                await run.check(response.origin)
+            if run.watch.would_confuse(response.origin):
+                raise UpstreamError(Failure.NOT_ALIGNED)
+        except BaseException:
+            response.discard()
+            raise
+        return response
 
     async def _fetch_unlisted(self, origin: Origin, fetch: Fetch) -> UpstreamResponse:
         """Media that no playlist lists. Another origin's copy is kept only for an aligned MPD without a timeline."""
