@@ -1,9 +1,9 @@
 # The image of `edge`: `docker build --tag edge .`, or the same with podman or buildah. Dockerfile is a link to this
 # file. It uses nothing that needs BuildKit. `make image` adds reproducible layers and writes an archive.
 #
-# BASE is any image with Python 3.11 or newer, its venv module and its ensurepip. Give a digest to pin it for good.
+# BASE is any image with Python 3.14 or newer, its venv module and its ensurepip. Give a digest to pin it for good.
 # EXTRA=tracing puts in what docs/reference/monitoring.md needs.
-ARG BASE=docker.io/library/python:3.13-slim-trixie
+ARG BASE=docker.io/library/python:3.14-slim-trixie
 
 FROM ${BASE} AS build
 ENV PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_NO_CACHE_DIR=1 PIP_ROOT_USER_ACTION=ignore PYTHONDONTWRITEBYTECODE=1

@@ -1,5 +1,5 @@
-# Every target works from a fresh clone with Python 3.11 or newer and make, and makes its own virtual environment.
-# PYTHON=python3.13 picks the interpreter; ARGS go to `edge demo` or pytest; ROWS pick rows of the benchmark.
+# Every target works from a fresh clone with Python 3.14 and make, and makes its own virtual environment.
+# PYTHON=/path/to/python picks the interpreter; ARGS go to `edge demo` or pytest; ROWS pick rows of the benchmark.
 # E2E_EXEC is put before the tests of `make e2e`, for clusters that are reached only so; tests/kube/conftest.py has more.
 
 PYTHON ?=
@@ -10,6 +10,7 @@ SEED ?= $(shell date +%Y%j00)
 E2E_LOAD ?=
 E2E_EXEC ?=
 
+PYTHONS := $(or $(PYTHON),python3.14 python3 python)
 VENV := .venv
 BIN := $(VENV)/bin
 HOST_PYTHON := $(or $(PYTHON),python3)
@@ -158,21 +159,21 @@ lock: $(VENV)/.installed-dev  ## write the lock files anew, keeping pins that st
 	$(LOCK) --group dev --extra loadtest --extra tracing -o requirements-dev.lock pyproject.toml
 	$(LOCK) --group drive -c requirements-dev.lock -o loadtest/requirements.lock
 
-LOCK = $(BIN)/uv pip compile --universal --python-version 3.11 --generate-hashes \
+LOCK = $(BIN)/uv pip compile --universal --python-version 3.14 --generate-hashes \
   --no-emit-index-url --no-header --quiet $(ARGS)
 
-# The newest interpreter that will do, or the one that was asked for.
+# The interpreter that was asked for, or the version for which all libraries have wheels, or a newer one.
 $(BIN)/python:
-	@for python in $(or $(PYTHON),python3.14 python3.13 python3.12 python3.11 python3 python); do \
-	  "$$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || continue; \
+	@for python in $(PYTHONS); do \
+	  "$$python" -c 'import sys; sys.exit(sys.version_info < (3, 14))' 2>/dev/null || continue; \
 	  "$$python" -c 'import ensurepip, venv' 2>/dev/null || { lacking=$$python; continue; }; \
 	  echo "making $(VENV) with $$("$$python" --version)"; \
 	  exec "$$python" -m venv --clear $(VENV); \
 	done; \
 	if [ -n "$$lacking" ]; then \
-	  echo "$$lacking cannot make virtual environments: it lacks ensurepip; on Debian and Ubuntu: apt-get install python3-venv" >&2; \
+	  echo "$$lacking cannot make virtual environments: it lacks ensurepip; on Debian and Ubuntu: apt-get install python3.14-venv" >&2; \
 	else \
-	  echo "no Python 3.11 or newer among: $(or $(PYTHON),python3.14 … python3.11 python3 python); name one: make PYTHON=/path/to/python3.11" >&2; \
+	  echo "no Python 3.14 or newer among: $(PYTHONS); name one: make PYTHON=/path/to/python3.14" >&2; \
 	fi; exit 1
 
 # Nothing is installed whose digest is not in the lock file: the build of `edge` itself uses the locked tools.

@@ -11,9 +11,9 @@ Variables:
     EXTRA=tracing       include the libraries for docs/reference/monitoring.md
     BUILDER             docker, buildah or podman
     IMAGE               name of the image, such as registry.example/edge:1; LOADTEST_IMAGE likewise
-    BASE                base image. If the default cannot be pulled, a base is built from Debian packages. BASE=debian
-                        always does that. It is stored as localhost/edge-base; delete it to get newer packages (for
-                        buildah: `make clean`)
+    BASE                base image. If the default cannot be pulled, a base is built from Debian's packages and
+                        conda-forge's Python. BASE=debian always does that. It is stored as localhost/edge-base; delete
+                        it to get newer packages (for buildah: `make clean`)
     SOURCE_DATE_EPOCH   time of all files; default: that of the last commit
     SSL_CERT_FILE       the authorities that pip trusts during the build; default: those of this machine
 
@@ -43,7 +43,8 @@ BUILDERS = {
     "podman": "info",
 }  # and a command that shows that it works
 SUITE = "trixie"
-DEBIAN_BASE = f"localhost/edge-base:{SUITE}"
+PYTHON = (ROOT / ".python-version").read_text("utf-8").strip()
+DEBIAN_BASE = f"localhost/edge-base:{PYTHON}-{SUITE}"
 ZIP_EPOCH_S = "315532800"  # 1980, the earliest time in zip files
 QUERY_S, PULL_S, BUILD_S = 20, 300, 1800
 
@@ -138,9 +139,11 @@ def choose_base(builder: Builder, out: Path) -> str:
     if wanted and wanted != "debian":
         raise BuildError(f"the base {base} cannot be pulled; `{builder.name} pull {base}` says why")
     if not builder.has(DEBIAN_BASE):
+        reason = "BASE is debian" if wanted else f"{base} cannot be pulled"
         if not shutil.which("mmdebstrap"):
-            reason = "BASE is debian" if wanted else f"{base} cannot be pulled"
             raise BuildError(f"{reason}, and mmdebstrap is missing; on Debian: apt-get install mmdebstrap")
+        if not shutil.which("micromamba"):
+            raise BuildError(f"{reason}, and micromamba is missing, which installs Python into the base")
         print(f"building the base image from Debian {SUITE}")
         with tempfile.TemporaryDirectory(dir=out) as name:
             folder = Path(name)

@@ -20,7 +20,7 @@ def read_version(root: pathlib.Path = ROOT) -> str:
     command = ["git", "log", "-1", "--date=format:%Y%m%d", "--abbrev=7", "--format=%cd.g%h, %D"]
     try:
         done = subprocess.run(command, cwd=root, capture_output=True, text=True, check=True, timeout=10)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return version
     commit, *names = done.stdout.rstrip("\n").split(", ")
     return version if f"tag: v{version}" in names else f"{version}+{commit}"

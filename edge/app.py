@@ -670,7 +670,7 @@ class Node:
         return self._is_alone() or self._joining.problem != ""
 
 
-def _create_tracing(config: Config) -> "Tracing":
+def _create_tracing(config: Config) -> Tracing:
     """Start tracing.
 
     Raises:

@@ -58,15 +58,6 @@ def dotted(node):
     return ""
 
 
-def possessive_group(source):
-    """Python before 3.11.5 matches them wrongly, and Debian 12 has 3.11.2."""
-    for call in source.nodes:
-        if isinstance(call, ast.Call) and dotted(call.func).startswith("re.") and call.args:
-            for part in ast.walk(call.args[0]):
-                if isinstance(part, ast.Constant) and re.search(r"(?<![(\\])\)[*+?]\+", str(part.value)):
-                    yield part.lineno, "a possessive group; write (?>(?:…)*) in place of (?:…)*+"
-
-
 def long_function(source):
     for node in source.nodes:
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
@@ -244,7 +235,7 @@ def _imports(tree):
             yield from (f"{node.module}.{alias.name}" for alias in node.names)
 
 
-RULES = (long_function, possessive_group, own_http_client, impure_core, iterates_over_set, left_over)
+RULES = (long_function, own_http_client, impure_core, iterates_over_set, left_over)
 
 
 def read_sources(root, *folders):

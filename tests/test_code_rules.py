@@ -51,11 +51,9 @@ VIOLATIONS = [
     (rules.iterates_over_set, "for x in a.keys() - b: ..."),
     (rules.iterates_over_set, "class A:\n    a: frozenset[str]\n    def f(self):\n        ','.join(self.a)"),
     (rules.iterates_over_set, "class A:\n    def f(self):\n        self.a = set()\n        print(*self.a)"),
-    (rules.possessive_group, "re.compile(b'(?:ab)*+')"),
     (rules.left_over, "pass  # TO" + "DO: later"),
 ]
 ALLOWED = [
-    (rules.possessive_group, "re.compile('(?>(?:ab)*)c*+[()*+]')"),
     (rules.long_function, "def f():\n" + "    pass\n" * 69),
     (rules.impure_core, "import random\ndef f(r: random.Random):\n    return r.random()"),
     (rules.impure_core, "def f(time):\n    return time.now"),

@@ -11,15 +11,11 @@ permissions:
 
 jobs:
   ci:
-    strategy:
-      fail-fast: false
-      matrix:
-        python: ["3.11", "3.14"]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     # Debian with git, make and npm. The tests create network namespaces and mount file systems.
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       options: --privileged --init --shm-size=1g
     env: # the checkout belongs to another user
       GIT_CONFIG_COUNT: 1
@@ -35,8 +31,6 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: make ci
-        env:
-          CI_PYTHON: ${{ matrix.python }}
 
   kind:
     runs-on: ubuntu-24.04 # has Docker, Go, Helm, kind and kubectl
@@ -47,6 +41,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - run: make chart
       - run: make e2e-kind

@@ -23,7 +23,7 @@ jobs:
     timeout-minutes: 180
     # Debian with git, make and npm. The tests create network namespaces and mount file systems.
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       options: --privileged --init --shm-size=1g
     env: # the checkout belongs to another user
       GIT_CONFIG_COUNT: 1
@@ -40,7 +40,7 @@ jobs:
           init-shell: none
           micromamba-root-path: /opt/conda
           environment-name: edge
-          create-args: python=3.13
+          create-args: python=3.14
       - run: make tools ${{ matrix.target }}
         env:
           ARGS: ${{ matrix.args }}

@@ -46,7 +46,7 @@ class Role(IntEnum):
         return self.name.lower()
 
     @classmethod
-    def named(cls, text: str) -> "Role | None":
+    def named(cls, text: str) -> Role | None:
         """The role with this name, if there is one."""
         return next((role for role in cls if role.text == text), None)
 

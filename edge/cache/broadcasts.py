@@ -56,7 +56,7 @@ class Broadcast:
         """`unseen_s` if the next version is of this time."""
         return max(self.unseen_s, at - self.seen_at)
 
-    def follow(self, old: "Broadcast") -> None:
+    def follow(self, old: Broadcast) -> None:
         """It is a later version of the same broadcast."""
         self.uris = old.uris
         is_same = (self.origin, self.timeline.is_live) == (old.origin, old.timeline.is_live)

@@ -7,7 +7,7 @@ A purge of very many objects would block the event loop. Beyond one slice, objec
 That takes effect immediately, because the mark is applied before a key is looked up. `sweep` applies the rest.
 """
 
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from edge.cache.purge import Purge, matching_keys, split_prefix
 from edge.cache.store import Store
@@ -29,10 +29,7 @@ class Purgeable(Protocol):
         """Make it stale from now on."""
 
 
-Value = TypeVar("Value", bound=Purgeable)
-
-
-class IndexedStore(Store[Value]):
+class IndexedStore[Value: Purgeable](Store[Value]):
     """A store from which objects can be purged by path, prefix and tag.
 
     Args:

@@ -43,7 +43,7 @@ class PurgeLog:
             self._names.discard(name)
             self._dropped_at = max(self._dropped_at, issued_at)
 
-    def take_over(self, other: "PurgeLog") -> None:
+    def take_over(self, other: PurgeLog) -> None:
         """Begin with the log of another process."""
         vars(self).update(vars(other))
 

@@ -4,13 +4,10 @@ import re
 from collections.abc import Container, Iterator, Mapping
 from functools import lru_cache
 from itertools import islice
-from typing import TypeVar
 
 from edge.http.keys import linked_target, path_of
 from edge.playlists.dash import Mpd
 from edge.playlists.representations import NUMBER
-
-Value = TypeVar("Value")
 
 PATTERNS_MAX = 4096
 _CACHED_LENGTH_MAX = 512
@@ -46,7 +43,7 @@ def media_names(target: str, mpd: Mpd) -> list[str]:
     return [*names, folder_of(target)] if mpd.has_other_media else names
 
 
-def find_media(path: str, table: Mapping[str, Value]) -> Value | None:
+def find_media[Value](path: str, table: Mapping[str, Value]) -> Value | None:
     """The entry for a path in a table whose keys are `media_names`."""
     if not table:
         return None

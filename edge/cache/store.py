@@ -9,11 +9,8 @@ event loop.
 """
 
 from collections import OrderedDict
-from typing import Generic, TypeVar
 
 import msgspec
-
-Value = TypeVar("Value")
 
 _SMALL_SHARE = 0.1
 _FREQUENCY_MAX = 3
@@ -21,7 +18,7 @@ _SPARED_MAX = 4096  # used objects that one `put` passes over; after that it evi
 _GHOST_MIN = 16
 
 
-class _Entry(msgspec.Struct, Generic[Value], eq=False, gc=False):
+class _Entry[Value](msgspec.Struct, eq=False, gc=False):
     """A stored value. Values contain no reference cycles, so the garbage collector can skip them."""
 
     value: Value
@@ -29,7 +26,7 @@ class _Entry(msgspec.Struct, Generic[Value], eq=False, gc=False):
     frequency: int = 0
 
 
-class Store(Generic[Value]):
+class Store[Value]:
     """Values by key, limited by bytes and by number.
 
     Args:

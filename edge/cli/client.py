@@ -240,7 +240,7 @@ def post_all(admin: str, path: str, token_file: str | None, parts: Mapping[str, 
     for progress, body in parts.items():
         try:
             answers.append(_post(admin, path, token_file, body, _RATE_LIMIT_WAITS if answers else 0))
-        except (ConfigError, KeyboardInterrupt):
+        except ConfigError, KeyboardInterrupt:
             if answers:
                 click.echo(f"edge: {printable(progress)}. It is safe to repeat the command.", err=True)
             raise

@@ -62,7 +62,7 @@ def read_local_token(path: str) -> str:
         rights: dict[str, Any] = {"user": owner.pw_uid, "group": owner.pw_gid, "extra_groups": groups}
         command = ["/bin/cat", path]
         return decode_text(subprocess.check_output(command, env={}, timeout=_READ_S, **rights))  # noqa: S603
-    except (OSError, UnicodeDecodeError, subprocess.SubprocessError):
+    except OSError, UnicodeDecodeError, subprocess.SubprocessError:
         problem = f"the owner of this file cannot read {path}"
         raise ConfigError(SETTINGS_FILE, problem, "correct admin.token_file, or use --token-file") from None
 

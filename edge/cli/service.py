@@ -9,19 +9,18 @@ import threading
 import time
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 try:
     from edge.net.event_loop import EventLoop
 except ImportError:  # uvloop has no Windows build
     from asyncio import SelectorEventLoop as EventLoop  # type: ignore[assignment]
 
-Result = TypeVar("Result")
 
 KILLED = 130  # exit status after a second Ctrl-C, as a shell would report it
 
 
-def run_service(
+def run_service[Result](
     work: Callable[[asyncio.Event], Coroutine[Any, Any, Result]],
     *,
     exit_with_parent: bool = False,

@@ -32,12 +32,12 @@ class Source:
     name_format: str
 
     @classmethod
-    def flags(cls, values: Mapping[str, Any]) -> "Source":
+    def flags(cls, values: Mapping[str, Any]) -> Source:
         """Settings from the command line."""
         return cls(values, "{flag}")
 
     @classmethod
-    def environment(cls, environ: Mapping[str, str]) -> "Source":
+    def environment(cls, environ: Mapping[str, str]) -> Source:
         """Settings from ``EDGE_SECTION_FIELD`` variables. Variables that begin with no section's name are ignored.
 
         Raises:
@@ -54,7 +54,7 @@ class Source:
         return cls(values, "{variable}")
 
     @classmethod
-    def toml(cls, text: str, where: str) -> "Source":
+    def toml(cls, text: str, where: str) -> Source:
         """Settings from the contents of a TOML file, which is named `where`. A byte order mark is ignored.
 
         Raises:

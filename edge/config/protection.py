@@ -275,7 +275,7 @@ class Protection(GuardedPaths):
         self.restricted = RestrictedPaths(table, (), origins)
 
     @classmethod
-    def of(cls, config: Config, table: ServiceTable) -> "Protection":
+    def of(cls, config: Config, table: ServiceTable) -> Protection:
         """That of a node with these settings and services.
 
         Raises:

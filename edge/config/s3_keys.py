@@ -83,7 +83,7 @@ def _parse_json(text: str, where: str) -> S3Keys:
     hint = "use the whole output of `aws configure export-credentials`"
     try:
         found = msgspec.json.decode(text, type=dict[str, str | int | None])
-    except (msgspec.DecodeError, UnicodeError):
+    except msgspec.DecodeError, UnicodeError:
         raise ConfigError(where, "is not JSON with keys", hint) from None
     values = {name: _checked(name, str(found.get(key) or ""), where) for key, name in _IN_JSON.items()}
     return _keys_of(values, where, hint)

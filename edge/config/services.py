@@ -315,7 +315,7 @@ class QueryRule(NamedTuple):
     keeps_named: bool  # True: only these; False: all others
 
     @classmethod
-    def parse(cls, rule: str) -> "QueryRule":
+    def parse(cls, rule: str) -> QueryRule:
         """The rule of a valid `Service.query`."""
         word, _, names = rule.partition(" ")
         listed = frozenset(name.strip() for name in names.split(",") if name.strip())

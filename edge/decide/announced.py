@@ -68,7 +68,7 @@ def parse_announcement(event: Durable) -> PrewarmAnnouncement | None:
     zone, _, path = event.key.removeprefix(KEY_PREFIX).partition(":")
     try:
         valid = create_announcement(path, zone, msgspec.json.decode(event.body, type=_Body).at_ms)
-    except (msgspec.DecodeError, ConfigError):
+    except msgspec.DecodeError, ConfigError:
         return None
     return PrewarmAnnouncement(valid.path, valid.zone, valid.at_ms, event.origin)
 

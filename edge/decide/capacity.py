@@ -30,7 +30,7 @@ class Capacity:
     safe: int = 0  # the part that capacity checks count on
     nodes: int = 0  # number of nodes
     node_capacity: int = 0  # median capacity of a node; 0: no node takes viewers
-    zones: Mapping[str, "Capacity"] = field(default_factory=dict)  # sorted by name
+    zones: Mapping[str, Capacity] = field(default_factory=dict)  # sorted by name
 
 
 @dataclass(frozen=True, slots=True)

@@ -52,7 +52,7 @@ class Membership(NamedTuple):
     joined_s: float = math.inf  # since this node joined the running cluster; infinite if it began with it
 
     @classmethod
-    def of(cls, view: ClusterView, age_s: float) -> "Membership":
+    def of(cls, view: ClusterView, age_s: float) -> Membership:
         """That of the node that has the view; `age_s` is the time since it started."""
         members = [node.member for node in view.nodes if node.member.status is not Status.LEFT]
         starts = {member.name: generation_of(member.incarnation) for member in members}

@@ -56,7 +56,7 @@ class Census(Struct):
         """The sum of all streams."""
         return sum(self.by_stream.values())
 
-    def lacks_node_of(self, earlier: "Census") -> bool:
+    def lacks_node_of(self, earlier: Census) -> bool:
         """Whether a node has gone that had many viewers then."""
         return not set(earlier.busy) <= set(self.counted)
 

@@ -77,7 +77,7 @@ def parse_change(event: Durable) -> OriginChange | None:
         body = msgspec.json.decode(event.body, type=_Body)
         if parse_url(url) != url:
             return None
-    except (msgspec.DecodeError, ConfigError):
+    except msgspec.DecodeError, ConfigError:
         return None
     return OriginChange(service, OriginServer(url, body.priority, body.weight), body.action, event.origin)
 

@@ -78,7 +78,7 @@ class OriginState(CircuitBreaker):
         earlier = [pair for pair in self.good_paths.items() if pair[0] not in paths]
         self.good_paths = dict([*earlier, *paths.items()][-_PROBED_MAX:])
 
-    def take_report(self) -> "OriginState | None":
+    def take_report(self) -> OriginState | None:
         """A copy, if the origin was used since the last call. The counts of requests begin again at 0."""
         if not (self.has_news or self.requests):
             return None
@@ -88,7 +88,7 @@ class OriginState(CircuitBreaker):
         self.failures_by_reason = {}
         return report
 
-    def add_report(self, report: "OriginState") -> None:
+    def add_report(self, report: OriginState) -> None:
         """Add the fills of another process."""
         self.requests += report.requests
         for reason, count in report.failures_by_reason.items():

@@ -82,7 +82,7 @@ def parse_override(event: Durable) -> Override | None:
     try:
         body = msgspec.json.decode(event.body, type=_Body)
         valid = create_override(scope, name, body.level, body.until_ms)
-    except (msgspec.DecodeError, ConfigError):
+    except msgspec.DecodeError, ConfigError:
         return None
     return Override(valid.scope, valid.name, valid.level, valid.until_ms, event.origin)
 

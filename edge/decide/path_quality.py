@@ -48,7 +48,7 @@ class PathStats:
     log_kbps: float = 0.0  # sum of the logarithms of their goodputs
 
     @classmethod
-    def of_address(cls, kbps: float, *, has_stalled: bool = False, is_slow: bool = False) -> "PathStats":
+    def of_address(cls, kbps: float, *, has_stalled: bool = False, is_slow: bool = False) -> PathStats:
         """One sample."""
         return cls(0.0, 1, int(has_stalled or is_slow), int(has_stalled), math.log(max(kbps, _KBPS_MIN)))
 
@@ -62,7 +62,7 @@ class PathStats:
         """From 0 to 1."""
         return self.poor / max(1, self.addresses)
 
-    def add(self, other: "PathStats") -> None:
+    def add(self, other: PathStats) -> None:
         """Add further viewers."""
         self.viewers += other.viewers
         self.addresses += other.addresses
@@ -70,14 +70,14 @@ class PathStats:
         self.stalled += other.stalled
         self.log_kbps += other.log_kbps
 
-    def is_bad(self, others: "PathStats") -> bool:
+    def is_bad(self, others: PathStats) -> bool:
         """Whether far more viewers do poorly here than at other places. What hits all is no fault of a path."""
         if self.poor < _POOR_MIN or others.addresses < _POOR_MIN:
             return False
         margin = _POOR_DEVIATION * math.sqrt(1 / self.addresses + 1 / others.addresses)
         return self.poor_share >= others.poor_share + max(others.poor_share, _POOR_SHARE + margin)
 
-    def is_better(self, other: "PathStats", standard_errors: float = 1.0) -> bool:
+    def is_better(self, other: PathStats, standard_errors: float = 1.0) -> bool:
         """Whether viewers get clearly more here.
 
         Stalls do not count: a node assumes a full buffer for each viewer who arrives, so any move would seem to help.

@@ -91,7 +91,7 @@ class Reroute(Struct, frozen=True, array_like=True):
         short_s = max(4, usual_s // 8) if is_moving else max(10, usual_s // 3)
         return min(usual_s, short_s) if self.used else usual_s
 
-    def ended(self) -> "Reroute":
+    def ended(self) -> Reroute:
         """The last state. It is kept for a while, until all players have learned of it."""
         return structs.replace(self, phase=Phase.ENDED)
 

@@ -38,7 +38,7 @@ class SafeLoad:
     capacity: int  # viewers
     limited_by: str  # streams, bandwidth, lag, processor, queue or connections
 
-    def within_bandwidth(self, viewers: float, digits: int = 2) -> "SafeLoad":
+    def within_bandwidth(self, viewers: float, digits: int = 2) -> SafeLoad:
         """The same, unless the bandwidth is enough only for fewer viewers."""
         return SafeLoad(_round_down(viewers, digits), "bandwidth") if viewers < self.capacity else self
 

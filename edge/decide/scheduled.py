@@ -161,5 +161,5 @@ def parse_event(event: Durable) -> ScheduledEvent | None:
             body.zones,
         )
         return replace(validate_event(scheduled), accepted_by=event.origin)
-    except (msgspec.DecodeError, ConfigError):
+    except msgspec.DecodeError, ConfigError:
         return None

@@ -34,7 +34,7 @@ class Sites(NamedTuple):
     positions: tuple[tuple[str, Position], ...] = ()  # of the zones whose nodes have the tags lat and lon
 
     @classmethod
-    def of(cls, members: Iterable[Member]) -> "Sites":
+    def of(cls, members: Iterable[Member]) -> Sites:
         """The sites of the members that may serve viewers."""
         serving = [
             member for member in members if member.public and member.status in (Status.ALIVE, Status.SUSPECT)
@@ -64,7 +64,7 @@ class Sites(NamedTuple):
 
     def respell(self, place: Place) -> Place:
         """`place` with its names as the nodes have them, where they differ only in case, blanks and punctuation."""
-        return Place(*map(_respell, place, (self.zones, self.regions, self.providers)))
+        return Place(*map(_respell, place, (self.zones, self.regions, self.providers), strict=True))
 
 
 def zone_positions(members: Iterable[Member]) -> dict[str, Position]:

@@ -84,7 +84,7 @@ class SteeringAnswer:
         """Names of the nodes, in order."""
         return tuple(pathway.node for pathway in self.pathways)
 
-    def starting_at(self, zone_url: str) -> "SteeringAnswer":
+    def starting_at(self, zone_url: str) -> SteeringAnswer:
         """This order with `zone_url` as the first pathway, and a TTL of `START_S`."""
         first = Pathway(address_name(zone_url), zone_url)
         pathways = tuple(dict.fromkeys((first, *self.pathways)))

@@ -59,7 +59,7 @@ class Timeline(NamedTuple):
         """Whether it goes on without media."""
         return self.gaps >= _GAPS_MIN or self.lacks_segments
 
-    def is_after(self, other: "Timeline") -> bool:
+    def is_after(self, other: Timeline) -> bool:
         """Whether it has a segment or part that comes after all of the other's."""
         return self.end is not None and other.end is not None and self.end - self.lead_s > other.end
 

@@ -64,7 +64,7 @@ async def fetch(session: aiohttp.ClientSession, url: str) -> HttpResult:
             if (response.content_length or 0) > ANSWER_MAX_BYTES:
                 return HttpResult(0, b"")
             return HttpResult(response.status, await response.read())
-    except (aiohttp.ClientError, TimeoutError, OSError):
+    except aiohttp.ClientError, TimeoutError, OSError:
         return HttpResult(0, b"")
 
 

@@ -58,7 +58,7 @@ class Faults:
         """Share of datagrams dropped between two cities."""
         return PACKET_LOSS if sender.isp in self.isps or receiver.isp in self.isps else 0.0
 
-    def apply_request(self, request: dict[str, Any]) -> "Faults":
+    def apply_request(self, request: dict[str, Any]) -> Faults:
         """The faults after a request with `kind`, `name` and `on`. `{"kind": "all", "on": false}` removes all faults.
 
         Raises:

@@ -60,7 +60,7 @@ class Demo:
     """The running demo and its processes."""
 
     def __init__(self, settings: DemoSettings, ports: DemoPorts, process_settings: ProcessSettings) -> None:
-        self.nodes = tuple(map(DemoNode, CITIES, ports.cities))
+        self.nodes = tuple(map(DemoNode, CITIES, ports.cities, strict=True))
         self.viewers: dict[str, Any] = {}  # latest report of the simulated viewers
         self.killed = False
         self._settings = settings

@@ -56,7 +56,7 @@ class Counts:
     truncated: Counter[str] = field(default_factory=Counter)  # by reason
     dropped: Counter[str] = field(default_factory=Counter)  # by reason
 
-    def add(self, other: "Counts") -> None:
+    def add(self, other: Counts) -> None:
         """Add the counts of a later time."""
         self.responses += other.responses
         self.answers += other.answers

@@ -14,7 +14,6 @@ IDLE_S = 10.0  # for a query to arrive and its response to be read
 _BATCH = 64  # datagrams in one turn of the event loop
 _RATE_SLOTS = 16_384
 _NETWORK_BYTES = {4: 3, 16: 7}  # by bytes of an address
-_IP_PKTINFO = 8  # Linux; Python has the constant from 3.12 on
 _PKTINFO_BYTES = socket.CMSG_SPACE(20)
 _ANY_INTERFACE = bytes(4)
 
@@ -60,7 +59,7 @@ class Transport:
         if sock.getsockname()[0] == "::":
             sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_RECVPKTINFO, 1)
         elif sock.getsockname()[0] == "0.0.0.0":  # noqa: S104
-            sock.setsockopt(socket.IPPROTO_IP, _IP_PKTINFO, 1)
+            sock.setsockopt(socket.IPPROTO_IP, socket.IP_PKTINFO, 1)
         loop = asyncio.get_running_loop()
         loop.add_reader(sock, self._on_datagrams, sock)
         stack.callback(loop.remove_reader, sock)

@@ -112,7 +112,7 @@ def parse_query(data: bytes) -> Query | None:
             end = _read_edns(data, end, query)
         if questions != 1 or answers or authorities or additional > 1 or end != len(data):
             query.error = Code.FORMERR
-    except (IndexError, ValueError, struct.error):
+    except IndexError, ValueError, struct.error:
         query.error = Code.FORMERR
     if flags & _OPCODE:
         query.error = Code.NOTIMP

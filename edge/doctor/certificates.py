@@ -35,7 +35,7 @@ def check_expiry(report: Report, reply: Reply) -> None:
         begins, ends = (
             ssl.cert_time_to_seconds(reply.certificate[name]) for name in ("notBefore", "notAfter")
         )
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return
     origin = origin_of(reply.url)
     left_s = ends - time.time()

@@ -11,7 +11,7 @@ from edge.playlists.dates import end_of_segments
 class Playlist:
     """The text of a playlist from a URL. `parent` is the multivariant playlist that lists it."""
 
-    def __init__(self, url: str, body: bytes, parent: "Playlist | None" = None) -> None:
+    def __init__(self, url: str, body: bytes, parent: Playlist | None = None) -> None:
         self._url = url
         self._body = body
         self._variables: dict[str, str] = read_variables(body, url, parent._variables if parent else {})

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections import Counter
-from typing import TypeVar
 
 import aiohttp
 import msgspec
@@ -14,8 +13,6 @@ from edge.doctor.urls import resolve, shown
 from edge.model import ZONE_URL_TAG
 
 MEMBERS_MAX = 64  # that are asked, all at once
-
-Body = TypeVar("Body")
 
 
 class Load(msgspec.Struct):
@@ -59,7 +56,7 @@ async def fetch_members(http: aiohttp.ClientSession, admin: str) -> list[Member]
     return [member for member in view.members if member.status != "left"]
 
 
-async def fetch_json(
+async def fetch_json[Body](
     http: aiohttp.ClientSession, admin: str, path: str, kind: type[Body], timeout_s: float = 0.0
 ) -> Body:
     """The response of the admin port for a path. `timeout_s` replaces the timeout of the session.
@@ -75,7 +72,7 @@ async def fetch_json(
             return msgspec.json.decode(await read_body(response), type=kind)
     except aiohttp.ClientConnectorCertificateError:
         raise AdminError("has a certificate that is not trusted") from None
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         raise AdminError("sends no list of members") from None
     except ERRORS:
         raise AdminError("does not answer") from None

@@ -52,7 +52,7 @@ class Nodes:
                 self._by_base[base] = (
                     NodeAnswer(msgspec.json.decode(reply.body, type=Echo), reply) if reply else None
                 )
-            except (msgspec.DecodeError, ValueError, RecursionError):
+            except msgspec.DecodeError, ValueError, RecursionError:
                 self._by_base[base] = None
         return self._by_base[base]
 

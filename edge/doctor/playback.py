@@ -131,7 +131,7 @@ class Playback:
             parent = Playlist(entry.url, entry.body)
             urls = parent.renditions()[:tracks_max]
             steered = parent.steering()
-        except (PlaybackError, ValueError):
+        except PlaybackError, ValueError:
             self._unreadable(entry, "is malformed")
             return None
         replies = await asyncio.gather(*(self._get(Media(url)) for url in urls))
@@ -154,7 +154,7 @@ class Playback:
                 if form is Format.MPD
                 else [Playlist(reply.url, reply.body, parent).track()]
             )
-        except (PlaybackError, ValueError):
+        except PlaybackError, ValueError:
             return self._unreadable(reply, "is malformed")
         return [track for track in tracks if track.segments] or self._unreadable(reply, "has no segment yet")
 

@@ -53,7 +53,7 @@ async def steered_objects(viewer: Viewer, steering: Steering) -> list[Media]:
             if clone.ident not in pathways and (base := pathways.get(clone.base)):
                 pathways[clone.ident] = base._replace(url=_with_host(base.url, clone.replacement.host))
         reload = resolve(reply.url, manifest.reload)
-    except (msgspec.DecodeError, ValueError, RecursionError):
+    except msgspec.DecodeError, ValueError, RecursionError:
         viewer.report.add(
             "problem",
             "playback",

@@ -61,7 +61,7 @@ class Viewer:
                 return reply
             try:
                 location = resolve(url, reply.headers["Location"])
-            except (KeyError, ValueError):
+            except KeyError, ValueError:
                 return self._bad_redirect(f"{shown(url)} redirects to something that is not a URL for HTTP.")
             origin = cors.origin_after_redirect(self.site, origin, url, location)
             url = location

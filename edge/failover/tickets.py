@@ -28,7 +28,7 @@ def update_ticket_keys(cert_file: str, keys_file: str, time_s: float) -> bool:
         raise ConfigError("--to", f"{keys_file} cannot be written: {error}", hint) from None
     try:  # a reload would end the connections of all viewers
         answer = _ask(keys_file + SOCKET_SUFFIX, b";".join(b"set ssl tls-key #0 " + line for line in lines))
-    except (FileNotFoundError, ConnectionRefusedError):
+    except FileNotFoundError, ConnectionRefusedError:
         return False
     except OSError as error:
         answer = str(error)

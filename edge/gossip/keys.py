@@ -15,7 +15,6 @@ A member whose keys are not known yet blocks the change.
 
 from collections import OrderedDict
 from collections.abc import Sequence
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -35,8 +34,6 @@ _UNKNOWN_KEY_EVERY_S = 60.0  # at most one event about unknown keys in this time
 _BLOCKED_AFTER_S = 5.0  # after which an event tells what blocks a change
 _ADDRESSES_MAX = 256
 _PRESENT = (Status.ALIVE, Status.SUSPECT)
-
-Value = TypeVar("Value")
 
 
 class Keys:
@@ -266,7 +263,7 @@ class Keys:
             self._emit("keys", self._name, f"{self._name} {change}", now)
 
 
-def _remember(table: OrderedDict[Address, Value], address: Address, value: Value) -> None:
+def _remember[Value](table: OrderedDict[Address, Value], address: Address, value: Value) -> None:
     """Store a value. A full table drops its oldest one."""
     table[address] = value
     table.move_to_end(address)

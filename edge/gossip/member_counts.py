@@ -29,7 +29,7 @@ class MemberCounts:
                 if not counts[label]:
                     del counts[label]  # labels of former members would add up
 
-    def copy(self) -> "MemberCounts":
+    def copy(self) -> MemberCounts:
         """Return independent counts that are equal now."""
         copied = MemberCounts()
         copied.by_status.update(self.by_status)

@@ -1,7 +1,5 @@
 """Anti-entropy: two nodes compare digests, then buckets, then entries, and send only what the other one lacks."""
 
-from typing import TypeVar
-
 from edge.gossip.bulk import Bulk
 from edge.gossip.core import Core
 from edge.gossip.members import GONE, bucket_of
@@ -35,8 +33,6 @@ _RECORDS_MAX = 256  # in one answer; a peer that lacks more asks again in the ne
 _PUSH_MAX = 16  # records of one bucket that are sent without a request
 _BULK_SHARE = 8  # a bulk sync needs at least one missing record among this many compared ones
 _BULK_MARGIN = 4  # one bucket may by chance lack this many times the average
-
-Value = TypeVar("Value")
 
 
 class Sync:
@@ -225,7 +221,7 @@ def _entry(member: Member) -> tuple[str, int, Status]:
     return (member.name, member.incarnation, member.status)
 
 
-def _chunks(values: list[Value], size: int) -> list[list[Value]]:
+def _chunks[Value](values: list[Value], size: int) -> list[list[Value]]:
     """Split a list. An empty one gives one empty chunk."""
     return [values[at : at + size] for at in range(0, len(values), size)] or [[]]
 

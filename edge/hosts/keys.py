@@ -57,12 +57,12 @@ def read_certificate(cluster: Cluster, folder: Path) -> bytes:
     try:
         certificate = x509.load_pem_x509_certificate(pem)
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (ValueError, x509.ExtensionNotFound):
+    except ValueError, x509.ExtensionNotFound:
         problem = f"{cluster.certificate} has no certificate of a server"
         raise ConfigError("certificate", problem, "name a PEM file that begins with it") from None
     try:
         has_key = load_pem_private_key(pem, None).public_key() == certificate.public_key()
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         has_key = False
     if not has_key:
         hint = "set certificate_key to its PEM file, which must have no password"

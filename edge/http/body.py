@@ -20,7 +20,7 @@ LARGE_BYTES = 8 * 1024 * 1024  # of a larger object, ranges are fetched without 
 _JOINED_BYTES = 4096  # smaller pieces of an arriving body are joined, so that their number has a bound
 _UNREAD_MAX_BYTES = 256 * 1024  # of a body that is paused, or that is not kept
 
-Pieces = AsyncGenerator[bytes | memoryview, None]
+Pieces = AsyncGenerator[bytes | memoryview]
 
 
 class BrokenBodyError(ConnectionError):
@@ -102,7 +102,7 @@ class ArrivingBody(Body):
         self,
         size: int | None,
         size_max: int,
-        read: Callable[["ArrivingBody"], Coroutine[Any, Any, None]] | None = None,
+        read: Callable[[ArrivingBody], Coroutine[Any, Any, None]] | None = None,
     ) -> None:
         self.size = size
         self.is_kept = size is None or size <= size_max
@@ -181,7 +181,7 @@ class ArrivingBody(Body):
         """Take the rest from a copy, and stop receiving. False if it is not the same body, or none is missing."""
         if self.reading.done() or not (self.is_incomplete and self.is_kept):
             return False
-        if len(copy) != self.size or not all(map(copy.startswith, self._pieces, self._offsets)):
+        if len(copy) != self.size or not all(map(copy.startswith, self._pieces, self._offsets, strict=True)):
             return False
         self._has_copy = True
         self.reading.cancel()
@@ -242,7 +242,7 @@ class ArrivingBody(Body):
         """Wait while the body is paused or may not grow, or its readers have enough."""
         await self.wait_until(self._needs_more)
 
-    async def _receive(self, read: Callable[["ArrivingBody"], Coroutine[Any, Any, None]]) -> None:
+    async def _receive(self, read: Callable[[ArrivingBody], Coroutine[Any, Any, None]]) -> None:
         try:
             await read(self)
         except asyncio.CancelledError:

@@ -30,7 +30,7 @@ def parse_http_date(text: str | None) -> datetime | None:
     """The time of a date field, with its time zone; None if it is absent or malformed."""
     try:
         date = parsedate_to_datetime(text) if text else None
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     # -0000 means an unknown time zone.
     return date.replace(tzinfo=UTC) if date and date.tzinfo is None else date

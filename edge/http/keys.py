@@ -104,13 +104,13 @@ class CacheKey(Struct, frozen=True, eq=False, gc=False):
         """Whether the origin may delay its response until the requested playlist exists (RFC 8216bis §6.2.5.2)."""
         return "_HLS_msn=" in self.target
 
-    def of_variant(self, languages: str, digest: str) -> "CacheKey":
+    def of_variant(self, languages: str, digest: str) -> CacheKey:
         """The key of a variant of the object; without languages and digest, that of the object."""
         variant = f"{languages};{digest}" if digest else languages
         text = f"{_with_query_mark(self.target)}#{variant}" if variant else self.target
         return replace(self, text=text, languages=languages)
 
-    def of_slice(self, part: Slice) -> "CacheKey":
+    def of_slice(self, part: Slice) -> CacheKey:
         """The key of a slice of this object or variant, or of the one whose slice this is."""
         name = f"{part.number},{part.size},{quote(part.validator, safe='')}"
         whole = self.text.partition(_SLICE_MARK)[0]

@@ -20,7 +20,7 @@ class Observer:
     """Observes nothing. A phase runs inside the context of its method, and passes its result to the context's value."""
 
     @classmethod
-    def create(cls, _config: Config) -> "Observer":
+    def create(cls, _config: Config) -> Observer:
         """One of the same kind for a worker process."""
         return cls()
 
@@ -40,7 +40,7 @@ class Observer:
         """The choice of a node for a viewer in a zone."""
         return _UNOBSERVED
 
-    def client_traces(self) -> "list[TraceConfig]":
+    def client_traces(self) -> list[TraceConfig]:
         """Callbacks for each request to an origin or another node."""
         return []
 

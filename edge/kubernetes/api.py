@@ -27,7 +27,6 @@ from edge.kubernetes.resources import (
     Change,
     ConfigMap,
     ConfigMapBody,
-    Resource,
     SliceList,
     UnreadableError,
     create_error,
@@ -167,7 +166,7 @@ def _as_api_error() -> Iterator[None]:
         raise UnreadableError(f"the response has a line of more than {LINE_MAX_BYTES} bytes") from None
 
 
-async def _response(request: Awaitable[ClientResponse], kind: type[Resource]) -> Resource:
+async def _response[Resource](request: Awaitable[ClientResponse], kind: type[Resource]) -> Resource:
     with _as_api_error():
         async with await request as response:
             await _raise_for_status(response)

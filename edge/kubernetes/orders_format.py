@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
-from typing import TypeVar
 
 import msgspec
 from msgspec import Struct
@@ -51,9 +50,6 @@ class _Revocations(_Header):
     orders: list[tuple[Revocation, list[Id]]]
 
 
-_Value = TypeVar("_Value", bound=_Header)
-
-
 def is_order(event: Durable) -> bool:
     """Whether an event belongs in the ConfigMap."""
     return event.key.startswith(_KEY_PREFIXES.get(event.kind, ()))
@@ -74,7 +70,7 @@ def decode_revocations(text: str) -> dict[str, Revocation]:
     return {ident: order for order, ids in orders for ident in ids}
 
 
-def _decode(key: str, text: str, kind: type[_Value]) -> _Value:
+def _decode[Value: _Header](key: str, text: str, kind: type[Value]) -> Value:
     try:
         version = msgspec.json.decode(text, type=_Header).version
         if version != VERSION:

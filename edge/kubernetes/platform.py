@@ -61,7 +61,7 @@ class Kubernetes:
         host: the numeric address of this pod.
     """
 
-    def __init__(self, api: "Api", config: KubernetesConfig, host: str) -> None:
+    def __init__(self, api: Api, config: KubernetesConfig, host: str) -> None:
         self._api = api
         self._config = config
         self._node: AttachedNode | None = None

@@ -1,6 +1,6 @@
 """The fields of Kubernetes resources that are used, and the errors of API requests. Other fields are ignored."""
 
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import msgspec
 from msgspec import Struct
@@ -8,8 +8,6 @@ from msgspec import Struct
 SERVICE_LABEL = "kubernetes.io/service-name"  # on every EndpointSlice of a Service
 ZONE_LABEL = "topology.kubernetes.io/zone"
 _TEXT_MAX = 300  # characters of a response that an error message contains
-
-Resource = TypeVar("Resource")
 
 
 class ApiError(Exception):
@@ -133,7 +131,7 @@ class ConfigMap(NamedTuple):
         return self.body.data or {}
 
 
-def decode(data: bytes | msgspec.Raw, kind: type[Resource]) -> Resource:
+def decode[Resource](data: bytes | msgspec.Raw, kind: type[Resource]) -> Resource:
     """Decode JSON as a `kind`.
 
     Raises:
@@ -149,7 +147,7 @@ def create_error(status: int, body: bytes | msgspec.Raw) -> ApiError:
     """The error for a response with an error status."""
     try:
         error = msgspec.json.decode(body, type=StatusObject)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         text = bytes(body)[:_TEXT_MAX].decode(errors="replace").strip()
         return ApiError(status, text or "no message")
     return ApiError(error.code or status, error.message[:_TEXT_MAX])

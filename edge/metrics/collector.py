@@ -63,7 +63,7 @@ class MetricSources:
     schedule: Schedule
     cdn_purges: CdnPurges
     tls: PublicTls
-    tracing: "Tracing | None"
+    tracing: Tracing | None
     admin: AdminPort
     events: DurableEvents
     store: OrderStore
@@ -84,7 +84,7 @@ class NodeCollector(Collector):
     def __init__(self, sources: MetricSources) -> None:
         self._sources = sources
 
-    def without_streams(self) -> "NodeCollector":
+    def without_streams(self) -> NodeCollector:
         """One whose metrics have no path."""
         return NodeCollector(replace(self._sources, streams_max=0))
 
@@ -107,7 +107,7 @@ class NodeCollector(Collector):
         yield counter(
             "edge_task_restarts",
             "Restarts of a background task after an exception, which is a bug.",
-            sources.tasks.restarts | (sources.kubernetes.tasks.restarts if sources.kubernetes else {}),
+            {**sources.tasks.restarts, **(sources.kubernetes.tasks.restarts if sources.kubernetes else {})},
             "task",
         )
         yield _rejected_files(sources)

@@ -161,7 +161,7 @@ def quality_metrics(audience: Audience) -> Iterator[Metric]:
     yield gauge("edge_quality_cap_kbps", "Bitrate cap, kbit/s. Absent without a cap.", limits, *labels)
 
 
-def signing_metrics(guard: "TokenGuard") -> Iterator[Metric]:
+def signing_metrics(guard: TokenGuard) -> Iterator[Metric]:
     """Signed URLs."""
     yield counter("edge_signing_refused", "Requests without a valid token.", guard.refused, "reason")
     yield counter("edge_signing_verified", "Token signatures verified.", guard.verifiers.verified)

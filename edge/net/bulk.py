@@ -199,7 +199,7 @@ def _encrypted_frame(request: web.Request) -> bytes:
         return b""
     try:
         return base64.b64decode(header.removeprefix(_SCHEME), altchars="-_", validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return b""
 
 

@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 from functools import partial
 from itertools import islice
-from typing import NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 from aiohttp import web
 
@@ -33,7 +33,6 @@ _CHECK_EVERY_S = 0.5
 _CANDIDATES = 4096  # connections that are considered when one must be closed
 
 OnRefused = Callable[[str, str], None]  # called with the reason and the client's address
-Request = TypeVar("Request", bound=web.BaseRequest)
 
 
 class _TooManyConnectionsError(Exception):
@@ -110,7 +109,7 @@ class ConnectionLimiter:
             raise
 
     @web.middleware
-    async def handle(
+    async def handle[Request: web.BaseRequest](
         self, request: Request, handler: Callable[[Request], Awaitable[web.StreamResponse]]
     ) -> web.StreamResponse:
         """The response of `handler`. Meanwhile the connection of the request counts as busy."""
@@ -133,11 +132,11 @@ class ConnectionLimiter:
             return connection.address
         return ""
 
-    def on_open(self, connection: "_Connection", transport: asyncio.BaseTransport) -> None:
+    def on_open(self, connection: _Connection, transport: asyncio.BaseTransport) -> None:
         """The connection is ready for HTTP."""
         self._by_transport[transport] = connection
 
-    def on_close(self, connection: "_Connection", transport: asyncio.BaseTransport | None) -> None:
+    def on_close(self, connection: _Connection, transport: asyncio.BaseTransport | None) -> None:
         """The connection is closed."""
         self._connections.pop(connection, None)
         if transport:
@@ -175,7 +174,7 @@ class ConnectionLimiter:
             if connection.opening:
                 connection.abort()
 
-    def _count_client(self, connection: "_Connection") -> bool:
+    def _count_client(self, connection: _Connection) -> bool:
         """Count a connection for its client; False if that has too many."""
         if self._limits.per_client_max is None or self._is_proxy(connection.address):
             return True
@@ -183,7 +182,7 @@ class ConnectionLimiter:
         self._by_client[client] += 1
         return self._by_client[client] <= self._limits.per_client_max
 
-    async def _open(self, connection: "_Connection", accepted: socket.socket, *, has_header: bool) -> None:
+    async def _open(self, connection: _Connection, accepted: socket.socket, *, has_header: bool) -> None:
         if has_header:
             async with asyncio.timeout(HEAD_S):
                 address = await read_client_address(accepted)
@@ -197,9 +196,7 @@ class ConnectionLimiter:
             lambda: connection, accepted, ssl=tls, ssl_handshake_timeout=HEAD_S if tls else None
         )
 
-    def _on_opened(
-        self, connection: "_Connection", accepted: socket.socket, task: asyncio.Task[None]
-    ) -> None:
+    def _on_opened(self, connection: _Connection, accepted: socket.socket, task: asyncio.Task[None]) -> None:
         """Clean up if opening failed. A cancelled task may never have started."""
         connection.opening = None
         error = None if task.cancelled() else task.exception()

@@ -14,7 +14,7 @@ class Times(NamedTuple):
     waiting_s: float  # for a core, because others had them all or its quota was used up
 
     @classmethod
-    def parse(cls, schedstat: str) -> "Times":
+    def parse(cls, schedstat: str) -> Times:
         """From the contents of /proc/PID/schedstat.
 
         Raises:

@@ -3,12 +3,10 @@
 from collections.abc import Callable
 from functools import lru_cache
 
-from edge.state.bounded import Key, Value
-
 _SHARDS = 256
 
 
-def sharded_cache(function: Callable[[Key], Value], size_max: int) -> Callable[[Key], Value]:
+def sharded_cache[Key, Value](function: Callable[[Key], Value], size_max: int) -> Callable[[Key], Value]:
     """As `lru_cache`, for many keys that keep changing.
 
     Python rebuilds the table of a full cache again and again. One of several megabytes would fragment the heap.

@@ -186,5 +186,5 @@ def is_from_this_machine(source: str, destination: str) -> bool:
         with socket.socket(family, socket.SOCK_DGRAM) as probe:
             probe.connect((destination, 1))
             return bool(source == probe.getsockname()[0])
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False

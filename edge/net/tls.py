@@ -110,7 +110,7 @@ class PublicTls:
     def _read_of_service(self, name: str, pair: Pair) -> None:
         if pair in (*self._prepared.values(), *self._in_use.values()):  # else its files may be gone
             fields = (f"services.{name}.tls_cert_file", f"services.{name}.tls_key_file")
-            self._of_services[pair] = read_certificate(*map(NamedFile, pair, fields))
+            self._of_services[pair] = read_certificate(*map(NamedFile, pair, fields, strict=True))
 
     def _read_ca(self) -> None:
         self._peers.context = client_context(self._ca)

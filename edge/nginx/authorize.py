@@ -110,7 +110,7 @@ def _means_the_same(authorizer: Authorizer, request: Request, question: Request)
     )
 
 
-def _holds_for_folder(guard: "TokenGuard", token: AcceptedToken, request: Request) -> bool:
+def _holds_for_folder(guard: TokenGuard, token: AcceptedToken, request: Request) -> bool:
     """Whether all objects in the folder of a request accept its token. A prefix may end within their names."""
     path = request.key.path
     folder = folder_of(request.key.path)

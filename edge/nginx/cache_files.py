@@ -124,5 +124,5 @@ def _read_header(path: Path) -> CacheFileHeader | None:
 def _list_folder(folder: str) -> list[str]:
     try:
         return os.listdir(folder)  # noqa: PTH208
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return []

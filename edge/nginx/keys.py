@@ -79,7 +79,7 @@ class Fill(NamedTuple):
     restricted_by: str = ""  # the service whose countries and networks nginx checks for it
 
     @classmethod
-    def parse(cls, value: str, request: Request) -> "Fill":
+    def parse(cls, value: str, request: Request) -> Fill:
         """Parse the field `CACHE_FILL` of a request. server.conf.j2 has its form."""
         value, route, secret_id, part, *_ = [*value.split(" "), "", "", ""]
         selected, _, query = value.removeprefix(CHECKED).partition("?")

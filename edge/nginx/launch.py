@@ -39,7 +39,7 @@ def nginx_version() -> str:
     """The output of `nginx -V`; empty if there is no nginx."""
     try:
         done = _run_nginx("-V")
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""
     return "" if done.returncode else done.stderr
 

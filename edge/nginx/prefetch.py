@@ -111,5 +111,5 @@ class Prefetcher:
                 self.failed += response.status != 200
                 if response.status == 200:
                     self.in_nginx.put(path, None)
-        except (aiohttp.ClientError, TimeoutError):
+        except aiohttp.ClientError, TimeoutError:
             self.failed += 1

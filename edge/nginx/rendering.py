@@ -24,7 +24,7 @@ def render_template(name: str, **values: object) -> str:
 
 
 @cache
-def _environment() -> "jinja2.Environment":
+def _environment() -> jinja2.Environment:
     import jinja2  # noqa: PLC0415
 
     environment = jinja2.Environment(  # noqa: S701  (it is no HTML; settings are checked when they are read)

@@ -23,7 +23,7 @@ class SecretsFile(IncludedFile):
     def __init__(self, folder: SharedFolder) -> None:
         super().__init__(folder.secrets, "$edge_secrets", "asks about every token")
 
-    def update(self, secrets: "Collection[Secret]") -> None:
+    def update(self, secrets: Collection[Secret]) -> None:
         """Use these secrets; `write` has to follow."""
         ordered = sorted(secrets, key=lambda secret: secret.ident)
         by_service = [

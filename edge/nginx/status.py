@@ -91,7 +91,7 @@ class StubStatus:
                 counts = _COUNTS.search(await response.text(errors="replace"))
                 if counts:
                     self._read_fields(response.headers)
-        except (aiohttp.ClientError, TimeoutError):
+        except aiohttp.ClientError, TimeoutError:
             counts = None
         delay_s = time.monotonic() - started_at
         self.delay_s = min(delay_s, self._last_delay_s)

@@ -237,7 +237,7 @@ class Serving:
         if self.signing:
             self.signing.update_services(self.services.protection)
 
-    def _create_services(self, settings: CacheSettings, verifiers: "Verifiers | None") -> Services:
+    def _create_services(self, settings: CacheSettings, verifiers: Verifiers | None) -> Services:
         changes = partial(stored_changes, self._node.gossip, origin_changes.parse_change)
         return create_services(
             self._node.config,
@@ -361,7 +361,7 @@ class Serving:
         log_file.check_path(config.log.access_path, "log.access_path")
         return RequestLog(config, locator, self.log_lines) if config.cache.backend != "nginx" else None
 
-    def _create_guard(self, verifiers: "Verifiers", node_urls: NodeUrls) -> "TokenGuard":
+    def _create_guard(self, verifiers: Verifiers, node_urls: NodeUrls) -> TokenGuard:
         from edge.public.signing.guard import TokenGuard  # noqa: PLC0415
         from edge.public.signing.uris import SignedUris  # noqa: PLC0415
 
@@ -416,7 +416,7 @@ class Serving:
 
 def create_services(
     config: Config,
-    verifiers: "Verifiers | None",
+    verifiers: Verifiers | None,
     cdns: Cdns,
     tls: PublicTls,
     overlay: Callable[[ServiceTable], ServiceTable] = lambda table: table,
@@ -442,7 +442,7 @@ def create_services(
     )
 
 
-def create_verifiers(config: Config, wall: Callable[[], float] = time.time) -> "Verifiers | None":
+def create_verifiers(config: Config, wall: Callable[[], float] = time.time) -> Verifiers | None:
     """Read the keys of signed URLs; None if no path can need a token.
 
     Raises:

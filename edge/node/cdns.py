@@ -125,7 +125,7 @@ class Cdns:
             self._on_event(event_type("cdn", cdn.name, text, time.monotonic()))
 
 
-def _read_key(cdn: Cdn, signers: "dict[str, CdnSigner]") -> None:
+def _read_key(cdn: Cdn, signers: dict[str, CdnSigner]) -> None:
     from edge.public.cdn_tokens import create_signer  # noqa: PLC0415  # see above
 
     signers[cdn.name] = create_signer(cdn)

@@ -72,7 +72,7 @@ def read_key_file(path: str, field: str) -> bytes:
             key = load_pem_private_key(file.read(_FILE_MAX_BYTES), None)
     except OSError as error:
         raise ConfigError(field, f"{path} cannot be read: {error.strerror}", _HINT) from None
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         raise ConfigError(field, f"{path} is not a private key in PEM", _HINT) from None
     if not isinstance(key, Ed25519PrivateKey):
         raise ConfigError(field, f"{path} is not an Ed25519 key", _HINT)

@@ -7,7 +7,6 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from typing import TypeVar
 
 import aiohttp
 import msgspec
@@ -31,7 +30,6 @@ _IDLE_S = 5.0  # of a connection; longer than from one census to the next
 _KEEP_ALIVE_MEMBERS_MAX = 64  # a larger cluster would have too many idle connections, and is counted seldom
 _ANSWER_MAX_BYTES = 64 * 1024 * 1024
 
-Answer = TypeVar("Answer")
 Handler = Callable[[str], Awaitable[object]]  # from the argument of a question to what is sent as JSON
 
 
@@ -64,7 +62,7 @@ class MemberQueries:
         others = (node for node in view.alive if node.name != view.self_name)
         return sorted(others, key=lambda node: (not is_serving(node), node.member.incarnation))
 
-    async def ask(
+    async def ask[Answer](
         self, nodes: Sequence[NodeView], question: str, argument: str, kind: type[Answer], timeout_s: float
     ) -> dict[str, Answer]:
         """The answers that arrive in time, by name of the member."""

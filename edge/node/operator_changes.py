@@ -3,7 +3,7 @@
 import asyncio
 import random
 from collections.abc import Callable
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from edge.decide.origin_changes import Action
 from edge.gossip import GossipNode
@@ -29,15 +29,14 @@ class Change(Protocol):
         """Body of its durable event."""
 
 
-AnyChange = TypeVar("AnyChange", bound=Change)
-
-
-def stored_changes(node: GossipNode, parse: Callable[[Durable], AnyChange | None]) -> list[AnyChange]:
+def stored_changes[AnyChange: Change](
+    node: GossipNode, parse: Callable[[Durable], AnyChange | None]
+) -> list[AnyChange]:
     """The changes of one kind among the events of a node, the oldest first."""
     return [change for event in node.durables() if (change := parse(event))]
 
 
-class OperatorChanges(Generic[AnyChange]):
+class OperatorChanges[AnyChange: Change]:
     """All changes of one kind, as this node knows them.
 
     The first live member renews them, so they last unless no node runs for half a week.

@@ -103,7 +103,7 @@ class OriginMonitor:
             origin = self._upstreams.by_service.get(service) or self._upstreams.by_service[""]
             try:
                 is_healthy = await self._is_healthy(http, origin, state.server)
-            except (aiohttp.ClientError, TimeoutError, UpstreamError):
+            except aiohttp.ClientError, TimeoutError, UpstreamError:
                 is_healthy = False
             pool.on_check(state, is_healthy, time.monotonic())
             await asyncio.sleep(self._config.check_s * random.uniform(1 - _JITTER, 1 + _JITTER))

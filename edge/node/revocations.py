@@ -188,7 +188,7 @@ def read_subscriber(text: str, where: str, options: AkamaiOptions = NO_OPTIONS) 
     return list(map(subscriber_id, dict.fromkeys((text, unicodedata.normalize("NFC", text)))))
 
 
-def _find_token(text: str, options: AkamaiOptions = NO_OPTIONS) -> "Summary | None":
+def _find_token(text: str, options: AkamaiOptions = NO_OPTIONS) -> Summary | None:
     from edge.public.signing.formats import find_token  # noqa: PLC0415
 
     return find_token(text, options)

@@ -98,7 +98,7 @@ class SigningKeys:
             if removed := [key for key in before - held if key.service in services]:
                 await self._warn_if_used(removed)
 
-    def _verifiers(self) -> "dict[str, TokenVerifier]":
+    def _verifiers(self) -> dict[str, TokenVerifier]:
         """Those of `signing.keys_file` and of the services with their own keys, by `HeldKey.service`."""
         if not (guard := self._serving.signing):
             return {}

@@ -10,7 +10,7 @@ import sqlite3
 import zlib
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import msgspec
 
@@ -33,7 +33,6 @@ _REVOCATIONS = """
 CREATE TABLE IF NOT EXISTS revocations (id INTEGER PRIMARY KEY, json BLOB NOT NULL, crc INTEGER NOT NULL)
 """
 
-Value = TypeVar("Value")
 Row = tuple[PurgeRecord, float]  # with the time at which it was ordered at the latest
 
 
@@ -151,7 +150,7 @@ def _encode(value: object) -> tuple[bytes, int]:
     return data, zlib.crc32(data)
 
 
-def _decode(row: tuple[object, ...], kind: type[Value]) -> Value:
+def _decode[Value](row: tuple[object, ...], kind: type[Value]) -> Value:
     data, crc = row
     with suppress(msgspec.DecodeError):
         if isinstance(data, bytes) and zlib.crc32(data) == crc:

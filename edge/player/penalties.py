@@ -1,13 +1,11 @@
 """The servers that a player avoids, because they have failed."""
 
 import time
-from typing import Generic, TypeVar
 
 _PENALTY_S = 300.0  # in hls.js and in Media3
-Key = TypeVar("Key")
 
 
-class Penalties(Generic[Key]):
+class Penalties[Key]:
     """A set whose members leave it after five minutes."""
 
     def __init__(self) -> None:

@@ -34,7 +34,7 @@ _MAX_BITRATE = re.compile(r";\s*mb=([0-9]{1,9})\b")
 class RequestError(PlaybackError):
     """A request has failed, and is counted. The text is its kind and the problem."""
 
-    def __init__(self, request: "Request", problem: str, detail: str = "") -> None:
+    def __init__(self, request: Request, problem: str, detail: str = "") -> None:
         super().__init__(f"{request.kind} {problem}")
         self.request = request
         self.problem = problem

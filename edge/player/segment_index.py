@@ -17,7 +17,7 @@ def add_index(representation: Representation, body: bytes) -> Representation:
         time, gap, count = header.unpack_from(body, 20)
         references = [_REFERENCE.unpack_from(body, 20 + header.size + 12 * index) for index in range(count)]
         offset = int(representation.index_range.partition("-")[0]) + size + gap
-    except (struct.error, ValueError):
+    except struct.error, ValueError:
         raise InvalidStreamError("the segment index is incomplete") from None
     if (
         name != b"sidx"

@@ -6,6 +6,7 @@ import random
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from urllib.parse import quote, urlsplit
 
@@ -159,10 +160,8 @@ class Viewer:
         failed = 0
         for url in itertools.cycle(urls):
             before = self.segments
-            try:
+            with suppress(PlaybackError):  # it is counted
                 await self.play(url, due)
-            except* PlaybackError:
-                pass  # it is counted
             failed = 1 if self.segments > before else failed + 1
             due = time.monotonic()
             if due >= until:  # a failure at the very end has swallowed the timeout

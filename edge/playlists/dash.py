@@ -80,7 +80,7 @@ def parse_mpd(body: bytes) -> Mpd | None:
     parser.StartDoctypeDeclHandler = _refuse_doctype
     try:
         parser.Parse(body, True)
-    except (expat.ExpatError, _RootReadError):
+    except expat.ExpatError, _RootReadError:
         return root
     return None
 

@@ -57,7 +57,7 @@ def with_timeline(mpd: Mpd, body: bytes) -> Mpd:
             if not any(_continues_without_timeline(period, start_s, timed, timelines) for period in periods):
                 return timed
         schedules = tuple(filter(None, (_schedule(period, timelines) for period in periods)))
-    except (ET.ParseError, ValueError, LookupError):
+    except ET.ParseError, ValueError, LookupError:
         return mpd
     return replace(mpd, declared_s=mpd.declared_s or _longest_template_s(root), schedules=schedules)
 
@@ -95,7 +95,7 @@ def start_uris(mpd: Mpd, body: bytes, now: float, *, only_lowest: bool) -> list[
             [template.init, *_start_segments(mpd, period._replace(essential=[template]), timelines, now_s)]
             for template in (lowest if only_lowest else period.essential)
         ]
-    except (ET.ParseError, ValueError, LookupError):
+    except ET.ParseError, ValueError, LookupError:
         return []
     return [uri for uris in zip_longest(*tracks) for uri in uris if uri]
 

@@ -17,7 +17,7 @@ _is_relative = re.compile(_RELATIVE).match
 _RELATIVE_BASE = re.compile(rb"(BaseURL(?:\s[^<>]{0,512})?>\s{0,64})" + _RELATIVE)
 # All before the first BaseURL of an MPD that has none for all periods.
 _MPD_START = re.compile(
-    rb"""<MPD\b[^<>"']*+(?>(?:"[^"]*+"[^<>"']*+|'[^']*+'[^<>"']*+)*)>(?:.*</ProgramInformation>)?""",
+    rb"""<MPD\b[^<>"']*+(?:"[^"]*+"[^<>"']*+|'[^']*+'[^<>"']*+)*+>(?:.*</ProgramInformation>)?""",
     re.DOTALL,
 )
 

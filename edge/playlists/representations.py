@@ -70,7 +70,7 @@ def read_live_mpd(body: bytes) -> LiveMpd:
     try:
         root = ET.fromstring(timelines.outline.decode(errors="replace"))  # noqa: S314
         found = tuple(islice(_representations(root, timelines), REPRESENTATIONS_MAX))
-    except (ET.ParseError, ValueError, LookupError):
+    except ET.ParseError, ValueError, LookupError:
         return LiveMpd()
     return LiveMpd(duration_s(root.get("minimumUpdatePeriod", "")), found)
 

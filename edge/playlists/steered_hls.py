@@ -80,7 +80,7 @@ def add_hls_steering(body: bytes, path: str, steering: SteeringInfo) -> bytes | 
         for stream in streams:
             _check_stream(stream, lines[stream.lines[0]])
         head, tail = _other_lines(lines, streams)
-    except (_CannotSteerError, UnicodeDecodeError):
+    except _CannotSteerError, UnicodeDecodeError:
         return None
     variants = {(_likeness(stream), stream.uri) for stream in streams if stream.tag == VARIANT}
     if len(dict(variants)) < len(variants):  # some are alike, but have different URIs

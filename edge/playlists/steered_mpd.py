@@ -119,7 +119,7 @@ def add_mpd_steering(
     try:
         layout = _parse(body)
         base_url = _check_relative(layout.base_urls[0][2]) if layout.base_urls else ""
-    except (_CannotSteerError, expat.ExpatError):
+    except _CannotSteerError, expat.ExpatError:
         return None
     if layout.has_backup or len(layout.base_urls) > 1:
         return None
@@ -186,7 +186,7 @@ def with_base_and_location(body: bytes, name: str) -> bytes | None:
     """
     try:
         layout = _parse(body)
-    except (_CannotSteerError, expat.ExpatError):
+    except _CannotSteerError, expat.ExpatError:
         return None
     base_url, location = (f"{layout.prefix}{element}" for element in ("BaseURL", "Location"))
     added = "" if layout.base_urls else f"\n  <{base_url}>./</{base_url}>"

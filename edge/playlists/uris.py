@@ -24,7 +24,7 @@ _STAYS_BELOW = re.compile(rb"(?!/|.*\.\.)[^:?&\\]*(?:\?.*)?", re.DOTALL)
 _AS_BROWSERS_READ = str.maketrans("\\", "/", "\t\r\n")
 # URI, and names that end with it, such as X-ASSET-URI. Each begins with fixed text, which Python finds fast.
 _HLS_ATTRIBUTES = (re.compile(rb'(URI=")([^"\r\n]+)'), re.compile(rb'(X-ASSET-LIST=")([^"\r\n]+)'))
-_JSON_URI = re.compile(rb'("(?:RELOAD-)?URI"\s*:\s*)("(?>(?:[^"\\]++|\\.)*)")')
+_JSON_URI = re.compile(rb'("(?:RELOAD-)?URI"\s*:\s*)("(?:[^"\\]++|\\.)*+")')
 _LEVELS = (b"Period", b"AdaptationSet", b"Representation")  # they can have BaseURLs, as the root can
 _WITH_TEXT = (b"BaseURL", b"Location", b"PatchLocation", b"ContentSteering")
 _SEGMENTS = (
@@ -39,7 +39,7 @@ _REPLACE = b"replace"  # an operation of a patch
 # Not an XML parser: players accept MPDs that are not well-formed, and long timelines need not be read.
 _MPD_TAG = re.compile(
     rb"""<(?:!--.*?(?:-->|\Z)|(?P<end>/?)(?:[\w.-]+:)?(?P<name>%s)(?=[\s/>])"""
-    rb"""(?>(?:[^<>"']++|"[^"<]*+"|'[^'<]*+')*)>)"""
+    rb"""(?:[^<>"']++|"[^"<]*+"|'[^'<]*+')*+>)"""
     % b"|".join((*_LEVELS, *_WITH_TEXT, *_SEGMENTS, *_OTHERS, _REPLACE)),
     re.DOTALL,
 )
@@ -49,7 +49,7 @@ _MPD_ATTRIBUTE = re.compile(
 )
 _CLOCK = re.compile(rb"(?=.*?urn:mpeg:dash:utc:http).*?\svalue\s*=\s*[\"']([^\"'<>\s]+)", re.DOTALL)
 _REPLACES_LOCATION = re.compile(rb"/(?:Patch)?Location(?:\[\d+\])?(?:/text\(\))?[\"']")
-_MPD_TEXT = re.compile(rb"\s*+([^\s<]*+(?>(?:\s++[^\s<]++)*))\s*+</")
+_MPD_TEXT = re.compile(rb"\s*+([^\s<]*+(?:\s++[^\s<]++)*+)\s*+</")
 _MPD_CDATA = re.compile(rb"\s*+<!\[CDATA\[([^<]*)\]\]>\s*+</")
 
 
@@ -152,7 +152,7 @@ def _map_string(literal: bytes, hosts: Hosts, change: Change) -> bytes:
 class _Level:
     """An element of an MPD that can have BaseURLs."""
 
-    parent: "_Level | None"
+    parent: _Level | None
     inherits: bool = True  # False: a period in a patch, which does not tell the BaseURLs of the MPD
     bases: list[bytes | None] = field(default_factory=list)  # None: it cannot be read
     has_base: bool = True  # whether all BaseURLs that it inherits lead to the hosts

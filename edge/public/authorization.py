@@ -17,9 +17,9 @@ class Authorizer:
     """Decides who may get an object."""
 
     places: PlaceGuard
-    tokens: "TokenGuard | None"  # None: no path needs a token
+    tokens: TokenGuard | None  # None: no path needs a token
 
-    def authorize(self, request: Request) -> "AcceptedToken | Response | None":
+    def authorize(self, request: Request) -> AcceptedToken | Response | None:
         """A 403 for a viewer's place or token; else the valid token, or None if the path needs none."""
         return self.places.authorize(request) or (self.tokens.authorize(request) if self.tokens else None)
 

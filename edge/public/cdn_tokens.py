@@ -75,7 +75,7 @@ def create_signer(cdn: Cdn) -> CdnSigner:
 def _cloudfront(cdn: Cdn) -> Sign:
     try:
         key = serialization.load_pem_private_key(_read(cdn), password=None)
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         key = None
     if not isinstance(key, rsa.RSAPrivateKey):
         hint = "create one with `openssl genrsa 2048`"

@@ -42,7 +42,7 @@ class Finished(Struct, gc=False):
     key_reference: str = ""  # see `TokenUse.record`
 
     @classmethod
-    def of(cls, request: Request, response: Response, size_bytes: int) -> "Finished":
+    def of(cls, request: Request, response: Response, size_bytes: int) -> Finished:
         """That of a request which this process answers."""
         key = request.key
         holder = response.holder or _NO_HOLDER

@@ -67,7 +67,7 @@ class Decision(Struct, frozen=True, gc=False):
     """The result of the gate."""
 
     outcome: Outcome
-    token: "AcceptedToken | None" = None  # None: the path needs none, or the request is refused
+    token: AcceptedToken | None = None  # None: the path needs none, or the request is refused
     refusal: Response | None = None
     questions: tuple[Question, ...] = ()  # the first one that has a response counts
     wait_s: float = 0.0  # before it goes on, because others come first

@@ -58,7 +58,7 @@ class RequestParser:
         self._is_peer = is_peer
         self._identify = identify
 
-    def parse(self, received: "web.BaseRequest", address: str) -> Request:
+    def parse(self, received: web.BaseRequest, address: str) -> Request:
         """Parse a request from the connection with an address.
 
         Raises:

@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from edge.cache.live import LiveStreams
 from edge.cache.windows import Content
@@ -56,8 +56,6 @@ from edge.state.view import ClusterView
 _REFUSAL = "no node has capacity for another viewer; please try again later\n"
 _PRIORITIES = {Content.LIVE: Priority.LIVE, Content.DVR: Priority.DVR, Content.VOD: Priority.VOD}
 _ROUTERS_MAX = 64
-
-Room = TypeVar("Room")  # where a session can start
 
 
 class Sessions:
@@ -172,7 +170,7 @@ class Sessions:
         }
         return self.audience.quality.status() | {"room": room}
 
-    def _find_room(
+    def _find_room[Room](
         self, limit: float, zone: str, node_below: Callable[[float, Offer], Room | None], find_cdn: FindCdn
     ) -> Room | CdnAnswer | Response:
         """For a viewer of a zone: a node below a load limit at the fair share, else at any bitrate, else the refusal.

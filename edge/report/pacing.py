@@ -2,14 +2,11 @@
 
 import time
 from collections.abc import Iterable, Iterator
-from typing import TypeVar
 
 _SLICE_S = 0.003
 
-Item = TypeVar("Item")
 
-
-def paced(items: Iterable[Item]) -> Iterator[Item]:
+def paced[Item](items: Iterable[Item]) -> Iterator[Item]:
     """The items, with pauses as long as the work on them. Not for the event loop's thread."""
     began = time.thread_time()
     for item in items:

@@ -6,7 +6,6 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
 
 from edge.cache.disk.workers import BusyError, Workers
 from edge.config import Config
@@ -32,8 +31,6 @@ SAMPLES_WAITING_MAX = 256
 _EVENTS_WAITING_MAX = 2048
 _TEXT_MAX = 400
 _JOBS_MAX = 4
-
-Result = TypeVar("Result")
 
 
 class Recorder:
@@ -96,7 +93,7 @@ class Recorder:
                 self._has_sampled.set()
                 await asyncio.sleep(SAMPLE_EVERY_S)
 
-    async def read(self, reader: Callable[[RecordStore], Result]) -> Result | None:
+    async def read[Result](self, reader: Callable[[RecordStore], Result]) -> Result | None:
         """Call `reader` in the thread, with all that is known by now. None if too many wait already."""
 
         def write_and_read() -> Result:

@@ -8,7 +8,7 @@ import struct
 import zlib
 from array import array
 from collections.abc import Callable, Iterable, Sequence
-from typing import Annotated, NamedTuple, TypeAlias, TypeVar
+from typing import Annotated, NamedTuple
 
 import msgspec
 from msgspec import Meta, Struct
@@ -37,13 +37,10 @@ LEFT = "left"
 SILENT = "silent"
 PARTITIONED = "partitioned"  # silent, together with others
 
-Series: TypeAlias = "array[float]"  # a value for each step of a block
+type Series = "array[float]"  # a value for each step of a block
 Packed = Annotated[bytes, Meta(min_length=_PACKED.size, max_length=_PACKED.size)]
 Sums = dict[str, dict[str, Packed]]  # by group and name
 NameOf = Callable[[str], str]  # from a playlist to its stream
-
-Value = TypeVar("Value")
-Key = TypeVar("Key")
 
 
 class Span(NamedTuple):
@@ -63,7 +60,7 @@ class Span(NamedTuple):
         return range(self.start_s // BLOCK_S, -(-self.end_s // BLOCK_S))
 
     @property
-    def with_margin(self) -> "Span":
+    def with_margin(self) -> Span:
         """With the time around it, which shows what began before it and how things ended."""
         return Span(self.start_s - BLOCK_S, self.end_s + BLOCK_S)
 
@@ -148,14 +145,14 @@ def empty_series() -> Series:
     return array("f", bytes(_PACKED.size))
 
 
-def merge_series(
+def merge_series[Key](
     table: dict[Key, Series],
     key: Key,
     values: Iterable[float],
     combine: Callable[[float, float], float] = operator.add,
 ) -> None:
     """Add values to a series in a table, step by step."""
-    table[key] = array("f", map(combine, table[key], values) if key in table else values)
+    table[key] = array("f", map(combine, table[key], values, strict=False) if key in table else values)
 
 
 def pack(values: Sequence[float]) -> bytes:
@@ -173,11 +170,11 @@ def encode(value: object) -> bytes:
     return zlib.compress(msgspec.msgpack.encode(value), 1)
 
 
-def decode(data: bytes, kind: type[Value]) -> Value | None:
+def decode[Value](data: bytes, kind: type[Value]) -> Value | None:
     """What `encode` was given; None if the data is damaged."""
     inflater = zlib.decompressobj()
     try:
         plain = inflater.decompress(data, _DECODED_MAX_BYTES)
         return msgspec.msgpack.decode(plain, type=kind) if inflater.eof else None
-    except (zlib.error, msgspec.DecodeError):
+    except zlib.error, msgspec.DecodeError:
         return None

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Callable, Iterable, Iterator
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -37,8 +36,6 @@ _TELLING_PARTS = {"origin": 1, "cdn": 1, "quarantined": 1, "monsoon": 1, "qualit
 _MEASURED = re.compile(r"(?<!\S)\d[\d,.]*(?=[\s%])")
 _TRANSITION = re.compile(r"monsoon mode: (\w+) (?:to|in) (\w+)[^,]*, level (\d): (.*)")
 
-Line = TypeVar("Line", Event, Entry)
-
 
 class EventFilter:
     """Takes the events of one node in order."""
@@ -61,7 +58,7 @@ class EventFilter:
                 yield event
 
 
-def most_important(lines: Iterable[Line], count: int) -> list[Line]:
+def most_important[Line: (Event, Entry)](lines: Iterable[Line], count: int) -> list[Line]:
     """So many lines, in order of time. Purges are left out first, faults last, and older ones before newer ones."""
     kept = sorted(lines, key=lambda line: (line.kind == PURGE, not line.is_fault, -line.at_s))[:count]
     return sorted(kept, key=lambda line: line.at_s)

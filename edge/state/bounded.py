@@ -1,13 +1,9 @@
 """A dictionary with a limited number of entries."""
 
 from collections import OrderedDict
-from typing import Generic, TypeVar
-
-Key = TypeVar("Key")
-Value = TypeVar("Value")
 
 
-class BoundedDict(OrderedDict[Key, Value]):
+class BoundedDict[Key, Value](OrderedDict[Key, Value]):
     """Has at most `size_max` entries, if they are added with `put`."""
 
     def __init__(self, size_max: int) -> None:
@@ -22,7 +18,7 @@ class BoundedDict(OrderedDict[Key, Value]):
             self.popitem(last=False)
 
 
-class TrackedDict(BoundedDict[Key, Value]):
+class TrackedDict[Key, Value](BoundedDict[Key, Value]):
     """Also remembers what was put, so that a copy in another process can follow."""
 
     def __init__(self, size_max: int) -> None:
@@ -41,7 +37,7 @@ class TrackedDict(BoundedDict[Key, Value]):
         return changes
 
 
-class Cooldown(Generic[Key]):
+class Cooldown[Key]:
     """Lets something happen at most once in `pause_s` for each of the last `size_max` keys."""
 
     def __init__(self, pause_s: float, size_max: int) -> None:

@@ -63,7 +63,7 @@ class Count(Struct):
             self._add_rest(label, Rest(weight, weight * max(0, count - 1), weight * count * has_left))
 
     @classmethod
-    def merge(cls, counts: Sequence["Count"], below: int = HASHES) -> "Count":
+    def merge(cls, counts: Sequence[Count], below: int = HASHES) -> Count:
         """The sum of several, within the bounds. It lists only hashes that all of them list, up to `below`."""
         clients = [client for count in counts for client in count.listed]
         too_many = sorted(client.hashed for client in clients)[LISTED_MAX:]

@@ -23,7 +23,7 @@ class Histogram:
         self.counts[bisect_left(self.bounds, value)] += 1
         self.total += value
 
-    def __add__(self, other: "Histogram") -> "Histogram":
+    def __add__(self, other: Histogram) -> Histogram:
         both = Histogram(self.bounds)
         both.counts = [count + more for count, more in zip(self.counts, other.counts, strict=True)]
         both.total = self.total + other.total

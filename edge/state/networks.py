@@ -7,13 +7,10 @@ on the number of networks.
 import functools
 import ipaddress
 from bisect import bisect_right
-from typing import Generic, TypeVar
 
 from edge.model import ConfigError
 
 _BITS = {4: 32, 6: 128}
-
-Value = TypeVar("Value")
 
 
 @functools.lru_cache(maxsize=8192)
@@ -28,7 +25,7 @@ def parse_address(text: str) -> tuple[int, int] | None:
     return (address.version, int(address))
 
 
-class PrefixTable(Generic[Value]):
+class PrefixTable[Value]:
     """Values by network, with longest-prefix lookup."""
 
     def __init__(self) -> None:

@@ -1,13 +1,11 @@
 """Tables with the newest report of each node: one for load, one for popularity, one for playback quality."""
 
 from collections.abc import Callable
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from msgspec import Struct
 
 from edge.model import NO_DEMAND, NO_HEALTH, Demand, ViewerHealth
-
-Value = TypeVar("Value")
 
 
 class Row(Protocol):
@@ -22,10 +20,7 @@ class Row(Protocol):
         """Higher for newer reports."""
 
 
-RowType = TypeVar("RowType", bound=Row)
-
-
-class Report(Struct, Generic[Value], frozen=True, gc=False):
+class Report[Value](Struct, frozen=True, gc=False):
     """A report of one node."""
 
     version: int
@@ -37,7 +32,7 @@ class Report(Struct, Generic[Value], frozen=True, gc=False):
     demand: Demand = NO_DEMAND  # for popularity
 
 
-class ReportTable(Generic[Value]):
+class ReportTable[Value]:
     """The newest report of each node.
 
     A report may arrive before the member record of its node. The caller removes the reports of former members.
@@ -52,7 +47,7 @@ class ReportTable(Generic[Value]):
         self._lowest_version = lowest_version
         self._reports: dict[str, Report[Value]] = {}
 
-    def newer(self, rows: list[RowType]) -> list[RowType]:
+    def newer[RowType: Row](self, rows: list[RowType]) -> list[RowType]:
         """Return the rows that are newer than the known reports. Most received rows are not."""
         get = self._reports.get
         lowest_version = self._lowest_version

@@ -48,7 +48,7 @@ def decode_request(payload: bytes) -> BulkRequest:
     """
     try:
         return _request_decoder.decode(payload)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         raise DecodeError(Drop.DECODE) from None
 
 
@@ -60,7 +60,7 @@ def decode_records(payload: bytes) -> list[BulkRecord]:
     """
     try:
         return _records_decoder.decode(payload)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         raise DecodeError(Drop.DECODE) from None
 
 

@@ -63,7 +63,7 @@ def parse_command(name: str, body: str) -> KeyCommand | None:
         if body.startswith("+"):
             encrypted_key = base64.b64decode(encoded, validate=True)
             return KeyCommand("install", _parse_id(subject), False, _parse_id(encrypted_with), encrypted_key)
-    except (ValueError, binascii.Error):
+    except ValueError, binascii.Error:
         pass
     return None
 
@@ -90,7 +90,7 @@ def decrypt_key(command: KeyCommand, ring: KeyRing, cluster: str) -> bytes | Non
     encrypted = command.encrypted_key[NONCE_BYTES:]
     try:
         key = _cipher(ring_key, cluster).decrypt(nonce, encrypted, _associated_data(command.key, cluster))
-    except (InvalidTag, ValueError):
+    except InvalidTag, ValueError:
         return None
     return key if len(key) == KEY_BYTES and key_id(key) == command.key else None
 

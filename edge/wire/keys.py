@@ -35,7 +35,7 @@ def parse_key(text: str) -> bytes | None:
     """Return the key of one line as `edge keygen` prints it, or None if it is invalid."""
     try:
         key = base64.b64decode(text.strip(), validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return None
     return key if len(key) == KEY_BYTES else None
 

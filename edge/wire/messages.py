@@ -351,5 +351,5 @@ def decode(payload: bytes) -> list[AnyMessage]:
     """
     try:
         return _decoder.decode(payload)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         raise DecodeError(Drop.DECODE) from None

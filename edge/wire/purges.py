@@ -37,5 +37,5 @@ def decode_parts(data: bytes) -> PurgeRecord:
     """
     try:
         return _decoder.decode(data).record
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         raise DecodeError(Drop.DECODE) from None

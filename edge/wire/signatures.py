@@ -72,6 +72,6 @@ def verify(proof: bytes, message: bytes) -> bool:
     """Whether `proof`, a public key followed by a signature, is valid for `message`."""
     try:
         Ed25519PublicKey.from_public_bytes(proof[:KEY_BYTES]).verify(proof[KEY_BYTES:], message)
-    except (InvalidSignature, ValueError):
+    except InvalidSignature, ValueError:
         return False
     return True

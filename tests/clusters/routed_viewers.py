@@ -63,7 +63,7 @@ class RoutedViewers:
             while name and time.monotonic() < end:
                 await _get(http, f"{self._public_urls[name]}/live/main.m3u8?{session}")
                 await asyncio.sleep(rng.uniform(0.9, 1.1) * REQUEST_EVERY_S)
-        except (aiohttp.ClientError, TimeoutError):
+        except aiohttp.ClientError, TimeoutError:
             self.failed += 1
 
 

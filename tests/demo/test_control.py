@@ -19,7 +19,7 @@ class Control:
 
     def __init__(self):
         ports = choose_ports(len(CITIES), well_known=False, page_port=0)
-        self.nodes = tuple(map(DemoNode, CITIES, ports.cities))
+        self.nodes = tuple(map(DemoNode, CITIES, ports.cities, strict=False))
         self.changes = []  # faults after each change
         faults = FaultController(self.nodes, self.changes.append, random.Random(1))
         self.server = ControlServer(self.nodes, ports.control, {PATH: faults})

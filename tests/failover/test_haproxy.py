@@ -118,7 +118,7 @@ class Zone:
 
     async def wait_for(self, name, *beginnings):
         async def matches():
-            return all(map(str.startswith, await self.column(name), beginnings))
+            return all(map(str.startswith, await self.column(name), beginnings, strict=False))
 
         await until(matches)
 

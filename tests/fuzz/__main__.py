@@ -47,7 +47,7 @@ def main(names, replay, jobs, **options):
             TARGETS[name].run(base64.b64decode(replay))
         return
     if importlib.util.find_spec("atheris") is None:
-        hint = "it needs CPython 3.11 to 3.14 on Linux, x86-64; `make test` runs the corpus on all platforms"
+        hint = "it needs CPython 3.14 on Linux, x86-64; `make test` runs the corpus on all platforms"
         raise ConfigError("atheris", "is not installed", hint)
     shares = sum(TARGETS[name].share for name in chosen)
     seconds = float(options["seconds"] or 0) * jobs / len(chosen) - START_S

@@ -177,7 +177,7 @@ def token(data):
     tokens = [text]
     try:
         claims = msgspec.json.decode(data)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         claims = None
     if isinstance(claims, dict):
         tokens.append(create_token(claims, _KEY))
@@ -222,7 +222,7 @@ def durable(data):
     """Durable events from operators, as other nodes send them."""
     try:
         event = msgspec.json.decode(data, type=Durable)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return
     for read in (
         override.parse_override,

@@ -18,7 +18,7 @@ ROOT = Path(__file__).resolve().parents[2]
 TRIM = runpy.run_path(str(ROOT / ".ci/image_trim.py"))
 EPOCH_S = 1_767_225_600  # 2026-01-01
 CONTAINERFILE = (ROOT / "Containerfile").read_text("utf-8")
-BASE = "ARG BASE=docker.io/library/python:3.13-slim\n"
+BASE = "ARG BASE=docker.io/library/python:3.14-slim\n"
 
 
 def problems(text):
@@ -64,7 +64,7 @@ def test_the_containerfiles_follow_the_rules():
 @pytest.mark.parametrize(
     ("old", "new", "rule"),
     [
-        ("python:3.13-slim-trixie", "python:latest", "the base is a slim Python image of a fixed version"),
+        ("python:3.14-slim-trixie", "python:latest", "the base is a slim Python image of a fixed version"),
         ("FROM ${BASE}\n", "FROM debian\n", "all stages use the base"),
         ("USER 65532:65532", "USER edge", "the user is a number other than 0"),
         ("USER 65532:65532", "USER 0:0", "the user is a number other than 0"),

@@ -29,7 +29,7 @@ def download_axe(folder):
     try:
         command = [npm, "pack", "--silent", f"axe-core@{VERSION}"]
         subprocess.run(command, cwd=folder, check=True, capture_output=True, timeout=PATIENCE_S)
-    except (subprocess.SubprocessError, OSError):
+    except subprocess.SubprocessError, OSError:
         return ""
     package = folder / f"axe-core-{VERSION}.tgz"
     digest = base64.b64encode(hashlib.sha512(package.read_bytes()).digest()).decode()

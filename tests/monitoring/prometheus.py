@@ -93,7 +93,7 @@ async def seen_by(http: aiohttp.ClientSession, admin: str) -> Seen:
         async with http.get(f"{admin}/v1/view") as response:
             view = await response.json()
             return Seen(view["cluster"], admin_urls(view))
-    except (aiohttp.ClientError, TimeoutError, OSError, ValueError, KeyError, TypeError):
+    except aiohttp.ClientError, TimeoutError, OSError, ValueError, KeyError, TypeError:
         raise ConfigError(
             "--admin",
             f"no demo node answers at {admin}",

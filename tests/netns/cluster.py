@@ -152,7 +152,7 @@ class HostCluster:
         async def names_of_alive(host):
             try:
                 members = await self.members(host)
-            except (aiohttp.ClientConnectionError, TimeoutError):  # it is starting, or busy
+            except aiohttp.ClientConnectionError, TimeoutError:  # it is starting, or busy
                 return []
             return sorted(name for name, member in members.items() if member["status"] == "alive")
 

@@ -53,13 +53,8 @@ RULES = ["all", "none", "only n,start", "except x,end", "only CMCD,n,x,start,CMC
 
 
 def for_python(pattern):
-    """An expression of nginx. Python before 3.11.5 gets possessive groups wrong, so they become atomic ones."""
-    starts, text = [], ""
-    for token in re.findall(r"\\.|\)[*+]\+|.", pattern.replace("?<edge", "?P<edge")):
-        start = starts.pop() if token[0] == ")" else None
-        starts += [len(text)] if token == "(" else []
-        text = f"{text[:start]}(?>{text[start:]}{token[:2]})" if len(token) == 3 else text + token
-    return text
+    """An expression of nginx, with Python's syntax for named groups."""
+    return pattern.replace("?<edge", "?P<edge")
 
 
 def nginx_query(args, rule="all"):

@@ -29,7 +29,7 @@ OF_ROUTES = {"/v1/steering/", "@redirect"}
 @dataclass
 class Block:
     name: str
-    parent: "Block | None"
+    parent: Block | None
     directives: list = field(default_factory=list)
     blocks: list = field(default_factory=list)
 

@@ -68,7 +68,7 @@ class Versions:
             version, done = self.current, asyncio.Event()
             node.backend.purge(purge)
             node.backend.when_recorded(done.set)
-            async with asyncio.timeout(PATIENCE_S):  # wait_for in Python 3.11 can swallow the cancellation
+            async with asyncio.timeout(PATIENCE_S):
                 await done.wait()
             for path in PATHS:
                 if matches(purge, path, [path.split("/")[2]]):

@@ -30,5 +30,5 @@ def _without_additions(now, then):
     if isinstance(now, dict) and isinstance(then, dict):
         return {key: _without_additions(part, then[key]) for key, part in now.items() if key in then}
     if isinstance(now, list) and isinstance(then, list) and len(now) == len(then):
-        return list(map(_without_additions, now, then))
+        return list(map(_without_additions, now, then, strict=False))
     return now

@@ -108,10 +108,16 @@ def test_purges_go_both_ways_during_a_rolling_update(released, origin_url, tmp_p
             order(first, "revocations", {"subscribers": ["alice"]}, by=(first, old))
             after = bodies(first), bodies(old)
             for then, now in zip(before, after, strict=True):
-                assert list(map(operator.ne, then, now)) == [True, True, True, False, False]
+                assert list(map(operator.ne, then, now, strict=False)) == [True, True, True, False, False]
         order(first, "purge", {"url": "/while-away.mp4"}, by=(first,))
         with node("second", *flags, str(tmp_path / "second"), seeds=first.gossip) as updated:
-            assert list(map(operator.ne, after[1], bodies(updated))) == [False, False, False, True, False]
+            assert list(map(operator.ne, after[1], bodies(updated), strict=False)) == [
+                False,
+                False,
+                False,
+                True,
+                False,
+            ]
             until(lambda: ask(updated.admin, "/v1/revocations").json["count"] == 1, "the revocation is lost")
 
 

@@ -72,7 +72,7 @@ def read_journal(path: Path) -> Contents | None:
     try:
         parsed = _headers.decode(header)
         records = [_records.decode(line) for line in rest if line is not None]
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
+    except msgspec.MsgspecError, UnicodeDecodeError, RecursionError:
         raise DamagedError("a line of the journal has another format") from None
     if parsed.format != _FORMAT:
         raise DamagedError("the journal was written by an incompatible version")

@@ -117,7 +117,7 @@ def parse_meta(start: bytes, meta: bytes) -> Meta:
         raise DamagedError("the header is damaged")
     try:
         return _decoder.decode(meta)
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
+    except msgspec.MsgspecError, UnicodeDecodeError, RecursionError:
         raise DamagedError("the metadata has another format") from None
 
 

@@ -121,7 +121,7 @@ class PurgeRecorder:
         try:
             async with asyncio.timeout(timeout_s):
                 await self._thread.run(lambda: None)
-        except (TimeoutError, BusyError):
+        except TimeoutError, BusyError:
             return False
         return True
 

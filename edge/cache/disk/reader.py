@@ -133,7 +133,7 @@ class Reader:
             context.health.read_late()
         except BusyError:
             context.counters.disk_failed("busy")
-        except (DamagedError, BrokenBodyError, FileNotFoundError):
+        except DamagedError, BrokenBodyError, FileNotFoundError:
             self._on_damaged(key, entry)
         except OSError as error:
             context.health.failed(error)

@@ -44,5 +44,5 @@ def _read_headers(files: Files, serials: list[int]) -> list[ObjectHeader | None]
 def _read_header(files: Files, serial: int) -> ObjectHeader | None:
     try:
         return files.read_header(serial)
-    except (DamagedError, OSError):
+    except DamagedError, OSError:
         return None

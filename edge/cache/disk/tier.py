@@ -47,7 +47,7 @@ _LIMIT_GROWTH = 0.1  # the limit then grows by this share of every write, up to 
 _LIMIT_MIN = 1 / 16  # of the configured limit
 
 
-async def open_tier(context: DiskContext, wall: Callable[[], float]) -> "DiskTier | None":
+async def open_tier(context: DiskContext, wall: Callable[[], float]) -> DiskTier | None:
     """Open and start the configured disk tier; None if the disk is too full for it.
 
     Args:

@@ -4,10 +4,7 @@ import asyncio
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Any, ParamSpec, TypeVar
-
-Arguments = ParamSpec("Arguments")
-Result = TypeVar("Result")
+from typing import Any
 
 
 class BusyError(Exception):
@@ -34,7 +31,7 @@ class Workers:
         """Number of queued and running jobs, including those whose caller was cancelled."""
         return self._waiting
 
-    async def run(
+    async def run[**Arguments, Result](
         self, job: Callable[Arguments, Result], *args: Arguments.args, **kwargs: Arguments.kwargs
     ) -> Result:
         """Call `job` in a thread; return its result or raise its error.

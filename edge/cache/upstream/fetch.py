@@ -146,7 +146,7 @@ class CdnLoop(NamedTuple):
         """The names of the caches that the request has passed."""
         return [entry.partition(";")[0].strip() for entry in self.field.split(",")] if self.field else []
 
-    def after(self, name: str) -> "CdnLoop":
+    def after(self, name: str) -> CdnLoop:
         """The field with one more cache."""
         return CdnLoop(f"{self.field}, {name}" if self.field else name, self.client)
 
@@ -251,7 +251,7 @@ class Fetch(Struct, frozen=True):
         """Seconds until the deadline."""
         return self.deadline - asyncio.get_running_loop().time()
 
-    def for_origin(self, name: str) -> "Fetch":
+    def for_origin(self, name: str) -> Fetch:
         """Without conditions if they are about the file of another origin, whose validators may be equal by chance."""
         if not (name and self.stale) or self.stale.origin in ("", name):
             return self
@@ -259,7 +259,7 @@ class Fetch(Struct, frozen=True):
             self, fields={field: value for field, value in self.fields.items() if field not in _CONDITIONS}
         )
 
-    def within(self, seconds: float) -> "Fetch":
+    def within(self, seconds: float) -> Fetch:
         """A copy whose deadline is `seconds` from now."""
         return replace(self, deadline=asyncio.get_running_loop().time() + seconds)
 

@@ -50,7 +50,7 @@ class Origin:
     """The origins of one service, and its rules for requests to them."""
 
     def __init__(
-        self, service: Service, pool: OriginPool, headers: OriginHeaders, keys: BucketKeys, shared: "Origins"
+        self, service: Service, pool: OriginPool, headers: OriginHeaders, keys: BucketKeys, shared: Origins
     ) -> None:
         self.service = service
         self.pool = pool

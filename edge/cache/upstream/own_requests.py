@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from edge.cache.upstream.fetch import DELIVERED, GONE, Fetch, UpstreamError, UpstreamResponse
 from edge.cache.upstream.origin import Origin
@@ -28,7 +28,6 @@ _REOPEN_MAX_S = 0.5  # for which a fill waits
 _ANSWERS_MAX = 1024
 
 Answer = Playlist | Reason | None  # None: the origin wants credentials, or its answer tells nothing
-Result = TypeVar("Result")
 
 
 class OwnRequests:
@@ -143,10 +142,11 @@ class OwnRequests:
     async def _get(self, origin: Origin, name: str, target: str) -> UpstreamResponse | Reason | None:
         return await self._shared((name, target), _SHARED_S, lambda: self._request(origin, name, target))
 
-    async def _shared(
+    async def _shared[Result](
         self, question: tuple[str, ...], for_s: float, ask: Callable[[], Coroutine[None, None, Result]]
     ) -> Result | None:
-        if (task := self._answers.get(question)) is None:
+        task: asyncio.Task[Result] | None = self._answers.get(question)
+        if task is None:
             if len(self._answers) >= _ANSWERS_MAX:
                 return None
             task = self._answers[question] = asyncio.create_task(ask())

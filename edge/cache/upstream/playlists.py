@@ -182,13 +182,13 @@ class PlaylistFetcher:
             raise UpstreamError(Failure.NOT_ALIGNED)
         return response
 
-    async def _ask_chosen(self, run: "_Run") -> UpstreamResponse:
+    async def _ask_chosen(self, run: _Run) -> UpstreamResponse:
         """The response of the chosen origin. The choice may change until the deadline of the fill."""
         while True:
             if response := await self._ask_while_chosen(run, run.choose()):
                 return response
 
-    async def _ask_while_chosen(self, run: "_Run", name: str) -> UpstreamResponse | None:
+    async def _ask_while_chosen(self, run: _Run, name: str) -> UpstreamResponse | None:
         """The response; None if the origin holds a blocking reload, and another one is chosen meanwhile."""
         if not run.fetch.key.is_blocking_reload:
             return await (run.ask_with_hedge(name) if run.may_hedge(name) else run.ask(name))
@@ -204,7 +204,7 @@ class PlaylistFetcher:
         finally:
             request.cancel()
 
-    async def _check_soon(self, run: "_Run") -> None:
+    async def _check_soon(self, run: _Run) -> None:
         """Wait for the check that an overdue playlist needs, if that is due in a moment."""
         with suppress(TimeoutError):
             if (wait_s := run.watch.check_in_s(run.clock())) < _WAIT_MAX_S and not run.watch.has_checked:
@@ -214,7 +214,7 @@ class PlaylistFetcher:
                 async with asyncio.timeout(_WAIT_MAX_S):
                     await checked.wait()
 
-    def _start_check(self, run: "_Run") -> None:
+    def _start_check(self, run: _Run) -> None:
         watch = run.watch
         if watch in self._checks or len(self._checks) >= _CHECKS_MAX:
             return
@@ -224,7 +224,7 @@ class PlaylistFetcher:
         self._checked[watch] = asyncio.Event()
         self._checks[watch] = asyncio.create_task(self._check(run, names))
 
-    async def _check(self, run: "_Run", names: list[str]) -> None:
+    async def _check(self, run: _Run, names: list[str]) -> None:
         """Ask origins, and decide. Go on while a decision is near, so that it does not wait for viewers' requests."""
         try:
             while True:

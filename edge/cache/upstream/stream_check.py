@@ -82,7 +82,7 @@ class _Visit:
         self.shows_progress = first.end is not None or bool(uris)
         self.state = State.FROZEN if self.shows_progress else State.UNPROVEN
 
-    def compared_with(self, used: "_Visit") -> AtOrigin:
+    def compared_with(self, used: _Visit) -> AtOrigin:
         """The result for a backup."""
         if not (used.timelines and {self.state, used.state} <= {State.LIVE, State.UNPROVEN}):
             return AtOrigin(self.name, self.state)

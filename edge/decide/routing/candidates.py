@@ -42,7 +42,7 @@ _HASH_RANGE = 2.0**64
 class Choice(NamedTuple):
     """A chosen node, with what is needed to explain the choice."""
 
-    candidates: "Candidates"
+    candidates: Candidates
     tier: Tier
     group: Group
     node: int  # index in the layout

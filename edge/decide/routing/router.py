@@ -48,7 +48,7 @@ class Router:
             table.set_pending(pending)
         return table
 
-    def restricted_to(self, select: Callable[[ClusterView], ClusterView]) -> "Router":
+    def restricted_to(self, select: Callable[[ClusterView], ClusterView]) -> Router:
         """A router that uses only the nodes that `select` keeps. Viewers sent by either count for both."""
         return Router(lambda: select(self._view()), self.policy, self._pending)
 

@@ -30,7 +30,7 @@ class RoutingTable:
         view: ClusterView,
         policy: RoutingPolicy,
         pending: Mapping[str, int],
-        previous: "RoutingTable | None" = None,
+        previous: RoutingTable | None = None,
     ) -> None:
         self.view = view
         self.max_age_s = view.max_age_s

@@ -40,7 +40,7 @@ class Group:
     orders: dict[str, tuple[int, ...]] = field(default_factory=dict)  # cached orders by path
     # Parts of a large group. Each viewer uses one: otherwise all who arrive for a path before any load is reported
     # would go to one node, however many there are.
-    slices: tuple["Group", ...] = ()
+    slices: tuple[Group, ...] = ()
 
     def node_at(self, share: float) -> int:
         """The node for a number from 0 to 1; each node has a range in proportion to its weight."""
@@ -102,7 +102,7 @@ class Layout:
         placements: tuple[NodePlacement, ...],
         regions: dict[str, str],
         distances: dict[str, dict[str, int]],
-        previous: "Layout | None" = None,
+        previous: Layout | None = None,
     ) -> None:
         self.inputs = (placements, regions, distances)
         self.basis: object = None  # from which the caller created the inputs

@@ -41,7 +41,7 @@ class Curve:
             self._add(event)
 
     @classmethod
-    def through(cls, points: Sequence[tuple[float, float]]) -> "Curve":
+    def through(cls, points: Sequence[tuple[float, float]]) -> Curve:
         """Straight lines between these times and shares, which are in order of time."""
         curve = cls(0.0, ())
         curve._times = [at_s for at_s, _ in points]

@@ -172,7 +172,7 @@ class Origin:
             fault = json.loads(await request.text())
             mode = str(fault["mode"])
             for_s = float(fault["for_s"])
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             mode = ""
             for_s = 0.0
         if mode not in _MODES or not 0 <= for_s <= FAULT_MAX_S:

@@ -4,18 +4,16 @@ import asyncio
 import itertools
 import logging
 from collections.abc import Awaitable, Callable
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from edge.net.children import receive_message, send_message
 
 log = logging.getLogger(__name__)
 
-Result = TypeVar("Result")
-_Result_co = TypeVar("_Result_co", covariant=True)
 _UNREAD_MAX_BYTES = 64 * 1024 * 1024
 
 
-class Call(Generic[_Result_co]):
+class Call[Result_co]:
     """A message that the other process answers."""
 
     __slots__ = ()
@@ -73,7 +71,7 @@ class Channel:
         """Wait while the other end is behind."""
         await self._writer.drain()
 
-    async def call(self, call: Call[Result], timeout_s: float) -> Result | None:
+    async def call[Result](self, call: Call[Result], timeout_s: float) -> Result | None:
         """The result of a call; None if there is none in time, or the other process has ended."""
         if self._writer.is_closing():
             return None

@@ -18,7 +18,7 @@ import msgspec
 from edge.cache.settings import PATIENT_S
 from edge.config import Config
 from edge.http.body import PIECE_BYTES, ArrivingBody, Body, BrokenBodyError
-from edge.nginx.workers.channel import Call, Channel, Result
+from edge.nginx.workers.channel import Call, Channel
 from edge.nginx.workers.messages import GetObject
 from edge.nginx.workers.replies import NoReply, RelayedBody, Reply
 
@@ -148,7 +148,7 @@ class Links:
         self._connecting = asyncio.Lock()
         self._tasks: set[asyncio.Task[None]] = set()
 
-    async def call(self, worker: int, call: Call[Result]) -> Result | None:
+    async def call[Result](self, worker: int, call: Call[Result]) -> Result | None:
         """See `Channel.call`."""
         link = await self._connect(worker)
         return await link.channel.call(call, self._timeout_s)

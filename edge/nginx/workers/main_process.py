@@ -9,7 +9,7 @@ from edge.http.request import Request
 from edge.http.response import Lease, Response, failure_response
 from edge.net.children import SILENCE_MAX_S
 from edge.nginx.workers.barrier import Epoch
-from edge.nginx.workers.channel import Call, Channel, Result
+from edge.nginx.workers.channel import Call, Channel
 from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.messages import Ask, BeginSession, Update
 from edge.public.gate import Outcome, Question
@@ -62,7 +62,7 @@ class MainProcess:
                 await self._updated.wait()
         return self._applied
 
-    async def call(self, call: Call[Result]) -> Result | None:
+    async def call[Result](self, call: Call[Result]) -> Result | None:
         """See `Channel.call`."""
         return await self.channel.call(call, _CALL_S)
 
@@ -78,7 +78,7 @@ class MainProcess:
         """The phase `admit`: only the main process knows where there is room for a viewer."""
         return await self._in_turn(BeginSession(request, start), _CALL_S) or _too_busy()
 
-    async def _in_turn(self, call: Call[Result], within_s: float) -> Result | None:
+    async def _in_turn[Result](self, call: Call[Result], within_s: float) -> Result | None:
         """As `call`, for a decision about a viewer. Any number of them may ask."""
         try:
             async with asyncio.timeout(within_s), self._questions:

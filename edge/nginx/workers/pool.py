@@ -27,7 +27,7 @@ from edge.nginx.cache_state import Write
 from edge.nginx.folders import filling_workers
 from edge.nginx.shared_folder import FIELD, SharedFolder, bind_socket
 from edge.nginx.workers.barrier import Epoch, WriteLogReader
-from edge.nginx.workers.channel import Call, Channel, Result
+from edge.nginx.workers.channel import Call, Channel
 from edge.nginx.workers.links import create_inbox
 from edge.nginx.workers.messages import (
     Order,
@@ -210,11 +210,11 @@ class WorkerPool:
             for write in write_log.read():
                 self._node.on_write(write)
 
-    async def call(self, worker: int, call: Call[Result], timeout_s: float) -> Result | None:
+    async def call[Result](self, worker: int, call: Call[Result], timeout_s: float) -> Result | None:
         """See `Channel.call`."""
         return await channel.call(call, timeout_s) if (channel := self._channels.get(worker)) else None
 
-    async def call_all(self, call: Call[Result], timeout_s: float) -> list[Result]:
+    async def call_all[Result](self, call: Call[Result], timeout_s: float) -> list[Result]:
         """The results of the workers that run and answer in time."""
         results = await asyncio.gather(*(self.call(worker, call, timeout_s) for worker in self.reports))
         return [result for result in results if result is not None]

@@ -204,5 +204,5 @@ def parse_key(jwk: Any, where: str, field: str) -> Key:
 def _secret_bytes(text: Any) -> int:
     try:
         return len(base64.urlsafe_b64decode(f"{text}==")) if isinstance(text, str) else 0
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return 0

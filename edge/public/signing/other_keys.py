@@ -66,7 +66,7 @@ def _secret(line: str, digits_min: int, where: str, field: str) -> Key:
 def _public_key(pem: str, where: str, field: str) -> Key:
     try:
         key = load_pem_public_key(pem.encode())
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         hint = "`openssl pkey -pubout -in FILE` prints that of a private key"
         raise ConfigError(field, f"{where} is no public key in PEM", hint) from None
     if isinstance(key, rsa.RSAPublicKey) and key.key_size >= _RSA_BITS_MIN:

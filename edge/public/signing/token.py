@@ -119,7 +119,7 @@ class Grant:
     session_s: int = 0  # by how much a session that it begins outlasts it; 0 for the token of a session
     key_reference: str = ""  # see `TokenUse.record`
 
-    def for_session(self, session_s: int) -> "Grant":
+    def for_session(self, session_s: int) -> Grant:
         """The same for some more seconds. It begins no further session."""
         valid_until = self.valid_until + session_s
         expires = self.expires + session_s
@@ -224,7 +224,7 @@ def _parse_header(encoded: str) -> _Header:
     """All tokens of one key have the same header."""
     try:
         return msgspec.convert(_jws.get_unverified_header(f"{encoded}.."), _Header)
-    except (PyJWTError, msgspec.ValidationError, ValueError):
+    except PyJWTError, msgspec.ValidationError, ValueError:
         raise TokenError("malformed") from None
 
 
@@ -234,7 +234,7 @@ def _verify_signature(token: str, keys: Sequence[Key]) -> tuple[bytes, Key]:
             payload: bytes = _jws.decode(token, key.verify_key, [key.algorithm])
         except InvalidSignatureError:
             continue
-        except (PyJWTError, ValueError):
+        except PyJWTError, ValueError:
             raise TokenError("malformed") from None
         return payload, key
     raise TokenError("signature")
@@ -243,7 +243,7 @@ def _verify_signature(token: str, keys: Sequence[Key]) -> tuple[bytes, Key]:
 def _check_claims(token: str, payload: bytes, key: Key, config: SigningConfig) -> Grant:
     try:
         claims = msgspec.json.decode(payload, type=_Claims)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         raise TokenError("claim") from None
     critical = [name.strip() for name in claims.cdnicrit.split(",") if name.strip()]
     restricted = claims.cdniip is not None or claims.jti is not None

@@ -89,7 +89,7 @@ class _Viewers:
             try:
                 async with session.get(url) as response:
                     await response.read()
-            except (aiohttp.ClientError, TimeoutError, OSError):
+            except aiohttp.ClientError, TimeoutError, OSError:
                 return
             await asyncio.sleep(_REQUEST_EVERY_S * rng.uniform(0.9, 1.1))
 
@@ -146,7 +146,7 @@ async def _request_route(
     try:
         async with session.get(url, allow_redirects=False) as response:
             return response.headers.get("Location", "")
-    except (aiohttp.ClientError, TimeoutError, OSError):
+    except aiohttp.ClientError, TimeoutError, OSError:
         return ""
 
 

@@ -68,7 +68,7 @@ _BATCH_BBR = "[ ! -e tcp_tso_rtt_log ] || echo {} > tcp_tso_rtt_log"
 
 
 @contextmanager
-def deploy(system: System, trouble: Trouble, out: Path) -> Iterator["Deployment"]:
+def deploy(system: System, trouble: Trouble, out: Path) -> Iterator[Deployment]:
     """Start a system without waiting for it. The folder `out` is emptied, and gets configurations and logs."""
     shutil.rmtree(out, ignore_errors=True)
     out.mkdir(parents=True)
@@ -323,7 +323,7 @@ class Deployment:
                 connection.request("GET", path, headers={"Authorization": f"Bearer {self._token}"})
                 with connection.getresponse() as response:
                     return response.read() if response.status == 200 else b""
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 return b""
 
 

@@ -58,7 +58,7 @@ stub-zone:
 
 
 @asynccontextmanager
-async def deploy(out: Path, stop: asyncio.Event) -> AsyncIterator["Deployment"]:
+async def deploy(out: Path, stop: asyncio.Event) -> AsyncIterator[Deployment]:
     """Set everything up, or raise StepError. `out` gets the logs."""
     with (
         tempfile.TemporaryDirectory(prefix="match-") as folder,
@@ -156,7 +156,7 @@ class Deployment:
         try:
             async with create_client(connector=connector, timeout=_REQUEST, raise_for_status=True) as session:
                 return await (await session.get(f"http://{host.address}{path}", headers=headers)).text()
-        except (aiohttp.ClientError, TimeoutError):
+        except aiohttp.ClientError, TimeoutError:
             raise StepError(f"{host.name} does not answer {path}") from None
 
     def proxy_socket(self, city: City) -> Path:

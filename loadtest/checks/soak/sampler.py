@@ -69,7 +69,7 @@ class Sampler:
         try:
             async with session.get(f"{admin_url}/metrics") as response:
                 text = await response.text()
-        except (aiohttp.ClientError, TimeoutError, OSError):
+        except aiohttp.ClientError, TimeoutError, OSError:
             self.unanswered += 1
             return {}
         values = dict.fromkeys(_METRICS, 0.0)

@@ -54,7 +54,7 @@ class Disks:
             world.on_start = self._on_start
             events.on_applied = lambda host, event: purges.on_applied(host.name, event.key, world.now)
 
-    def application(self, host: Host) -> "Application | None":
+    def application(self, host: Host) -> Application | None:
         """That of the running process of a host, if it has purge streams."""
         application = self._applications.get(host.name)
         return application if application and application.node is host.node else None

@@ -7,7 +7,7 @@ mutant no longer fits, the tests say so, and the mutant must be rewritten.
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 from unittest import mock
 
 from msgspec import structs
@@ -80,10 +80,8 @@ class Mutant:
 
 MUTANTS: dict[str, Mutant] = {}
 
-Replacement = TypeVar("Replacement", bound=Callable[..., Any])
 
-
-def _mutant(
+def _mutant[Replacement: Callable[..., Any]](
     target: Any, original: Any, *noticed_by: str, size: Size = SMALL
 ) -> Callable[[Replacement], Replacement]:
     """Register a function that replaces `original`; its name and docstring are those of the mutant."""

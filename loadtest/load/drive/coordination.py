@@ -129,7 +129,7 @@ class Coordinator:
             self._reports[index] = await _read(reader)
             self._changed.set()
             writer.write(_encode({"taken": True}))
-        except (OSError, ValueError, TimeoutError):
+        except OSError, ValueError, TimeoutError:
             writer.close()
             if not self._begun:  # it may connect again
                 self._connected.pop(index, None)
@@ -185,7 +185,7 @@ class Participant:
                 writer.write(_encode(report))
                 await writer.drain()
                 await _read(reader)
-        except (OSError, ValueError, TimeoutError):
+        except OSError, ValueError, TimeoutError:
             raise ConfigError(_OPTION, "machine 0 did not accept the report", "see its log") from None
 
     async def _connect(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:

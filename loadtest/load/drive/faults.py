@@ -138,5 +138,5 @@ async def _is_ready(session: aiohttp.ClientSession, node: Node) -> bool:
     try:
         async with session.get(f"{node.admin_url}/readyz") as response:
             return response.ok
-    except (aiohttp.ClientError, TimeoutError, OSError):
+    except aiohttp.ClientError, TimeoutError, OSError:
         return False

@@ -73,5 +73,5 @@ async def _read_samples(session: aiohttp.ClientSession, admin_url: str, name: st
         async with session.get(f"{admin_url}/metrics") as response:
             lines = [line for line in (await response.text()).splitlines() if line.startswith(name)]
         return [one for family in text_string_to_metric_families("\n".join(lines)) for one in family.samples]
-    except (aiohttp.ClientError, TimeoutError, OSError, ValueError):
+    except aiohttp.ClientError, TimeoutError, OSError, ValueError:
         return []

@@ -80,16 +80,13 @@ async def _try_stream(url: str, ticket: Ticket, *, route: bool) -> Trial:
         random.Random(),
         now,
     )
-    error: BaseException | None = None
     try:
         async with asyncio.TaskGroup() as group:
             playing = group.create_task(viewer.try_out())
             await _wait_until_played(viewer, counters)
             playing.cancel()
     except* PlaybackError as errors:
-        error = first_error(errors)
-    if error:  # not raised in `except*`, where Python before 3.11.4 wraps it in a group
-        raise _explain(error, url, has_opened=viewer.stream is not None)
+        raise _explain(first_error(errors), url, has_opened=viewer.stream is not None) from None
     return _describe(viewer, counters)
 
 

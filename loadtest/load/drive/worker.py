@@ -56,7 +56,7 @@ def run_worker(settings: WorkerSettings, pipe: Connection) -> None:
         start = float(pipe.recv()) - time.time() + time.monotonic()  # reads the clocks after the wait
         with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
             runner.run(_Worker(settings, sessions, start).run(pipe))
-    except (BrokenPipeError, EOFError, ConnectionError):
+    except BrokenPipeError, EOFError, ConnectionError:
         return  # the parent process has ended
 
 
@@ -97,7 +97,7 @@ class _Worker:
             self._viewers[task] = viewer
             task.add_done_callback(self._on_end)
 
-    def _on_end(self, task: "asyncio.Task[None]") -> None:
+    def _on_end(self, task: asyncio.Task[None]) -> None:
         self._viewers.pop(task, None)
         if not task.cancelled() and (error := task.exception()) and not self._error.done():
             self._error.set_result(error)  # a bug in `Viewer`

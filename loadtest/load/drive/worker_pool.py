@@ -83,7 +83,7 @@ class WorkerPool:
         try:
             while pipe.poll():
                 self._on_message(pipe, pipe.recv())
-        except (EOFError, OSError):
+        except EOFError, OSError:
             asyncio.get_running_loop().remove_reader(pipe.fileno())
             if pipe not in self._results:
                 for future in (self._all_ready, self._all_done):

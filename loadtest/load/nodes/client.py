@@ -58,7 +58,7 @@ async def known_loads(session: aiohttp.ClientSession, node: Node) -> dict[str, f
     try:
         async with session.get(f"{node.admin_url}/v1/members") as response:
             members = (await response.json())["members"]
-    except (aiohttp.ClientError, TimeoutError, OSError):
+    except aiohttp.ClientError, TimeoutError, OSError:
         return {}
     return {one["name"]: one["load"]["ratio"] for one in members if one["status"] == "alive" and one["load"]}
 
@@ -68,7 +68,7 @@ async def post(session: aiohttp.ClientSession, url: str, body: Mapping[str, Any]
     try:
         async with session.post(url, json=body) as response:
             return response.ok
-    except (aiohttp.ClientError, TimeoutError, OSError):
+    except aiohttp.ClientError, TimeoutError, OSError:
         return False
 
 
@@ -92,6 +92,6 @@ def wait_until_served(url: str, ca_file: Path | None = None) -> str:
         try:
             fetch(url, ca_file)
             answers += 1
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             time.sleep(0.05)
     return url

@@ -79,7 +79,7 @@ Fault = tuple[Loss, ...]
 
 
 @contextmanager
-def run_network(hosts: Hosts, ports: Sequence[int]) -> Iterator["Network"]:
+def run_network(hosts: Hosts, ports: Sequence[int]) -> Iterator[Network]:
     """Create and connect the hosts; the TCP `ports` of each are available as Unix sockets.
 
     The kernel removes the network when the programs on its hosts have ended. Raises ConfigError if it refuses a step.

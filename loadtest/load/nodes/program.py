@@ -76,7 +76,7 @@ class Program:
         self.stop()
         self._process, self._stopped = self._start(), False
 
-    def _start(self) -> "subprocess.Popen[bytes]":
+    def _start(self) -> subprocess.Popen[bytes]:
         with self._log.open("ab") if self._log else contextlib.nullcontext() as log:
             return subprocess.Popen(
                 self._command,

@@ -130,7 +130,7 @@ class Players:
     def _fair_share(self, link_kbps: float, sharing: Ints) -> float:
         """What each player can get, if those that want less leave the rest to the others."""
         left = len(sharing)
-        for kbps, count in zip(self._ladder, np.bincount(self._wanted[sharing]), strict=False):
+        for kbps, count in zip(self._ladder, np.bincount(self._wanted[sharing]).tolist(), strict=False):
             if kbps * left > link_kbps:
                 return link_kbps / left
             link_kbps -= kbps * count

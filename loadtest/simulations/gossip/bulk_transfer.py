@@ -19,7 +19,7 @@ _PAUSED_S = 0.05  # until we try again at a process that is paused
 class BulkTransfer:
     """One request and its response. Each step checks again that the network is open and both processes run."""
 
-    def __init__(self, world: "World", client: "Host", fetch: BulkFetch) -> None:
+    def __init__(self, world: World, client: Host, fetch: BulkFetch) -> None:
         self._world = world
         self._client, self._node = client, client.node
         self._fetch = fetch

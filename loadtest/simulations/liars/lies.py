@@ -36,8 +36,8 @@ _STEP_S = 0.1
 class Lie(NamedTuple):
     """What a liar does: it falsifies its load, or acts ten times a second, and `victims` nodes suffer from it."""
 
-    load: Callable[["LieRun", Load], Load] | None = None
-    act: Callable[["LieRun"], None] | None = None
+    load: Callable[[LieRun, Load], Load] | None = None
+    act: Callable[[LieRun], None] | None = None
     victims: int = 0  # the first hosts
     signed: bool = False  # all nodes sign their records
 

@@ -144,7 +144,7 @@ class Run:
             views = _Views(self.loads, state, 0.0)
             self._assign(at_s - steps + step, views, Flow(), one_router=True)
 
-    def _assign(self, at_s: int, views: "_Views", flow: Flow, *, one_router: bool = False) -> Floats:
+    def _assign(self, at_s: int, views: _Views, flow: Flow, *, one_router: bool = False) -> Floats:
         """Assign viewers to nodes, and update the nodes' levels; the streams of each node."""
         state, streams = views.state, self.viewers.streams
         by_zone = {
@@ -169,7 +169,7 @@ class Run:
             shares[state.draining] = np.maximum(shares[state.draining], redirected)
         return shares
 
-    def _router_view(self, views: "_Views", zone: int) -> RouterView | None:
+    def _router_view(self, views: _Views, zone: int) -> RouterView | None:
         """The view of a node that can route viewers of a zone: one of their zone, or else any that they can reach."""
         state = views.state
         reachable = state.up & (state.sides[self.fleet.zone] == state.sides[zone])
@@ -179,7 +179,7 @@ class Run:
             return None
         return self._view_in_parts(views, int(nodes[0]))
 
-    def _view_in_parts(self, views: "_Views", node: int) -> RouterView:
+    def _view_in_parts(self, views: _Views, node: int) -> RouterView:
         """The view of a node, of which each part is created when it is needed."""
 
         def create(zone: str | None) -> ClusterView:
@@ -191,11 +191,11 @@ class Run:
 
         return RouterView(create)
 
-    def _view(self, views: "_Views", node: int) -> ClusterView:
+    def _view(self, views: _Views, node: int) -> ClusterView:
         side = int(views.state.known_sides[self.fleet.zone[node]])
         return self.loads.view(views.state, views.nodes_for(side), node)
 
-    def _count_fills(self, at_s: int, state: FaultState, views: "_Views") -> None:
+    def _count_fills(self, at_s: int, state: FaultState, views: _Views) -> None:
         self._purges += self.faults.purges(at_s)
         segment = int(at_s / self.scenario.audience.segment_s)
         if segment == self._segment:

@@ -36,7 +36,7 @@ class RouterView:
         self._parts: dict[str | None, ClusterView] = {}
 
     @classmethod
-    def of(cls, view: ClusterView) -> "RouterView":
+    def of(cls, view: ClusterView) -> RouterView:
         """The parts of a complete view."""
 
         def create(zone: str | None) -> ClusterView:

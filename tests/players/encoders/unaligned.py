@@ -53,7 +53,7 @@ class RealOrigin:
     async def _has_segments(self, http, stream, count):
         try:
             _, segment = await newest_media(http, self.url + self.path(stream))
-        except (StartError, IndexError, AttributeError):  # the playlist has no segment yet
+        except StartError, IndexError, AttributeError:  # the playlist has no segment yet
             return False
         return int(re.search(r"(\d+)\.\w+$", segment)[1]) - self.first_number + 1 >= count
 

@@ -61,7 +61,9 @@ async def in_pairs(open_viewer, session, count):
     for number in range(count):
         urls = list(states)[:: (-1) ** number]
         viewers = [await open_viewer("hls.js", "live") for _ in urls]
-        for url, state in zip(urls, await asyncio.gather(*map(session, viewers, urls)), strict=True):
+        for url, state in zip(
+            urls, await asyncio.gather(*map(session, viewers, urls, strict=False)), strict=True
+        ):
             states[url].append(state)
         for viewer in viewers:
             await viewer.page.context.close()
@@ -91,7 +93,7 @@ async def test_recommended_address_adds_no_latency(tmp_path):
         ("stalled_s", watched, 0),
     ):
         direct, routed = ([round(state[name], 2) for state in states[url]] for url in (DIRECT, ROUTED))
-        more_s = median(map(operator.sub, routed, direct))
+        more_s = median(map(operator.sub, routed, direct, strict=False))
         print(f"\n{name}: routed {more_s:+.2f} in the median; direct {direct}, routed {routed}")  # noqa: T201
         failed += [name] * (more_s > limit_s)
     assert not failed

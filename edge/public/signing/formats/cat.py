@@ -99,7 +99,7 @@ def _message(fields: str) -> _Message:
     try:
         data = base64.b64decode(value + "=" * (-len(value) % 4), b"-_", validate=True)
         return msgspec.convert(_load(data), _Message, builtin_types=(bytes,))
-    except (ValueError, msgspec.ValidationError):
+    except ValueError, msgspec.ValidationError:
         raise TokenError("malformed") from None
 
 
@@ -118,8 +118,8 @@ def _load(data: bytes) -> Any:
             raise TokenError("malformed")
         at += argument if major in (2, 3) else 0  # strings
     try:
-        return cbor2.loads(data if at == len(data) else b"", tag_hook=lambda _, tag: tag.value)
-    except (cbor2.CBORDecodeError, ValueError, TypeError, MemoryError):
+        return cbor2.loads(data if at == len(data) else b"", tag_hook=lambda tag, _: tag.value)
+    except cbor2.CBORDecodeError, ValueError, TypeError, MemoryError:
         raise TokenError("malformed") from None
 
 
@@ -136,7 +136,7 @@ def _has_signed(key: Key, message: _Message, kid: Any) -> bool:
             tag = _SIGN1
             own = COSEKey.from_pem(pem, key.algorithm, kid)
         COSE.new().decode(cbor2.CBORTag(tag, list(message._replace(unprotected={}))), own)
-    except (CWTError, ValueError, TypeError):
+    except CWTError, ValueError, TypeError:
         return False
     return True
 
@@ -146,7 +146,7 @@ def _claims(payload: bytes) -> _Claims:
         found = msgspec.convert(_load(payload), dict[int, Any])
         named = {_CLAIMS[key]: value for key, value in found.items() if key not in _NO_RESTRICTIONS}
         return msgspec.convert(named, _Claims)
-    except (KeyError, TokenError, msgspec.ValidationError):
+    except KeyError, TokenError, msgspec.ValidationError:
         raise TokenError("claim") from None
 
 

@@ -101,7 +101,7 @@ def _decode(values: dict[str, str], uri: str) -> tuple[bytes, bytes]:
         if "Policy" in values:
             return base64.b64decode(values["Policy"].translate(_TO_BASE64), validate=True), signature
         return create_policy(uri, int(values["Expires"])), signature
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise TokenError("malformed") from None
 
 
@@ -117,7 +117,7 @@ def _has_signed(key: Key, policy: bytes, signature: bytes, algorithm: hashes.Has
 def _statement(policy: bytes) -> _Statement:
     try:
         found = msgspec.json.decode(_BEFORE_QUERY.sub(rb"\\\\?", policy), type=_Policy).statement
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         raise TokenError("claim") from None
     return found[0] if isinstance(found, tuple) else found
 
