@@ -27,7 +27,6 @@ from edge.decide.stream_moves import Move, Reason
 from edge.decide.timelines import (
     BREAK_MAX_S,
     DEAD_TARGETS,
-    GIVE_UP_TARGETS,
     Timeline,
     Version,
     continues,
@@ -35,6 +34,7 @@ from edge.decide.timelines import (
     may_have_own_numbers,
 )
 
+GIVE_UP_TARGETS = 5.0  # by then players have used up their buffer of three, and have stalled for two
 RETURN_S = 30.0
 CHECK_MAX_S = 5.0  # between two checks of an origin that is needed
 _OTHERS_MAX = 3  # origins in one check
@@ -190,11 +190,22 @@ class PlaylistWatch:
             return False
         if (seen.timeline or _UNKNOWN).is_live and self._confirmed.get(self.current) is False:
             return True  # its segments would be fetched there for all viewers
-        if not (self.served.timeline or _UNKNOWN).is_live:
+        return (seen.has_nothing and self._is_served_live) or self.has_other_numbers(origin)
+
+    def has_other_numbers(self, origin: str) -> bool:
+        """Whether viewers could not go on with the latest answer of an origin to which the stream has not moved."""
+        seen = self._sightings.get(origin)
+        if origin == self.current or not (seen and seen.timeline and self._is_served_live):
             return False
-        if seen.has_nothing:
-            return True
-        return seen.timeline is not None and not self.served.can_continue(origin, seen.timeline, seen.seen_at)
+        return not self.served.can_continue(origin, seen.timeline, seen.seen_at)
+
+    def is_premature(self, origin: str, timeline: Timeline, now: float) -> bool:
+        """Whether another node sends another origin's numbers sooner than the stream could move there."""
+        served = self.served
+        if not self._is_served_live or "" in (origin, served.origin) or origin == served.origin:
+            return False
+        is_given_up = now - served.advanced_at >= GIVE_UP_TARGETS * self._timeline.target_s
+        return not (is_given_up or served.can_continue(origin, timeline, now))
 
     def check_in_s(self, now: float) -> float:
         """Seconds until the other origins are to be checked, if the current one shows nothing new meanwhile."""
@@ -317,10 +328,14 @@ class PlaylistWatch:
         return next((seen.timeline for seen in known if seen and seen.timeline), _UNKNOWN)
 
     @property
+    def _is_served_live(self) -> bool:
+        return (self.served.timeline or _UNKNOWN).is_live
+
+    @property
     def _is_lost_track(self) -> bool:
         """Whether it is neither video nor audio, has been live, and is now missing for all its viewers."""
         seen = self._sightings.get(self.current)
-        was_live = (self.served.timeline or _UNKNOWN).is_live
+        was_live = self._is_served_live
         return bool(self.is_auxiliary and was_live and not self.is_of_viewer and seen and seen.has_nothing)
 
     @property

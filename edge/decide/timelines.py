@@ -11,7 +11,6 @@ from enum import Enum
 from typing import NamedTuple
 
 DEAD_TARGETS = 1.5  # without a new segment for so long, an encoder breaks RFC 8216 §6.2.1
-GIVE_UP_TARGETS = 5.0  # by then players have used up their buffer of three, and have stalled for two
 PAUSE_TARGETS = 2.0  # less may be due to when a node happens to look
 BREAK_MAX_S = 600.0  # of ads
 SEGMENT_MIN_S = 0.5  # so that no origin is checked all the time
@@ -130,7 +129,7 @@ def compare(new: Timeline, old: Timeline, stalled_s: float, *, is_other_origin: 
         return Version.OUTDATED
     once_dead = Version.RESTARTED if stalled_s >= DEAD_TARGETS * old.target_s else Version.OUTDATED
     if is_other_origin and old.is_live and not continues(new, old, stalled_s):
-        return Version.RESTARTED if stalled_s >= GIVE_UP_TARGETS * old.target_s else Version.OUTDATED
+        return once_dead
     if not new.is_live:
         return Version.NEWER
     if new.epoch != old.epoch:

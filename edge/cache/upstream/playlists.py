@@ -1,7 +1,7 @@
 """Fetches a playlist from the origin at which its stream advances. `edge.decide.playlist_watch` says which that is."""
 
 import asyncio
-from collections.abc import Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from functools import partial
 
@@ -60,6 +60,21 @@ class PlaylistFetcher:
             return (self._fetch_listed if fetch.is_listed else self._fetch_unlisted)(origin, fetch)
         return origin.fetch(fetch, partial(self.own.reopen, origin))
 
+    async def from_peer(
+        self, origin: Origin, fetch: Fetch, ask: Callable[[], Awaitable[UpstreamResponse]]
+    ) -> UpstreamResponse:
+        """The response of another node. One that has no viewers of a stream cannot know which numbers they have."""
+        response = await ask()
+        if response.playlist and self._streams.is_playlist(fetch.key):
+            run = _Run(self._streams, self.own, origin, fetch)
+            is_premature = run.watch.is_premature(
+                response.origin, timeline_of(response.playlist), run.clock()
+            )
+            if is_premature and run.choose() != response.origin:
+                response.discard()
+                raise UpstreamError(Failure.NOT_ALIGNED)
+        return response
+
     def on_fill(self, origin: Origin, fetch: Fetch) -> None:
         """A fill begins, from whichever source. If it is of a playlist in trouble, find out whether its stream is."""
         if not self._streams.is_playlist(fetch.key):
@@ -98,7 +113,7 @@ class PlaylistFetcher:
         try:
             if run.watch.served.timeline and not run.watch.is_sound(response.origin):
                 await run.check(response.origin)
-            if run.watch.would_confuse(response.origin):
+            if run.watch.has_other_numbers(response.origin):
                 raise UpstreamError(Failure.NOT_ALIGNED)
         except BaseException:
             response.discard()

@@ -179,9 +179,12 @@ class Sources:
                 return
             if source.is_extra and not (is_hedge or self._is_cut_off(health) or health.may_hedge()):
                 return
-            request = (
-                self._peers.fetch(for_peers, source) if source.node else self.playlists.fetch(origin, fetch)
-            )
+            if source.node:
+                request = self.playlists.from_peer(
+                    origin, fetch, partial(self._peers.fetch, for_peers, source)
+                )
+            else:
+                request = self.playlists.fetch(origin, fetch)
             health.on_request(source.node, self._clock())
             task = asyncio.create_task(request)
             is_held = fetch.node_hold_s > 0

@@ -44,7 +44,9 @@ def create_fleet(nodes: int, capacity: int, cities: Sequence[City] = CITIES, *, 
     zone = np.array([zones.index(one.city) for one in chosen], dtype=np.int64)
     counts = np.bincount(zone, minlength=len(zones))
     served = sum(one.share for one, count in zip(cities, counts, strict=True) if count)
-    sizes = [1.0 if equal else cities[index].share / served * nodes / counts[index] for index in zone.tolist()]
+    sizes = [
+        1.0 if equal else cities[index].share / served * nodes / counts[index] for index in zone.tolist()
+    ]
     capacities = [max(1, round(capacity * size)) for size in sizes]
     tags = {
         one.name: {"lat": str(one.lat), "lon": str(one.lon), ZONE_IPS_TAG: f"203.0.113.{number}"}
