@@ -10,6 +10,7 @@ import time
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Mapping
+from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
 
 import aiohttp
@@ -124,9 +125,11 @@ class Viewer:
         added = Counter[str]()
         viewer = player.Viewer(self._profile, counts, None, rng, time.monotonic())
         played_at = time.monotonic()
+        has_left = asyncio.Event()
         try:
-            async with asyncio.TaskGroup() as group:
-                playing = group.create_task(self._play(viewer))
+            async with asyncio.TaskGroup() as group, AsyncExitStack() as stack:
+                playing = group.create_task(self._play(viewer, has_left))
+                stack.callback(has_left.set)
                 while time.monotonic() - played_at < RESTART_AFTER_S:
                     # All viewers wake at once, which costs less than each at a time of their own.
                     await asyncio.sleep(round(time.monotonic()) + 1 - time.monotonic())
@@ -138,10 +141,11 @@ class Viewer:
         finally:
             self._add_to_totals(viewer, counts, added)
 
-    async def _play(self, viewer: player.Viewer) -> None:
+    async def _play(self, viewer: player.Viewer, has_left: asyncio.Event) -> None:
         """Play, and ask for another node after each failure."""
         pause_s = _BACKOFF_MIN_S
-        while True:
+        # A failure that comes together with a cancellation may replace it.
+        while not has_left.is_set():
             before = viewer.segments
             self._totals.failures[await self._play_at_one_node(viewer)] += 1
             self._totals.rerouted += 1

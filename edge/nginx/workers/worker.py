@@ -247,7 +247,9 @@ class Worker:
         await self._has_started.wait()
         serve = self._connections.serve
         with closing(
-            await asyncio.start_unix_server(serve, sock=listener, limit=HEAD_MAX_BYTES, backlog=BACKLOG)
+            await asyncio.start_unix_server(  # the socket is the node's, and outlives this worker
+                serve, sock=listener, limit=HEAD_MAX_BYTES, backlog=BACKLOG, cleanup_socket=False
+            )
         ):
             await asyncio.Event().wait()
 

@@ -13,8 +13,8 @@ from functools import lru_cache
 from typing import Annotated, Any, NamedTuple
 
 import msgspec
+from jwt import Key as BoundKey
 from jwt import PyJWS
-from jwt.algorithms import HMACAlgorithm
 from jwt.exceptions import InvalidSignatureError, PyJWTError
 from msgspec import Meta, Struct
 
@@ -47,16 +47,7 @@ _COMPACT = re.compile(r"[\w-]+\.[\w-]+\.[\w-]+", re.ASCII)
 # A lookahead, so that matches can overlap: in a URL, the text before a JWT may also begin with "ey".
 _IN_TEXT = re.compile(r"(?<![\w-])(?=(ey[\w-]++=*+\.(ey[\w-]++)=*+\.))", re.ASCII)
 FOREVER = 2.0**53
-
-
-class _Hs256(HMACAlgorithm):
-    """Checks each key once. PyJWT would try to read it as a public key for every token."""
-
-    prepare_key = staticmethod(lru_cache(maxsize=256)(HMACAlgorithm(HMACAlgorithm.SHA256).prepare_key))
-
-
-_jws = PyJWS(algorithms=["ES256", "EdDSA"])
-_jws.register_algorithm("HS256", _Hs256(HMACAlgorithm.SHA256))
+_jws = PyJWS()
 
 
 class TokenError(ValueError):
@@ -216,7 +207,12 @@ def renew_token(renewal: Renewal, grant: Grant, key: Key, now: float) -> tuple[s
 def create_token(claims: dict[str, Any], key: Key) -> str:
     """Create a token with these claims."""
     header = {"kid": key.kid} if key.kid else None
-    return _jws.encode(msgspec.json.encode(claims), key.sign_key, key.algorithm, header)
+    return _jws.encode(msgspec.json.encode(claims), _bind(key.sign_key, key.algorithm), headers=header)
+
+
+def _bind(key: Any, algorithm: str) -> BoundKey:
+    """For a secret, `load` is slow: it tries to read it as a public key."""
+    return BoundKey.from_secret(key) if algorithm == "HS256" else BoundKey.load(key, algorithm)
 
 
 @lru_cache(maxsize=64)
@@ -231,7 +227,7 @@ def _parse_header(encoded: str) -> _Header:
 def _verify_signature(token: str, keys: Sequence[Key]) -> tuple[bytes, Key]:
     for key in keys:
         try:
-            payload: bytes = _jws.decode(token, key.verify_key, [key.algorithm])
+            payload: bytes = _jws.decode(token, _bind(key.verify_key, key.algorithm))
         except InvalidSignatureError:
             continue
         except PyJWTError, ValueError:

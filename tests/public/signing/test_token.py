@@ -76,7 +76,9 @@ def test_public_key_cannot_be_used_as_hmac_secret(tmp_path):
     """The token claims HS256 and is signed with the public ES256 key."""
     signer = Signer(tmp_path, "ES256")
     known = base64.urlsafe_b64decode(signer.jwk["x"] + "==")
-    forged = jwt.PyJWS().encode(b'{"cdniuc":"regex:.*"}', known, "HS256", {"kid": signer.key.kid})
+    forged = jwt.PyJWS().encode(
+        b'{"cdniuc":"regex:.*"}', jwt.Key.from_secret(known), "HS256", {"kid": signer.key.kid}
+    )
     assert reason(signer, forged) == "key"
 
 
