@@ -211,9 +211,13 @@ class PlaylistWatch:
         """Seconds until the other origins are to be checked, if the current one shows nothing new meanwhile."""
         seen = self._sightings.get(self.current) or self._sighting(self.current, now)
         pause_s = min(CHECK_MAX_S, max(self._timeline.late_s, now - seen.good_at) / 4)
-        if any(
-            sighting.is_unproven and name != self.served.origin for name, sighting in self._sightings.items()
-        ):
+        live = [
+            other for name, other in self._sightings.items() if name != self.served.origin and other.is_live
+        ]
+        give_up_in_s = seen.good_at + self._after_targets_s(GIVE_UP_TARGETS) - self._checked_at
+        if live and give_up_in_s > 0 and not any(self._is_aligned(other, seen) for other in live):
+            pause_s = min(CHECK_MAX_S, give_up_in_s)  # nothing is decided sooner
+        elif any(other.is_unproven for other in live):
             pause_s = min(pause_s, self._timeline.segment_s / 8)  # viewers wait for its next segment
         due_at = now if seen.problem else seen.good_at + self._timeline.late_s
         return max(0.0, due_at - now, self._checked_at + pause_s - now)
@@ -396,7 +400,10 @@ class PlaylistWatch:
         return now - seen.seen_at <= max(_FORGET_S, 3 * self._timeline.target_s)
 
     def _is_dead(self, seen: Sighting, targets: float = DEAD_TARGETS) -> bool:
-        return seen.seen_at - seen.good_at >= self._timeline.lead_s + targets * self._timeline.target_s
+        return seen.seen_at - seen.good_at >= self._after_targets_s(targets)
+
+    def _after_targets_s(self, targets: float) -> float:
+        return self._timeline.lead_s + targets * self._timeline.target_s
 
     def _sighting(self, origin: str, now: float) -> Sighting:
         """What is known of an origin that answers now. Other nodes may have shown its playlist before."""

@@ -171,4 +171,4 @@ class TestTwoOrigins:
         await subject.get(PLAYLIST)
         assert (await subject.get(SEGMENT)).body == b"media"
         assert (await subject.get("/films/1.m4s")).status == 404
-        assert set(second.counts) == {SEGMENT}
+        assert set(second.counts) == {SEGMENT, PLAYLIST}  # to compare the numbers

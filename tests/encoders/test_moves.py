@@ -6,10 +6,9 @@ import time
 
 import pytest
 
-from edge.decide.playlist_watch import RETURN_S
+from edge.decide.playlist_watch import GIVE_UP_TARGETS, RETURN_S
 from edge.decide.rendezvous import rank_nodes
 from edge.decide.stream_moves import KEY_PREFIX, MOVE_TTL_S
-from edge.decide.timelines import GIVE_UP_TARGETS
 from encoders.conftest import origins_of
 from encoders.packager import RENDITIONS, SEGMENT_S, iso
 from http_client import fetch
