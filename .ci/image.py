@@ -45,6 +45,11 @@ BUILDERS = {
 SUITE = "trixie"
 PYTHON = (ROOT / ".python-version").read_text("utf-8").strip()
 DEBIAN_BASE = f"localhost/edge-base:{PYTHON}-{SUITE}"
+BASE_TOOLS = {
+    "mmdebstrap": "on Debian: apt-get install mmdebstrap",
+    "strip": "on Debian: apt-get install binutils",
+    "micromamba": "it installs Python from conda-forge",
+}
 ZIP_EPOCH_S = "315532800"  # 1980, the earliest time in zip files
 QUERY_S, PULL_S, BUILD_S = 20, 300, 1800
 
@@ -140,10 +145,9 @@ def choose_base(builder: Builder, out: Path) -> str:
         raise BuildError(f"the base {base} cannot be pulled; `{builder.name} pull {base}` says why")
     if not builder.has(DEBIAN_BASE):
         reason = "BASE is debian" if wanted else f"{base} cannot be pulled"
-        if not shutil.which("mmdebstrap"):
-            raise BuildError(f"{reason}, and mmdebstrap is missing; on Debian: apt-get install mmdebstrap")
-        if not shutil.which("micromamba"):
-            raise BuildError(f"{reason}, and micromamba is missing, which installs Python into the base")
+        for program, remedy in BASE_TOOLS.items():
+            if not shutil.which(program):
+                raise BuildError(f"{reason}, and {program} is missing; {remedy}")
         print(f"building the base image from Debian {SUITE}")
         with tempfile.TemporaryDirectory(dir=out) as name:
             folder = Path(name)
