@@ -157,6 +157,7 @@ async def test_a_copy_from_an_origin_that_has_not_listed_it_is_kept_for_a_moment
     primary, backup, _ = packagers
     [node] = await start_zones(["west"], origins_of(primary, backup))
     primary.serve("/live/index.m3u8", listing(10))
+    backup.serve("/live/index.m3u8", listing(9))
     primary.serve("/live/10.m4s", status=503)
     backup.serve("/live/10.m4s", b"ha", KEPT)
     await fetch(http, f"{node.member.public}/live/index.m3u8")
