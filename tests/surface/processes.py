@@ -139,7 +139,8 @@ def ask(port, path, method="GET", body=None, token=TOKEN):
         content = b"".join(iter(answer.readline, b"\n")) if streamed else answer.read()
     finally:
         connection.close()
-    data = json.loads(content) if answer.headers.get_content_type() == "application/json" else None
+    is_json = answer.headers.get_content_type() in ("application/json", "application/vnd.apple.steering-list")
+    data = json.loads(content) if is_json else None
     return SimpleNamespace(status=answer.status, headers=answer.headers, body=content, json=data)
 
 
