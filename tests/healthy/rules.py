@@ -185,7 +185,18 @@ def _plain_bytes(run, path):
     copies = len({(viewer.person.node, one.target) for viewer, one in requests})
     if isinstance(content, File):
         return copies * content.SIZE_BYTES
-    return copies * len(content.segment("", *_bitrate_and_number(path)))
+    return max(copies, _copies_for_zones(run, content, path)) * len(
+        content.segment("", *_bitrate_and_number(path))
+    )
+
+
+def _copies_for_zones(run, content, path):
+    """Each zone that watches a stream may prefetch it (events.md). After a pause, one may test its link (overload.md)."""
+    scene, zones = run.scene, run.scene.zones
+    watching = {zones[one.person.node] for one in run.viewers_of(content.name)}
+    is_late = scene.fault and any(one.path == path and _is_troubled(run, one) for one in run.fetched)
+    tests_link = is_late and scene.fault.kind == "pause" and len(set(zones)) > 1
+    return (len(watching) if scene.prefetches and not content.sessions else 1) + bool(tests_link)
 
 
 def _targets(exchanges):
