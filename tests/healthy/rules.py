@@ -191,7 +191,7 @@ def _plain_bytes(run, path):
 
 
 def _copies_for_zones(run, content, path):
-    """Each zone that watches a stream may prefetch it (events.md). After a pause, one may test its link (overload.md)."""
+    """Each zone that watches may prefetch (events.md). After a pause, one may test its link (overload.md)."""
     scene, zones = run.scene, run.scene.zones
     watching = {zones[one.person.node] for one in run.viewers_of(content.name)}
     is_late = scene.fault and any(one.path == path and _is_troubled(run, one) for one in run.fetched)
