@@ -16,7 +16,14 @@ from needs import needs
 
 pytestmark = [pytest.mark.integration, needs("buildah")]
 
-SOURCES = (".dockerignore", "LICENSE", "Makefile", "requirements-tracing.lock", "requirements.lock")
+SOURCES = (
+    ".dockerignore",
+    ".python-version",
+    "LICENSE",
+    "Makefile",
+    "requirements-tracing.lock",
+    "requirements.lock",
+)
 
 
 @pytest.fixture(scope="module")

@@ -121,7 +121,9 @@ class Observer:
     @asynccontextmanager
     async def _started(self):
         client = aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(limit=0), cookie_jar=aiohttp.DummyCookieJar()
+            connector=aiohttp.TCPConnector(limit=0),
+            cookie_jar=aiohttp.DummyCookieJar(),
+            headers={"Accept-Encoding": "gzip, deflate"},  # only the embedded cache has zstd (caching.md)
         )
         async with client as self._http, AsyncExitStack() as stack:
             stack.push_async_callback(self._running.end)
