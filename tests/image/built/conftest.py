@@ -13,6 +13,7 @@ SOURCES = (
     *(
         ".ci",
         ".dockerignore",
+        ".python-version",
         "Containerfile",
         "LICENSE",
         "Makefile",
