@@ -116,8 +116,7 @@ export class Player {
       request.open("GET", target, true);
       for (const [name, value] of Object.entries(this.token.headers)) request.setRequestHeader(name, value);
     };
-    // With its default averages of the throughput, hls.js takes more than a minute to show a low cap.
-    const hls = new window.Hls({ liveSyncDurationCount: 3, abrEwmaFastLive: 1, abrEwmaSlowLive: 3, xhrSetup });
+    const hls = new window.Hls({ liveSyncDurationCount: 3, xhrSetup });
     this.hls = hls;
     if (!relay) leaveLostZones(hls);
     hls.on(window.Hls.Events.FRAG_LOADED, (_, data) => this.onSegment(relay, data.networkDetails?.responseURL));
