@@ -125,6 +125,7 @@ class Pace(Struct, frozen=True, gc=False):
 
     size_bytes: int  # of the whole object; an estimate while that is not known
     duration_s: float  # from the request to its last byte
+    pause_s: float  # from the request until more than its head is sent; nginx sends evenly instead
 
 
 class Response(Struct, eq=False, gc=False):

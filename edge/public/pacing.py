@@ -28,6 +28,11 @@ _UP_TO_NEXT = 1.0
 # hls.js stalls at 0.96. dash.js stays at a rendition at 0.9, because an MPD often gives the mean bitrate.
 HLS_SHARE = 0.9
 DASH_SHARE = 0.95
+_PAUSE_S = 0.1  # so that browsers report the head of a segment by itself
+# hls.js lowers its estimate of the throughput slowly. But it gives up a rendition at once if little of a segment has
+# come after half of its duration. Only some segments have such a pause, so that a slow link can make up for it.
+_LONG_PAUSE_SHARE = 0.65
+_LONG_PAUSE_EVERY = 6
 # Of its duration, from the making of a segment to its listing. Dates have whole seconds, so 1.99 s may look like 1 s.
 _LATE_SHARE = 0.5
 _SMALL_BYTES = 32 * 1024  # a segment up to this size is not worth a timer
@@ -40,6 +45,7 @@ class _Segment(NamedTuple):
     duration_s: float
     share: float  # of that, which it may take
     choices_kbps: tuple[int, ...]  # the bitrate of its rendition, then all that its players can change to
+    may_pause: bool = False
     next_share: float = BELOW_NEXT  # while it is within the cap
     listed_at: float = math.nan  # `_modified_at` of the first HLS playlist in which it was seen
 
@@ -101,17 +107,22 @@ class Pacer:
         if size_bytes <= _SMALL_BYTES:
             return None
         duration_s = min(size_bytes / 125 / kbps, segment.share * segment.duration_s)
-        return Pace(size_bytes, duration_s)
+        pause_s = _LONG_PAUSE_SHARE * segment.duration_s if is_above and segment.may_pause else _PAUSE_S
+        return Pace(size_bytes, duration_s, min(pause_s, duration_s))
 
     def _learn_hls(self, target: str, playlist: MediaPlaylist, modified_at: float) -> None:
         if not (choices_kbps := self._ladders.choices_kbps(target)):
             return
-        for listed in playlist.segments[-_LATEST:]:
+        latest = playlist.segments[-_LATEST:]
+        for number, listed in enumerate(latest, playlist.end[0] - len(latest)):
             if listed.duration_s and not (listed.byte_range or listed.parts):
+                segment = _Segment(
+                    listed.duration_s, HLS_SHARE, choices_kbps, number % _LONG_PAUSE_EVERY == 0, _UP_TO_NEXT
+                )
                 known = self._segments.get(linked := linked_target(target, listed.uri))
-                listed_at = known.listed_at if known else modified_at
-                segment = _Segment(listed.duration_s, HLS_SHARE, choices_kbps, _UP_TO_NEXT, listed_at)
-                self._segments.put(linked, segment)
+                self._segments.put(
+                    linked, segment._replace(listed_at=known.listed_at if known else modified_at)
+                )
 
     def _learn_dash(self, target: str, mpd: LiveMpd) -> None:
         # If two periods have the same template, the shorter duration is noted last.

@@ -15,7 +15,6 @@ from edge.http.response import Pace, Response
 OnSent = Callable[[int], None]  # called with a number of bytes
 # Of a paced body. dash.js does not count the first bytes that it gets, and hls.js projects from them to the end.
 _HEAD_SHARE = 0.08
-_PAUSE_S = 0.1  # so that browsers report the head of a segment by itself
 
 
 class _RangePayload(BytesPayload):
@@ -43,7 +42,7 @@ class _PacedBody(Body):
         self.size = self._body.size
         share = min(1.0, self.size / pace.size_bytes) if self.size is not None else 1.0
         self._head_bytes = round(_HEAD_SHARE * share * pace.size_bytes)
-        self._resume_at = received_at + share * min(_PAUSE_S, pace.duration_s)
+        self._resume_at = received_at + share * pace.pause_s
         self._end_at = received_at + share * pace.duration_s
 
     async def pieces(self, first: int = 0, size: int | None = None) -> Pieces:

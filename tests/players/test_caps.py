@@ -35,7 +35,6 @@ _TOP_DOWNLOADS_S = """performance.getEntriesByType("resource")
 RATES = list(KBPS_BY_HEIGHT.values())
 CAP_KBPS, SHORT_S, LONG_S = 800, 18, 50
 RETURN_MAX_S = 60
-LINK_MBPS = 20  # of each viewer, with a delay of 20 ms
 
 
 @dataclass
@@ -90,7 +89,13 @@ def players():
 
 
 @pytest.fixture
-async def watchers(subject, origin, page, players):
+def link_mbps():
+    """Of each viewer, with a delay of 20 ms."""
+    return 20
+
+
+@pytest.fixture
+async def watchers(subject, origin, page, players, link_mbps):
     """All players, once they show the highest rendition."""
     watchers = []
     for player, path, *options in players:
@@ -100,7 +105,7 @@ async def watchers(subject, origin, page, players):
         )
         watcher.page.on("request", watcher.on_request)
         devtools = await watcher.page.context.new_cdp_session(watcher.page)
-        link = {"latency": 20, "downloadThroughput": LINK_MBPS * 125_000, "uploadThroughput": -1}
+        link = {"latency": 20, "downloadThroughput": link_mbps * 125_000, "uploadThroughput": -1}
         await devtools.send("Network.enable")
         await devtools.send("Network.emulateNetworkConditions", {"offline": False, **link})
         await start_player(watcher.page, origin, player, subject.url + path, *options)
@@ -201,6 +206,14 @@ async def test_players_that_stay_high_do_not_stall_and_options_help(subject, wat
     for one in watchers[len(STAYING) :]:
         assert one.seconds_until(CAP_KBPS, since) < LONG_S, one.name
         assert one.back_s <= RETURN_MAX_S, one.name
+
+
+@pytest.mark.parametrize("subject", ["embedded"], indirect=True)
+@pytest.mark.parametrize("link_mbps", [3.7])  # 1.2 times video and audio
+@pytest.mark.parametrize("players", [[("hls.js", HLS, {"minAutoBitrate": 3_000_000})]], ids=["fixed"])
+async def test_a_slow_link_makes_up_for_the_long_pauses(subject, watchers):
+    since = await cap_and_time_return(subject, watchers, LONG_S)
+    assert {kbps for at, kbps in watchers[0].fetched if at > since} == {RATES[-1]}
 
 
 @pytest.mark.parametrize("subject", ["embedded"], indirect=True)
