@@ -212,7 +212,7 @@ async def test_players_that_stay_high_do_not_stall_and_options_help(subject, wat
 @pytest.mark.parametrize("link_mbps", [3.7])  # 1.2 times video and audio
 @pytest.mark.parametrize("players", [[("hls.js", HLS, {"minAutoBitrate": 3_000_000})]], ids=["fixed"])
 async def test_a_slow_link_makes_up_for_the_long_pauses(subject, watchers):
-    since = await cap_and_time_return(subject, watchers, LONG_S)
+    since = await cap_and_time_return(subject, watchers, 3 * LONG_S)  # the buffer hides a small loss
     assert {kbps for at, kbps in watchers[0].fetched if at > since} == {RATES[-1]}
 
 
