@@ -95,8 +95,10 @@ class PlaylistWatch:
 
     def on_problem(self, origin: str, problem: Reason, now: float) -> None:
         """An origin lacks the playlist, or fails. One such answer after a pause in the requests moves no stream."""
+        before = self._sightings.get(origin)
+        was_in_trouble = before and before.trouble and self._is_recent(before, now)
         seen = self._sighting(origin, now)
-        if seen.problem is None:
+        if not was_in_trouble:
             seen.good_at = max(seen.good_at, now - self._timeline.target_s)
         seen.problem = problem
         seen.proven_at = math.inf

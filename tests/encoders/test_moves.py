@@ -385,6 +385,20 @@ async def test_a_new_rendition_does_not_move_its_stream_during_a_hiccup(start_zo
     assert (set(viewer.sources), viewer.went_back, node.streams.moves) == ({"a"}, 0, {})
 
 
+async def test_the_wait_for_other_numbers_does_not_begin_anew_when_a_frozen_playlist_disappears(
+    start_zones, packagers, watch
+):
+    primary, backup, _ = packagers
+    backup.encoders["hls"].started_at += 100
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer = watch(node, "hls")
+    await asyncio.sleep(7.3)
+    FAULTS["frozen"](primary.encoders["hls"])
+    await asyncio.sleep(3.5 * SEGMENT_S)
+    FAULTS["gone"](primary.encoders["hls"])
+    await until(lambda: viewer.sources[-1] == "b", within_s=MOVED_S - 3.5 * SEGMENT_S)
+
+
 async def test_a_zone_without_viewers_passes_on_no_other_numbers_during_a_hiccup(
     start_zones, packagers, watch
 ):
