@@ -192,7 +192,7 @@ class PlaylistFetcher:
             with suppress(UpstreamError):
                 response, worse = await self._ask_chosen(run), response
                 worse.discard()
-        if run.watch.would_confuse(response.origin):
+        if run.would_confuse(response):
             response.discard()
             raise UpstreamError(Failure.NOT_ALIGNED)
         return response
@@ -275,6 +275,13 @@ class _Run:
     def begin_check(self) -> list[str]:
         return self.watch.begin_check(self.origins, self._streams.move_of(self._stream), self.clock())
 
+    def would_confuse(self, response: UpstreamResponse) -> bool:
+        """As the watch says. For a live playlist that is new to this node, the others of its stream tell."""
+        if self.watch.has_other_numbers(response.origin):
+            self._streams.on_unaligned(self._stream, response.origin)
+        is_foreign = self._is_shown_unaligned(response.origin) and timeline_of(response.playlist).is_live
+        return is_foreign or self.watch.would_confuse(response.origin)
+
     def may_hedge(self, name: str) -> bool:
         """Whether others may stand in before an origin has answered. A viewer's own request may be slow by itself."""
         key = self.fetch.key
@@ -288,7 +295,8 @@ class _Run:
         state = self._origin.pool.named(name)
         is_asked = state is not None and self._origin.pool.is_usable(state, self.clock())
         is_mistaken = self.fetch.key.is_blocking_reload and not self._is_near_end()
-        is_played = self.watch.is_sound(name) and not is_mistaken
+        has_no_stand_in = any(map(self._is_shown_unaligned, self.origins))
+        is_played = (self.watch.is_sound(name) or has_no_stand_in) and not is_mistaken
         fetch = replace(
             self.fetch, source=Source(self._stream, name, is_exclusive=is_mistaken), is_played=is_played
         )
@@ -351,6 +359,10 @@ class _Run:
     @property
     def _has_directives(self) -> bool:
         return without_directives(self.fetch.key.target) != self.fetch.key.target
+
+    def _is_shown_unaligned(self, name: str) -> bool:
+        is_new = self.watch.served.timeline is None
+        return is_new and name != self.watch.current and self._streams.is_unaligned(self._stream, name)
 
     def _is_near_end(self) -> bool:
         return self.watch.is_near_end(wanted_segment(self.fetch.key.target))

@@ -86,6 +86,7 @@ class Streams:
         self._by_pattern = BoundedDict[str, _Leader](4 * PATTERNS_MAX)
         self._by_template = BoundedDict[str, _Leader](4 * PATTERNS_MAX)  # by `media_names` of MPDs
         self._watches = BoundedDict[str, PlaylistWatch](PATTERNS_MAX)  # by target
+        self._unaligned_at = BoundedDict[tuple[str, str], float](PATTERNS_MAX)  # by stream and origin
         self.moved = BoundedDict[str, Moved](PATTERNS_MAX)  # by stream
         self.choices: Sequence[Choice] = ()  # of operators, the newest first
         self.announce: Callable[[str, Move], None] = lambda *_: None  # tells the other nodes
@@ -119,6 +120,15 @@ class Streams:
         return Source(
             stream, origin, is_exclusive=move is not None and move.to == origin and not move.aligned
         )
+
+    def on_unaligned(self, stream: str, origin: str) -> None:
+        """A playlist of a stream has other numbers at an origin."""
+        self._unaligned_at.put((stream, origin), self._clock())
+
+    def is_unaligned(self, stream: str, origin: str) -> bool:
+        """Whether a playlist of a stream has lately had other numbers at an origin."""
+        at = self._unaligned_at.get((stream, origin))
+        return at is not None and self._clock() - at < _IDLE_S
 
     def playlist_of(self, key: CacheKey) -> str:
         """The target of the playlist that leads to media or to a patch; empty if none is known."""
