@@ -121,8 +121,7 @@ class EdgeCache(NodeCache):
             for _ in range(2):  # once more if the origin has just replaced a large body
                 response = await self._find(request, request.key)
                 with suppress(ChangedBodyError):
-                    if isinstance(response.body, SlicedBody) and (span := _sent_range(request, response)):
-                        await response.body.begin(span.first, span.last + 1)
+                    await _begin_sliced(request, response)
                     return response
         return failure_response(502, "the origin's response is incomplete\n")
 
@@ -370,6 +369,15 @@ def _if_accepted(request: Request, stored: StoredResponse | None) -> StoredRespo
     """None if another node has refused this copy as purged. A 304 would not do for a hard purge."""
     is_refused = request.client is Client.PEER and request.headers.get("Cache-Control") == "no-cache"
     return None if is_refused else stored
+
+
+async def _begin_sliced(request: Request, response: Response) -> None:
+    """Wait for the first bytes of a large body. Without ranges that takes so long that a node would ask the origin."""
+    body = response.body
+    if not isinstance(body, SlicedBody) or (request.client is Client.PEER and not body.has_ranges):
+        return
+    if span := _sent_range(request, response):
+        await body.begin(span.first, span.last + 1)
 
 
 def _sent_range(request: Request, response: Response) -> ByteSpan | None:

@@ -94,6 +94,7 @@ class SlicedBody(Body):
 
     def __init__(self, reader: SliceReader, body: LargeBody, fetch: Fetch) -> None:
         self.size = body.size
+        self.has_ranges = body.has_ranges
         self._reader = reader
         self._body = body
         self._fetch = fetch

@@ -30,6 +30,7 @@ from edge.http.keys import MEDIA, SLICE_BYTES, Kind
 from edge.http.ranges import parse_content_range
 from edge.http_client import ClientTls, create_client
 from edge.playlists.parse import format_of
+from edge.wire.peer_auth import HEADER
 
 SMALL_BYTES = 64 * 1024  # arrives in a few packets, so streaming it gains nothing
 _MOMENT_S = 0.01
@@ -162,7 +163,8 @@ class UpstreamClient:
         # A body that stalls must leave time for another origin.
         pause_s = min(self.settings.read_timeout_s, self.settings.live_timeout_s / 2)
         pause_s = pause_s if fetch.has_alternative else PATIENT_S
-        if may_stream and fetch.key.kind is Kind.OTHER and (size or 0) <= LARGE_BYTES:
+        may_be_playlist = response.status == 200 and fetch.key.kind is Kind.OTHER
+        if may_stream and may_be_playlist and (size or 0) <= LARGE_BYTES:
             # Only the first bytes tell whether it is a playlist.
             content += await self._read_piece(response, pause_s)
             may_stream = format_of(bytes(content)) is None
@@ -296,6 +298,8 @@ def _check_status(response: aiohttp.ClientResponse, fetch: Fetch, *, is_node: bo
 
 def _may_stream(response: aiohttp.ClientResponse, fetch: Fetch, size_max: int) -> bool:
     size = response.content_length
+    if response.status == 206 and HEADER in response.headers:
+        return True  # a node may have to receive all that is before the range, and would seem to be silent
     if response.status not in (200, 206) or is_playlist(fetch.key.path, response.headers):
         return False
     if fetch.key.path.endswith((".vtt", ".webvtt")) and (size or 0) <= min(size_max, LARGE_BYTES):
