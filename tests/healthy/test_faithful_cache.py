@@ -10,7 +10,7 @@ from healthy.seeds import NEW_SEEDS
 from public.signing.signer import Signer
 
 # Seeds that have shown a fault. Only these are in the gate. Choose them anew if `random_scene` changes.
-FOUND = (3, 4, 5, 7, 16, 18, 29, 32, 34, 66, 79, 102, 1006, 2157, 4119, 4210, 5397)
+FOUND = (3, 4, 5, 7, 16, 18, 29, 32, 34, 66, 79, 102, 1006, 2157, 4119, 4210, 5397, 6200, 6475)
 SEEDS = [*FOUND, *(pytest.param(seed, marks=pytest.mark.nightly) for seed in NEW_SEEDS if seed not in FOUND)]
 
 

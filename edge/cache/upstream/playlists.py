@@ -270,17 +270,19 @@ class _Run:
         self.origins = streams.origins_of(self._stream, origin.pool)
 
     def choose(self) -> str:
-        return self.watch.choose(self.origins, self._streams.move_of(self._stream), self.clock())
+        name = self.watch.choose(self.origins, self._streams.move_of(self._stream), self.clock())
+        return self.watch.current if self._is_shown_unaligned(name) else name
 
     def begin_check(self) -> list[str]:
         return self.watch.begin_check(self.origins, self._streams.move_of(self._stream), self.clock())
 
     def would_confuse(self, response: UpstreamResponse) -> bool:
         """As the watch says. For a live playlist that is new to this node, the others of its stream tell."""
-        if self.watch.has_other_numbers(response.origin):
-            self._streams.on_unaligned(self._stream, response.origin)
-        is_foreign = self._is_shown_unaligned(response.origin) and timeline_of(response.playlist).is_live
-        return is_foreign or self.watch.would_confuse(response.origin)
+        name = response.origin
+        if self.watch.has_other_numbers(name):
+            self._streams.on_unaligned(self._stream, name)
+        is_foreign = self._is_shown_unaligned(name) and timeline_of(response.playlist).is_live
+        return is_foreign or self.watch.would_confuse(name)
 
     def may_hedge(self, name: str) -> bool:
         """Whether others may stand in before an origin has answered. A viewer's own request may be slow by itself."""
@@ -295,7 +297,9 @@ class _Run:
         state = self._origin.pool.named(name)
         is_asked = state is not None and self._origin.pool.is_usable(state, self.clock())
         is_mistaken = self.fetch.key.is_blocking_reload and not self._is_near_end()
-        has_no_stand_in = any(map(self._is_shown_unaligned, self.origins))
+        # Without a stand-in, even a paused origin is asked: it may have recovered.
+        others = (other for other in self.origins if other != name)
+        has_no_stand_in = any(self._streams.is_unaligned(self._stream, other) for other in others)
         is_played = (self.watch.is_sound(name) or has_no_stand_in) and not is_mistaken
         fetch = replace(
             self.fetch, source=Source(self._stream, name, is_exclusive=is_mistaken), is_played=is_played
