@@ -279,8 +279,6 @@ class _Run:
     def would_confuse(self, response: UpstreamResponse) -> bool:
         """As the watch says. For a live playlist that is new to this node, the others of its stream tell."""
         name = response.origin
-        if self.watch.has_other_numbers(name):
-            self._streams.on_unaligned(self._stream, name)
         is_foreign = self._is_shown_unaligned(name) and timeline_of(response.playlist).is_live
         return is_foreign or self.watch.would_confuse(name)
 
@@ -402,6 +400,8 @@ class _Run:
             timeline = timeline_of(response.playlist)
             age_s = max(0.0, (unmodified_s(response.headers) or 0.0) - 1)  # both dates are whole seconds
             self.watch.on_answer(response.origin, timeline, self.clock(), age_s)
+            if self.watch.has_other_numbers(response.origin):
+                self._streams.on_unaligned(self._stream, response.origin)
         elif response.status in GONE and not is_about_viewer:
             self.watch.on_problem(response.origin, Reason.GONE, self.clock())
         if self.watch.is_overdue(self.clock()) and response.origin == self.watch.current:
