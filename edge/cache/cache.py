@@ -372,8 +372,9 @@ def _if_accepted(request: Request, stored: StoredResponse | None) -> StoredRespo
 
 
 async def _begin_sliced(request: Request, response: Response) -> None:
-    """Wait for the first bytes of a large body. Without ranges that takes so long that a node would ask the origin."""
+    """Wait for the first bytes of a large body."""
     body = response.body
+    # If the origin sends no ranges, they come late. Another node would take the silence for a failure.
     if not isinstance(body, SlicedBody) or (request.client is Client.PEER and not body.has_ranges):
         return
     if span := _sent_range(request, response):

@@ -277,7 +277,7 @@ class _Run:
         return self.watch.begin_check(self.origins, self._streams.move_of(self._stream), self.clock())
 
     def would_confuse(self, response: UpstreamResponse) -> bool:
-        """As the watch says. For a live playlist that is new to this node, the others of its stream tell."""
+        """Whether viewers could not go on with a response, because its origin lacks the playlist or is not aligned."""
         name = response.origin
         is_foreign = self._is_shown_unaligned(name) and timeline_of(response.playlist).is_live
         return is_foreign or self.watch.would_confuse(name)
@@ -295,10 +295,10 @@ class _Run:
         state = self._origin.pool.named(name)
         is_asked = state is not None and self._origin.pool.is_usable(state, self.clock())
         is_mistaken = self.fetch.key.is_blocking_reload and not self._is_near_end()
-        # Without a stand-in, even a paused origin is asked: it may have recovered.
+        # If a backup cannot take over, even a paused origin is asked: it may have recovered.
         others = (other for other in self.origins if other != name)
-        has_no_stand_in = any(self._streams.is_unaligned(self._stream, other) for other in others)
-        is_played = (self.watch.is_sound(name) or has_no_stand_in) and not is_mistaken
+        has_unaligned_backup = any(self._streams.is_unaligned(self._stream, other) for other in others)
+        is_played = (self.watch.is_sound(name) or has_unaligned_backup) and not is_mistaken
         fetch = replace(
             self.fetch, source=Source(self._stream, name, is_exclusive=is_mistaken), is_played=is_played
         )
@@ -363,6 +363,7 @@ class _Run:
         return without_directives(self.fetch.key.target) != self.fetch.key.target
 
     def _is_shown_unaligned(self, name: str) -> bool:
+        """Whether this playlist is new to the node, and another of its stream has other numbers at a backup."""
         is_new = self.watch.served.timeline is None
         return is_new and name != self.watch.current and self._streams.is_unaligned(self._stream, name)
 
@@ -400,7 +401,7 @@ class _Run:
             timeline = timeline_of(response.playlist)
             age_s = max(0.0, (unmodified_s(response.headers) or 0.0) - 1)  # both dates are whole seconds
             self.watch.on_answer(response.origin, timeline, self.clock(), age_s)
-            if self.watch.has_other_numbers(response.origin):
+            if self.watch.has_other_numbers(response.origin) and not self.watch.is_auxiliary:
                 self._streams.on_unaligned(self._stream, response.origin)
         elif response.status in GONE and not is_about_viewer:
             self.watch.on_problem(response.origin, Reason.GONE, self.clock())
